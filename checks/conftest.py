@@ -1,7 +1,8 @@
-"""Brings the packages that only the project's own tests need, so that `uv run pytest` is all that one types.
+"""Installs the packages that only the project's own tests need, so that `uv run pytest` works in a fresh clone.
 
-`uv run` installs what a learner needs. pytest is in that, for it grades; the rest is the group `dev` of pyproject.toml.
-pytest reads this file before it looks at options that it does not know yet, such as those of pytest-xdist.
+`uv run` installs what a learner needs. That includes pytest, which the grader uses. The rest is in the dependency
+group `dev` of pyproject.toml. pytest reads this file before it rejects unknown options, such as those of
+pytest-xdist.
 """
 
 from __future__ import annotations
@@ -18,66 +19,66 @@ import pytest
 from packaging.requirements import Requirement
 
 ROOT = Path(__file__).parents[1]
-GROUP = "dev"
-TRIED = "AURORA_LAB_DEV_GROUP_TRIED"
-"""Set for the run that was to have the packages: it does not begin another one."""
+DEV_GROUP = "dev"
+RESTARTED_VARIABLE = "AURORA_LAB_DEV_GROUP_TRIED"
+"""Set in the restarted pytest, so that it doesn't restart again."""
 
 
-def _needed(groups: dict[str, list[str | dict[str, str]]], group: str) -> list[Requirement]:
-    """The requirements of a dependency group for this machine, with those of the groups that it includes."""
-    found = []
+def _group_requirements(groups: dict[str, list[str | dict[str, str]]], group: str) -> list[Requirement]:
+    """Return a dependency group's requirements for this machine, with those of the groups that it includes."""
+    requirements = []
     for item in groups[group]:
         if isinstance(item, dict):
-            found += _needed(groups, item["include-group"])
-        elif (one := Requirement(item)).marker is None or one.marker.evaluate():
-            found.append(one)
-    return found
+            requirements += _group_requirements(groups, item["include-group"])
+        elif (requirement := Requirement(item)).marker is None or requirement.marker.evaluate():
+            requirements.append(requirement)
+    return requirements
 
 
-def _missing() -> list[str]:
-    """The names of the group's packages that are not installed."""
+def _missing_packages() -> list[str]:
+    """Return the names of the `dev` packages that are not installed."""
     with (ROOT / "pyproject.toml").open("rb") as file:
         groups = tomllib.load(file)["dependency-groups"]
     missing = []
-    for one in _needed(groups, GROUP):
+    for requirement in _group_requirements(groups, DEV_GROUP):
         try:
-            distribution(one.name)
+            distribution(requirement.name)
         except PackageNotFoundError:
-            missing.append(one.name)
+            missing.append(requirement.name)
     return missing
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    """Called as soon as this file is read, before an unknown option or setting is an error."""
-    if missing := _missing():
-        # What would be printed until now went to pytest, and the next pytest has to have the terminal.
+    """Restart pytest if packages are missing. This hook runs before unknown options and settings are rejected."""
+    if missing := _missing_packages():
+        # pytest is capturing output, and the restarted pytest needs the terminal.
         if capture := pluginmanager.getplugin("capturemanager"):
             capture.suspend_global_capture(in_=True)
-        _begin_again(missing)
+        _restart_with_dev_group(missing)
 
 
 def optimized_python(system: Path) -> Path | None:
-    """The system's Python of the same version, if the tests would run much faster with it and nobody chose this one.
+    """Return the system's Python of the same version, if it is much faster and the user hasn't pinned this one.
 
-    pyenv builds Python without profile-guided optimization, unlike distributions: the tests take 50 % longer.
+    Unlike distributions, pyenv builds Python without profile-guided optimization, and the tests take 50 % longer.
     """
     optimized = "--enable-optimizations" in (sysconfig.get_config_var("CONFIG_ARGS") or "")
-    chosen = os.environ.get("UV_PYTHON") or (ROOT / ".python-version").exists()
-    if optimized or chosen or not system.is_file() or system.samefile(sys.executable):
+    pinned = os.environ.get("UV_PYTHON") or (ROOT / ".python-version").exists()
+    if optimized or pinned or not system.is_file() or system.samefile(sys.executable):
         return None
     return system
 
 
-def _begin_again(missing: list[str]) -> None:
-    """Replace this process by the same pytest with the group installed. Raises UsageError where that cannot be."""
+def _restart_with_dev_group(missing: list[str]) -> None:
+    """Replace this process with a pytest that has the `dev` group. Raise UsageError if that isn't possible."""
     uv = os.environ.get("UV") or shutil.which("uv")
-    if uv is None or TRIED in os.environ:
-        why = "uv was not found" if uv is None else "uv did not install them here"
+    if uv is None or RESTARTED_VARIABLE in os.environ:
+        reason = "uv was not found" if uv is None else "uv did not install them here"
         raise pytest.UsageError(
-            f"The tests need packages that are not installed ({', '.join(missing)}), and {why}. "
-            f"Install them with `uv sync --group {GROUP}`, or `pip install --group {GROUP}`."
+            f"The tests need packages that are not installed ({', '.join(missing)}), and {reason}. "
+            f"Install them with `uv sync --group {DEV_GROUP}`, or `pip install --group {DEV_GROUP}`."
         )
-    sys.stderr.write(f"Installing what the tests need (uv run --group {GROUP} pytest) …\n")
+    sys.stderr.write(f"Installing what the tests need (uv run --group {DEV_GROUP} pytest) …\n")
     sys.stderr.flush()
     python = f"{sys.version_info.major}.{sys.version_info.minor}"
     if faster := optimized_python(Path(f"/usr/bin/python{python}")):
@@ -90,10 +91,10 @@ def _begin_again(missing: list[str]) -> None:
         "--project",
         str(ROOT),
         "--group",
-        GROUP,
+        DEV_GROUP,
         "--python",
         python,
         "pytest",
         *sys.argv[1:],
     ]
-    os.execve(uv, command, {**os.environ, TRIED: "1"})
+    os.execve(uv, command, {**os.environ, RESTARTED_VARIABLE: "1"})

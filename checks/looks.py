@@ -1,4 +1,10 @@
-"""What the checks of several lessons look at, and how they say it."""
+"""Helpers that the checks of several lessons share.
+
+They inspect the region, format values for cards, and read the learner's variables.
+
+The `read_*` and `parse_*` functions accept a value as a person types it, or as psql, a driver or the AWS CLI prints
+it. They never guess: for an ambiguous value, they raise a `Mistake` that shows the value and the expected form.
+"""
 
 from __future__ import annotations
 
@@ -15,24 +21,29 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, need
 from aurora_lab.course.region_view import Document, RegionView, SqlError
 
-DRILL = "drill"
-"""The database of the newest `%%drill`."""
-ON_ITS_WAY = timedelta(seconds=0.5)
-"""A program that does several things at once may end between two of them."""
+DRILL_DATABASE = "drill"
+"""The database of the latest `%%drill`."""
+IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
+"""Gaps are ignored for this long before the last write: a concurrent program may be stopped with writes in flight."""
+
+NUMBER_PATTERN = re.compile(r"[-+]?(\d{1,3}(,\d{3})+|[\d_]+|(?=\.\d))(\.\d*)?(e[-+]?\d+)?", re.IGNORECASE)
+SECONDS_UNIT, MINUTES_UNIT = "s|secs?|seconds?", "mins?|minutes?"
+MAX_VALUE_CHARS = 100
+"""A card truncates a variable's value to this length."""
 
 
-def cluster_of(region: RegionView, name: str, explanation: str = "") -> Document:
-    """A cluster that is there. Raises Mistake `no-cluster`, `renamed`."""
+def require_cluster(region: RegionView, name: str, explanation: str = "") -> Document:
+    """Return the cluster. Raise Mistake `no-cluster` or `renamed` if none has this name."""
     cluster = region.cluster(name)
     if cluster is not None:
         return cluster
-    if new := region.find_renamed_cluster(name):
+    if new_name := region.find_renamed_cluster(name):
         raise Mistake(
             "renamed",
-            f"The cluster `{name}` is called `{new}` now.",
+            f"The cluster `{name}` is called `{new_name}` now.",
             f"The cluster `{name}`: this exercise looks for it by that name.",
             "Don't create another one. To work on this exercise, give the cluster its name back: "
-            f'`rds.modify_db_cluster(DBClusterIdentifier="{new}", NewDBClusterIdentifier="{name}", '
+            f'`rds.modify_db_cluster(DBClusterIdentifier="{new_name}", NewDBClusterIdentifier="{name}", '
             "ApplyImmediately=True)`.",
         )
     raise Mistake(
@@ -43,8 +54,8 @@ def cluster_of(region: RegionView, name: str, explanation: str = "") -> Document
     )
 
 
-def available(cluster: Document) -> Document:
-    """The same cluster. Raises Mistake `not-available` where something is being done to it."""
+def require_available(cluster: Document) -> Document:
+    """Return the cluster unchanged. Raise Mistake `not-available` unless its status is "available"."""
     if cluster["Status"] != "available":
         raise Mistake(
             "not-available",
@@ -55,10 +66,10 @@ def available(cluster: Document) -> Document:
     return cluster
 
 
-def writer_of(cluster: Document) -> str:
-    """The instance that writes. Raises Mistake `not-available`, `no-instance`."""
-    # A cluster that's still being restored needs an instance all the same.
-    members = cluster["DBClusterMembers"] and available(cluster)["DBClusterMembers"]
+def require_writer(cluster: Document) -> str:
+    """Return the identifier of the cluster's writer. Raise Mistake `not-available` or `no-instance`."""
+    # Report a cluster without instances as `no-instance`, even while it is still being restored.
+    members = cluster["DBClusterMembers"] and require_available(cluster)["DBClusterMembers"]
     for member in members:
         if member["IsClusterWriter"]:
             return str(member["DBInstanceIdentifier"])
@@ -70,11 +81,11 @@ def writer_of(cluster: Document) -> str:
     )
 
 
-def running_writer(region: RegionView, cluster: Document) -> str:
-    """The instance that writes, and runs. Raises Mistake `not-available`, `no-instance`."""
-    writer = writer_of(cluster)
-    found = region.instance(writer)
-    status = found["DBInstanceStatus"] if found else "gone"
+def require_available_writer(region: RegionView, cluster: Document) -> str:
+    """Return the writer's identifier if that instance is available. Raise Mistake `not-available` or `no-instance`."""
+    writer = require_writer(cluster)
+    instance = region.instance(writer)
+    status = instance["DBInstanceStatus"] if instance else "gone"
     if status != "available":
         raise Mistake(
             "not-available",
@@ -86,10 +97,10 @@ def running_writer(region: RegionView, cluster: Document) -> str:
     return writer
 
 
-def rows_of(
+def query_instance(
     region: RegionView, instance: str, database: str, query: str, *parameters: Any
 ) -> list[tuple[Any, ...]]:
-    """Rows of a query on an instance. Raises Mistake `no-table` where the lesson's tables are not there."""
+    """Run a query on an instance and return its rows. Raise Mistake `no-table` if the table or database is missing."""
     try:
         return region.sql(instance, query, *parameters, database=database)
     except SqlError as error:
@@ -103,130 +114,140 @@ def rows_of(
         ) from error
 
 
-def led_to(region: RegionView, host: str, since: datetime | None = None) -> Counter[str]:
-    """How many connections to a host name the router led to each instance, since a moment."""
-    return Counter(item.instance for item in region.connections(host) if since is None or item.at >= since)
+def count_connections(region: RegionView, host: str, since: datetime | None = None) -> Counter[str]:
+    """Count the connections to `host` by the instance that the router forwarded them to."""
+    return Counter(
+        connection.instance
+        for connection in region.connections(host)
+        if since is None or connection.at >= since
+    )
 
 
-def names(found: Iterable[str]) -> str:
-    """Names as a sentence has them."""
-    return ", ".join(sorted(found)) or "none"
+def format_names(names: Iterable[str]) -> str:
+    """Return the names sorted and separated by commas, or "none"."""
+    return ", ".join(sorted(names)) or "none"
 
 
-def tally(count: Counter[str]) -> str:
-    """What was counted, as a sentence has it."""
-    return ", ".join(f"{many} × {name}" for name, many in sorted(count.items())) or "nothing"
+def format_counts(counts: Counter[str]) -> str:
+    """Return the counts as in "2 × a, 1 × b", or "nothing"."""
+    return ", ".join(f"{count} × {name}" for name, count in sorted(counts.items())) or "nothing"
 
 
-def moment(seconds: Any) -> datetime:
-    """A moment that a database gave as seconds since 1970."""
+def from_epoch(seconds: Any) -> datetime:
+    """Convert seconds since the epoch to an aware datetime in the local time zone."""
     return datetime.fromtimestamp(float(seconds)).astimezone()
 
 
-def deleted_at(region: RegionView, *instances: str) -> datetime | None:
-    """When the last of these instances was gone, by the event log; None where none ever was."""
-    moments = [
+def last_deleted_at(region: RegionView, *instances: str) -> datetime | None:
+    """Return the time of the latest deletion event of these instances, or None if there is none."""
+    deletion_times = [
         event["Date"]
         for name in instances
         for event in region.events(name, "db-instance")
         if event["Message"] == "DB instance deleted."
     ]
-    return max(moments, default=None)
+    return max(deletion_times, default=None)
 
 
-def deleted_cluster(region: RegionView, name: str) -> bool:
-    """Whether there was a cluster of this name, by the event log, and it was deleted."""
+def was_cluster_deleted(region: RegionView, name: str) -> bool:
+    """Return whether the event log records the deletion of a cluster with this name."""
     return any(event["Message"].startswith("DB cluster deleted") for event in region.events(name))
 
 
-def each_time(ask: Callable[[str], list[tuple[Any, ...]]], count: str) -> str:
-    """How often a function held while its connections broke, as a sentence. Empty if an earlier notebook didn't try.
+def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query: str) -> str:
+    """Verify that each trial with a randomly broken connection stored exactly one row.
 
-    `count` is a query for the rows of the trial `t`. Raises Mistake `not-each-time`.
+    Return a summary for the card, or "" for a notebook of an earlier release that ran no trials. `count_query` counts
+    the rows of the trial `t`. Raise Mistake `not-each-time` if a trial failed.
     """
-    if ask("select to_regclass('trials')::text") == [(None,)]:
+    if run_query("select to_regclass('trials')::text") == [(None,)]:
         return ""
-    found = ask(
-        f"select seed, ended is not null, ({count}) from trials t "
+    trials = run_query(
+        f"select seed, ended is not null, ({count_query}) from trials t "
         "where run = (select max(run) from trials) order by number"
     )
-    held, tried = (
-        sum(ended and rows == 1 for seed, ended, rows in found if seed),
-        sum(bool(row[0]) for row in found),
+    passed, attempted = (
+        sum(ended and row_count == 1 for seed, ended, row_count in trials if seed),
+        sum(bool(row[0]) for row in trials),
     )
-    for seed, ended, rows in found:
-        if not ended or rows != 1:
+    for seed, ended, row_count in trials:
+        if not ended or row_count != 1:
             raise Mistake(
                 "not-each-time",
-                f"Connections broke at random moments, and {held} of {tried} trials held. "
-                f"Seed {seed} {f'left {rows} rows' if ended else 'never ended'}: see `lab.replay({seed})`.",
+                f"Connections broke at random moments, and {passed} of {attempted} trials held. "
+                f"Seed {seed} {f'left {row_count} rows' if ended else 'never ended'}: see `lab.replay({seed})`.",
                 "One row each time, wherever the connection breaks.",
                 "After an error, nobody knows whether the row is there. Send it again until there's an answer, in a "
                 "way that never stores it twice.",
             )
-    return f"It held {held} of {held} times when a connection broke at a random moment." if held else ""
+    return f"It held {passed} of {passed} times when a connection broke at a random moment." if passed else ""
 
 
-def through_the_drill(region: RegionView, first_line: str, table: str) -> Passed:
-    """The program that came through this `%%drill` last stored each number in the table once, up to its end.
+def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
+    """Verify that the program of the latest `%%drill` stored each number in `table` exactly once.
 
-    Raises Mistake `no-drill`, `never-wrote`, `no-numbers`, `stopped`, `missing`, `twice`, `not-each-time`.
+    Raise Mistake `no-drill`, `never-wrote`, `no-numbers`, `stopped`, `missing`, `twice` or `not-each-time`.
     """
-    _, name, *_ = first_line.split()
-    found = _written(region, first_line, table)
-    (first, *_), (last, *_) = found[0], found[-1]
-    moved = [
+    _, cluster_name, *_ = first_line.split()
+    writes = _read_drill_writes(region, first_line, table)
+    (first_at, *_), (last_at, *_) = writes[0], writes[-1]
+    failover_times = [
         event["Date"]
-        for event in region.events(name)
-        if event["Message"].startswith("Completed failover") and event["Date"] > first
+        for event in region.events(cluster_name)
+        if event["Message"].startswith("Completed failover") and event["Date"] > first_at
     ]
-    after = sum(at > moved[0] for at, _, _ in found) if moved else 0
-    if not after:
+    writes_after_failover = sum(at > failover_times[0] for at, _, _ in writes) if failover_times else 0
+    if not writes_after_failover:
         raise Mistake(
             "stopped",
-            f"The program wrote to `{table}` {len(found)} times, and nothing after the "
-            f"{'failover' if moved else 'first incident'}.",
+            f"The program wrote to `{table}` {len(writes)} times, and nothing after the "
+            f"{'failover' if failover_times else 'first incident'}.",
             "It goes on.",
         )
-    stored: Counter[int] = Counter()
-    for _, operation, number in found:
-        stored[number] += {"INSERT": 1, "DELETE": -1}.get(operation, 0)
-    until = max((number for at, _, number in found if at < last - ON_ITS_WAY), default=0)
-    missing = [number for number in range(min(stored), until) if stored[number] < 1]
-    twice = [number for number, count in stored.items() if count > 1]
-    seen = f"The program wrote to `{table}` {len(found)} times, {after} of them after the failover."
+    row_counts: Counter[int] = Counter()
+    for _, operation, number in writes:
+        row_counts[number] += {"INSERT": 1, "DELETE": -1}.get(operation, 0)
+    last_required = max((number for at, _, number in writes if at < last_at - IN_FLIGHT_WINDOW), default=0)
+    missing = [number for number in range(min(row_counts), last_required) if row_counts[number] < 1]
+    twice = [number for number, count in row_counts.items() if count > 1]
+    seen = f"The program wrote to `{table}` {len(writes)} times, {writes_after_failover} of them after the failover."
     if missing:
         raise Mistake("missing", f"{seen} Number {missing[0]} isn't there.", "Each number, once.")
     if twice:
         raise Mistake("twice", f"{seen} Number {twice[0]} is there twice.", "Each number, once.")
-    if unlucky := _stopped_by(region, name):
+    if failed_seed := _find_failed_seed(region, cluster_name):
         raise Mistake(
             "not-each-time",
-            f"{seen} Then connections broke at random moments, and seed {unlucky} was too much for it: see "
-            f"`lab.replay({unlucky})`.",
+            f"{seen} Then connections broke at random moments, and seed {failed_seed} was too much for it: see "
+            f"`lab.replay({failed_seed})`.",
             "It goes on, wherever a connection breaks.",
             "After an error, the next try can fail, too. Keep trying until there's an answer.",
         )
     return Passed(f"{seen} Each number is there once.")
 
 
-def _stopped_by(region: RegionView, name: str) -> int | None:
-    """The seed of the random cut that the program of the newest drill didn't get over, or None."""
-    writer = running_writer(region, cluster_of(region, name))
-    if region.sql(writer, "select to_regclass('trials')::text", database=DRILL) == [(None,)]:
-        return None  # a drill without such cuts
-    found = region.sql(writer, "select min(seed) from trials where ended is null", database=DRILL)
-    return None if found[0][0] is None else int(found[0][0])
+def _find_failed_seed(region: RegionView, cluster_name: str) -> int | None:
+    """Return the seed of a random connection cut that the latest drill's program didn't survive, or None."""
+    writer = require_available_writer(region, require_cluster(region, cluster_name))
+    if region.sql(writer, "select to_regclass('trials')::text", database=DRILL_DATABASE) == [(None,)]:
+        return None  # this drill had no random cuts
+    rows = region.sql(writer, "select min(seed) from trials where ended is null", database=DRILL_DATABASE)
+    return None if rows[0][0] is None else int(rows[0][0])
 
 
-def _written(region: RegionView, first_line: str, table: str) -> list[tuple[datetime, str, int]]:
-    """When the program wrote, what it did, and to which number. Raises Mistake."""
-    _, name, *incidents = first_line.split()
-    notes = "_".join(["notes", *incidents]).replace("-", "_")
+def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[tuple[datetime, str, int]]:
+    """Return (time, operation, number) for each write of the drill's program to `table`. Raise Mistake."""
+    _, cluster_name, *incidents = first_line.split()
+    audit_table = "_".join(["notes", *incidents]).replace("-", "_")
     query = f"""select extract(epoch from at)::float8, operation, coalesce(after, before) ->> 'number'
-      from {notes} where place = %s order by at"""
+      from {audit_table} where place = %s order by at"""
     try:
-        found = region.sql(running_writer(region, cluster_of(region, name)), query, table, database=DRILL)
+        rows = region.sql(
+            require_available_writer(region, require_cluster(region, cluster_name)),
+            query,
+            table,
+            database=DRILL_DATABASE,
+        )
     except SqlError as error:
         if error.sqlstate not in ("42P01", "3D000"):
             raise
@@ -236,7 +257,7 @@ def _written(region: RegionView, first_line: str, table: str) -> list[tuple[date
             "Your program goes through this drill.",
             "Leave the first line of the answer cell as it was, and run the cell.",
         ) from error
-    if not found:
+    if not rows:
         raise Mistake(
             "never-wrote",
             f"The program stored nothing in a table `{table}`.",
@@ -244,7 +265,7 @@ def _written(region: RegionView, first_line: str, table: str) -> list[tuple[date
             "Read what your answer cell printed: the drill shows the program's last lines.",
         )
     try:
-        return [(moment(at), str(operation), int(number)) for at, operation, number in found]
+        return [(from_epoch(at), str(operation), int(number)) for at, operation, number in rows]
     except (TypeError, ValueError):
         raise Mistake(
             "no-numbers",
@@ -254,124 +275,144 @@ def _written(region: RegionView, first_line: str, table: str) -> list[tuple[date
         ) from None
 
 
-# Values as people type them, and as psql, a driver or the AWS CLI hands them over.
-#
-# What is meant is read. Where that would take a guess, the card shows the value, and says which form is expected.
-
-NUMBER = re.compile(r"[-+]?(\d{1,3}(,\d{3})+|[\d_]+|(?=\.\d))(\.\d*)?(e[-+]?\d+)?", re.IGNORECASE)
-IN_SECONDS, IN_MINUTES = "s|secs?|seconds?", "mins?|minutes?"
-SHOWN = 100
-"""Characters of a value that a card shows."""
-
-
-def number(evidence: Evidence, name: str, unit: str = "") -> float:
-    """A number that the notebook holds, with or without its `unit`, a pattern. Raises Mistake `not-a-number`."""
+def read_number(evidence: Evidence, name: str, unit: str = "") -> float:
+    """Read a variable as a number, optionally followed by `unit` (a regex). Raise Mistake `not-a-number`."""
     value = need(evidence, name)
-    found = re.fullmatch(rf"([\d.,]+) *(?:{unit})", str(alone(value)), re.IGNORECASE) if unit else None
-    return as_number(found[1] if found else value, name)
+    match = (
+        re.fullmatch(rf"([\d.,]+) *(?:{unit})", str(unwrap_singleton(value)), re.IGNORECASE) if unit else None
+    )
+    return parse_number(match[1] if match else value, name)
 
 
-def as_number(value: Any, name: str) -> float:
-    """A number as people write it, `"$1,234.50"` too, or alone in a row. Raises Mistake `not-a-number`."""
-    found = alone(value)
-    if isinstance(found, str):
-        found = re.sub(r"^(\$|USD)|(\$|USD|dollars)$", "", found).strip()
-        # "0,125" is no thousand, whatever "1,125" may be.
-        if NUMBER.fullmatch(found) and not found.startswith("0,"):
+def parse_number(value: Any, name: str) -> float:
+    """Parse a number such as `12`, `"$1,234.50"` or `[[12]]`. Raise Mistake `not-a-number`."""
+    scalar = unwrap_singleton(value)
+    if isinstance(scalar, str):
+        scalar = re.sub(r"^(\$|USD)|(\$|USD|dollars)$", "", scalar).strip()
+        # The comma in "1,125" can be a thousands separator, but the one in "0,125" can't.
+        if NUMBER_PATTERN.fullmatch(scalar) and not scalar.startswith("0,"):
             with suppress(ValueError):
-                return float(found.replace(",", ""))
-    elif isinstance(found, int) or (isinstance(found, float) and not math.isnan(found)):
+                return float(scalar.replace(",", ""))
+    elif isinstance(scalar, int) or (isinstance(scalar, float) and not math.isnan(scalar)):
         with suppress(OverflowError):
-            return float(found)
-    if not isinstance(found, str):
-        why = "Which one of these do you mean?" if found and isinstance(found, list | tuple | dict) else ""
-    elif re.fullmatch(r"-?\d+,\d+", found):
-        why = "Write it with a decimal point, not a comma."
-    elif re.fullmatch(r"\D{0,10}\d[\d.,]*\D{0,20}", found):
-        why = "Give the number alone, without a unit or other words."
-    else:
-        why = (
-            "Is there still a `...` in the answer cell?" if "..." in found else "That's text. Is it an error?"
+            return float(scalar)
+    if not isinstance(scalar, str):
+        explanation = (
+            "Which one of these do you mean?" if scalar and isinstance(scalar, list | tuple | dict) else ""
         )
-    raise Mistake("not-a-number", holds(name, value), "One number.", why)
+    elif re.fullmatch(r"-?\d+,\d+", scalar):
+        explanation = "Write it with a decimal point, not a comma."
+    elif re.fullmatch(r"\D{0,10}\d[\d.,]*\D{0,20}", scalar):
+        explanation = "Give the number alone, without a unit or other words."
+    else:
+        explanation = (
+            "Is there still a `...` in the answer cell?"
+            if "..." in scalar
+            else "That's text. Is it an error?"
+        )
+    raise Mistake("not-a-number", describe_variable(name, value), "One number.", explanation)
 
 
-def numbers(evidence: Evidence, name: str, count: int | None = None) -> list[float]:
-    """A list of numbers, of so many if `count` says so. Raises Mistake `not-numbers`, `not-a-number`."""
+def read_numbers(evidence: Evidence, name: str, count: int | None = None) -> list[float]:
+    """Read a variable as a list of numbers, of length `count` if given.
+
+    Raise Mistake `not-numbers` or `not-a-number`.
+    """
     value = need(evidence, name)
-    found = meant(value)
-    if isinstance(found, str):
-        found = re.split(r"[,;]?\s+|;", found) if re.search(r"[\s;]", found) else found.split(",")
-    if not isinstance(found, list | tuple):
-        found = [found]
-    if count not in (None, len(found)) or any(isinstance(alone(item), list | dict) for item in found):
-        raise Mistake("not-numbers", holds(name, value), f"A list of {f'{count} ' if count else ''}numbers.")
-    return [as_number(item, f"{name}[{place}]") for place, item in enumerate(found)]
+    items = decode_literal(value)
+    if isinstance(items, str):
+        items = re.split(r"[,;]?\s+|;", items) if re.search(r"[\s;]", items) else items.split(",")
+    if not isinstance(items, list | tuple):
+        items = [items]
+    if count not in (None, len(items)) or any(
+        isinstance(unwrap_singleton(item), list | dict) for item in items
+    ):
+        raise Mistake(
+            "not-numbers", describe_variable(name, value), f"A list of {f'{count} ' if count else ''}numbers."
+        )
+    return [parse_number(item, f"{name}[{index}]") for index, item in enumerate(items)]
 
 
-def word(evidence: Evidence, name: str) -> str:
-    """One name, code or other piece of text. Raises Mistake `not-text`."""
-    return as_word(need(evidence, name), name)
+def read_string(evidence: Evidence, name: str) -> str:
+    """Read a variable as one string, such as a name or a code. Raise Mistake `not-text`."""
+    return parse_string(need(evidence, name), name)
 
 
-def as_word(value: Any, name: str) -> str:
-    """Text without the quotes, blanks or row around it. Raises Mistake `not-text`."""
-    found = alone(value)
-    if not isinstance(found, str | int | float):
-        raise Mistake("not-text", holds(name, value), "One piece of text, in quotes.")
-    return str(found)
+def parse_string(value: Any, name: str) -> str:
+    """Return the value as a string, without surrounding quotes, whitespace or row. Raise Mistake `not-text`."""
+    scalar = unwrap_singleton(value)
+    if not isinstance(scalar, str | int | float):
+        raise Mistake("not-text", describe_variable(name, value), "One piece of text, in quotes.")
+    return str(scalar)
 
 
-def words(evidence: Evidence, name: str) -> list[str]:
-    """Names that have no blanks in them: in a list, in rows, or all in one string. Raises Mistake `not-names`."""
+def read_names(evidence: Evidence, name: str) -> list[str]:
+    """Read a variable as names without spaces, given as a list, as rows or in one string. Raise Mistake `not-names`."""
     value = need(evidence, name)
-    found = meant(value)
-    items = [alone(item) for item in found] if isinstance(found, list | tuple | dict) else [found]
+    decoded = decode_literal(value)
+    items = (
+        [unwrap_singleton(item) for item in decoded]
+        if isinstance(decoded, list | tuple | dict)
+        else [decoded]
+    )
     if not all(isinstance(item, str | int) for item in items):
-        raise Mistake("not-names", holds(name, value), "A list of names.")
-    return [each for item in items for each in re.split(r"[,;\s]+", str(item)) if each]
+        raise Mistake("not-names", describe_variable(name, value), "A list of names.")
+    return [token for item in items for token in re.split(r"[,;\s]+", str(item)) if token]
 
 
-def mapping(evidence: Evidence, name: str, *keys: str) -> dict[str, Any]:
-    """A dictionary that has these keys; a list of pairs will do. Raises Mistake `not-a-dictionary`."""
+def read_dict(evidence: Evidence, name: str, *keys: str) -> dict[str, Any]:
+    """Read a variable as a dictionary that has `keys`; a list of pairs is accepted.
+
+    Raise Mistake `not-a-dictionary`.
+    """
     value = need(evidence, name)
-    found = meant(value)
-    if isinstance(found, list) and all(isinstance(item, list | tuple) and len(item) == 2 for item in found):
-        found = {str(key): item for key, item in found}
+    decoded = decode_literal(value)
+    if isinstance(decoded, list) and all(
+        isinstance(item, list | tuple) and len(item) == 2 for item in decoded
+    ):
+        decoded = {str(key): item for key, item in decoded}
     expected = f"A dictionary with the keys {', '.join(map(repr, keys))}." if keys else "A dictionary."
-    if not isinstance(found, dict):
-        raise Mistake("not-a-dictionary", holds(name, value), expected)
-    if missing := [key for key in keys if key not in found]:
-        raise Mistake("not-a-dictionary", holds(name, value), expected, f"It has no key {missing[0]!r}.")
-    return {str(key): item for key, item in found.items()}
+    if not isinstance(decoded, dict):
+        raise Mistake("not-a-dictionary", describe_variable(name, value), expected)
+    if missing := [key for key in keys if key not in decoded]:
+        raise Mistake(
+            "not-a-dictionary", describe_variable(name, value), expected, f"It has no key {missing[0]!r}."
+        )
+    return {str(key): item for key, item in decoded.items()}
 
 
-def amounts(evidence: Evidence, name: str, *keys: str) -> dict[str, float]:
-    """A dictionary with a number for each of these keys. Raises Mistake `not-a-dictionary`, `not-a-number`."""
-    found = mapping(evidence, name, *keys)
-    return {key: as_number(found[key], f'{name}["{key}"]') for key in keys}
+def read_number_dict(evidence: Evidence, name: str, *keys: str) -> dict[str, float]:
+    """Read a variable as a dictionary with a number for each key.
+
+    Raise Mistake `not-a-dictionary` or `not-a-number`.
+    """
+    values = read_dict(evidence, name, *keys)
+    return {key: parse_number(values[key], f'{name}["{key}"]') for key in keys}
 
 
-def meant(value: Any) -> Any:
-    """The value, or what it spells: the AWS CLI prints JSON, which `!aws` hands over as a list of lines."""
-    lines = isinstance(value, list) and all(isinstance(line, str) for line in value)
-    text = "\n".join(value) if lines else value
+def decode_literal(value: Any) -> Any:
+    """Decode a value that is the text of a JSON or Python literal. Return other values as they are, strings stripped.
+
+    The text may be a list of lines, which is how `!aws` returns the JSON that the AWS CLI prints.
+    """
+    is_line_list = isinstance(value, list) and all(isinstance(line, str) for line in value)
+    text = "\n".join(value) if is_line_list else value
     if isinstance(text, str) and text.strip().startswith(("[", "{", "(", '"', "'")):
-        for read in (json.loads, ast.literal_eval):
+        for parse in (json.loads, ast.literal_eval):
             with suppress(ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
-                return json.loads(json.dumps(read(text.strip())))
+                return json.loads(json.dumps(parse(text.strip())))
     return value.strip() if isinstance(value, str) else value
 
 
-def alone(value: Any) -> Any:
-    """What is meant, out of the list, row or dictionary in which it is the only thing."""
-    value = meant(value)
+def unwrap_singleton(value: Any) -> Any:
+    """Decode the value, and unwrap it from any lists, tuples or dictionaries that have only one item."""
+    value = decode_literal(value)
     while isinstance(value, list | tuple | dict) and len(value) == 1:
-        value = meant(next(iter(value.values() if isinstance(value, dict) else value)))
+        value = decode_literal(next(iter(value.values() if isinstance(value, dict) else value)))
     return value
 
 
-def holds(name: str, value: Any) -> str:
-    """What a card says that it saw in a variable."""
-    shown = repr(value)
-    return f"`{name}` holds {shown[:SHOWN]}{' …' if len(shown) > SHOWN else '.'}"
+def describe_variable(name: str, value: Any) -> str:
+    """Return the sentence with which a card shows a variable's value."""
+    text = repr(value)
+    return f"`{name}` holds {text[:MAX_VALUE_CHARS]}{' …' if len(text) > MAX_VALUE_CHARS else '.'}"

@@ -3,7 +3,7 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import holds
+from ..looks import describe_variable
 
 ENGINE = "aurora-postgresql"
 
@@ -51,16 +51,16 @@ ENGINE = "aurora-postgresql"
     ),
 )
 def check_version(region: RegionView, evidence: Evidence) -> Passed:
-    """A version of Aurora PostgreSQL that the region offers."""
+    """`version` is a version of Aurora PostgreSQL that the region offers."""
     version = need(evidence, "version")
     offered = region.engine_versions(ENGINE)
     expected = f"A string: a version of {ENGINE} that the region offers."
     if isinstance(version, list):
-        raise Mistake("a-list", holds("version", version), expected)
+        raise Mistake("a-list", describe_variable("version", version), expected)
     if isinstance(version, dict):
         raise Mistake(
             "a-dictionary",
-            holds("version", version),
+            describe_variable("version", version),
             expected,
             'That\'s a dictionary. The cell above shows where the version is: in each item, under `"EngineVersion"`.',
         )

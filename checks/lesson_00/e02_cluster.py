@@ -1,21 +1,21 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
+from ..looks import require_cluster
 from .looks import CLUSTER, LOGIN
 
 ENGINE = "aurora-postgresql"
 
 
-def _cluster(name: str, user: str = "$PGUSER", more: str = "", engine: str = ENGINE) -> str:
+def _create_cluster_code(name: str, user: str = "$PGUSER", options: str = "", engine: str = ENGINE) -> str:
     return (
         f"!aws rds create-db-cluster --db-cluster-identifier {name} --engine {engine} \\\n"
-        f'  --master-username "{user}" --master-user-password "$PGPASSWORD" {more} --query DBCluster.Status\n'
+        f'  --master-username "{user}" --master-user-password "$PGPASSWORD" {options} --query DBCluster.Status\n'
         f"!aws rds wait db-cluster-available --db-cluster-identifier {name}\n"
     )
 
 
-def _no_cluster(name: str) -> str:
+def _delete_cluster_code(name: str) -> str:
     return f"""
 rds.delete_db_cluster(DBClusterIdentifier="{name}", SkipFinalSnapshot=True)
 rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
@@ -32,33 +32,34 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
     ],
     wrong={
         "no-cluster": Wrong(
-            _cluster("frist"),
+            _create_cluster_code("frist"),
             "If you created one with another name, delete it with `aws rds delete-db-cluster "
             "--skip-final-snapshot --db-cluster-identifier NAME`. Otherwise, run your answer cell and read the "
             "last line it prints.",
-            _no_cluster("frist"),
+            _delete_cluster_code("frist"),
         ),
         "other-engine": Wrong(
-            _cluster("first", engine="aurora-mysql"),
+            _create_cluster_code("first", engine="aurora-mysql"),
             "Aurora has two engines, and the next cells speak PostgreSQL. Delete the cluster with `aws rds "
             "delete-db-cluster --db-cluster-identifier first --skip-final-snapshot`, and create it again with "
             "`aurora-postgresql`.",
-            _no_cluster("first"),
+            _delete_cluster_code("first"),
         ),
         "other-user": Wrong(
-            _cluster("first", user="postgres"),
+            _create_cluster_code("first", user="postgres"),
             "You choose the master user when you create a cluster, and it can't be changed later. Delete the "
             "cluster with `aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot` and "
             "create it again.",
-            _no_cluster("first"),
+            _delete_cluster_code("first"),
         ),
         "protected": Wrong(
-            _cluster("first", more="--deletion-protection"),
+            _create_cluster_code("first", options="--deletion-protection"),
             "Deletion protection is a good habit for anything you want to keep. Here, turn it off: `aws rds "
             "modify-db-cluster --db-cluster-identifier first --no-deletion-protection`.",
             "!aws rds modify-db-cluster --db-cluster-identifier first --no-deletion-protection --query "
             "DBCluster.Status\n"
-            "!aws rds wait db-cluster-available --db-cluster-identifier first\n" + _no_cluster("first"),
+            "!aws rds wait db-cluster-available --db-cluster-identifier first\n"
+            + _delete_cluster_code("first"),
         ),
     },
     prediction=Prediction(
@@ -70,8 +71,8 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster, with the lesson's user."""
-    cluster = cluster_of(region, CLUSTER)
+    """The cluster exists with the lesson's engine and master user, and without deletion protection."""
+    cluster = require_cluster(region, CLUSTER)
     if cluster["Engine"] != ENGINE:
         raise Mistake("other-engine", f"The engine of `{CLUSTER}` is {cluster['Engine']}.", f"{ENGINE}.")
     if cluster["MasterUsername"] != LOGIN.user:

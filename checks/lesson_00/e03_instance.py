@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, INSTANCE, instances, the_instance, without
+from .looks import CLUSTER, INSTANCE, create_instances_code, delete_instances_code, require_instance
 
 
 @exercise(
@@ -16,21 +16,21 @@ from .looks import CLUSTER, INSTANCE, instances, the_instance, without
     ],
     wrong={
         "other-name": Wrong(
-            instances("first"),
+            create_instances_code("first"),
             "A cluster and its instances each have their own names. Later cells expect this one to be called "
             "first-1. Delete it with `rds.delete_db_instance`, wait with the waiter `db_instance_deleted`, and "
             "create it again. Keep the cluster.",
-            without("first"),
+            delete_instances_code("first"),
         ),
         "other-class": Wrong(
-            instances("first-1", size="db.r6g.large"),
+            create_instances_code("first-1", instance_class="db.r6g.large"),
             "The class determines memory, processors, and price. Delete the instance and create it again.",
-            without("first-1"),
+            delete_instances_code("first-1"),
         ),
         "one-too-many": Wrong(
-            instances("first-1", "first-2"),
+            create_instances_code("first-1", "first-2"),
             "One instance is enough for now: readers are for lesson 05. Keep `first-1`, and delete the rest.",
-            without("first-2", "first-1"),
+            delete_instances_code("first-2", "first-1"),
         ),
     },
     prediction=Prediction(
@@ -44,15 +44,15 @@ from .looks import CLUSTER, INSTANCE, instances, the_instance, without
     ),
 )
 def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
-    """One available instance of the class asked for, that answers by the writer endpoint."""
-    instance = the_instance(region)
+    """The cluster has exactly one instance, which is available and has the required class."""
+    instance = require_instance(region)
     if instance["DBInstanceClass"] != "db.t4g.medium":
         raise Mistake(
             "other-class",
             f"`{INSTANCE}` has the class {instance['DBInstanceClass']}.",
             "The class db.t4g.medium.",
         )
-    more = sorted(set(region.instances(CLUSTER)) - {INSTANCE})
-    if more:
-        raise Mistake("one-too-many", f"There is also {', '.join(more)}.", f"Just `{INSTANCE}`.")
+    extra_instances = sorted(set(region.instances(CLUSTER)) - {INSTANCE})
+    if extra_instances:
+        raise Mistake("one-too-many", f"There is also {', '.join(extra_instances)}.", f"Just `{INSTANCE}`.")
     return Passed(f"`{INSTANCE}` is available: your cluster can run SQL now.")

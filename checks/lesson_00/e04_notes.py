@@ -1,22 +1,21 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import cluster_of, names
-from .looks import CLUSTER, LOGIN, the_instance
+from ..looks import format_names, require_cluster
+from .looks import CLUSTER, LOGIN, require_instance
 
 MIN_NOTES = 3
-TEXTS = ("text", "character varying")
-"""`varchar` without a length is the same as `text`, and with one it still holds notes."""
-_TYPE = """select format_type(atttypid, null) from pg_attribute
+TEXT_TYPES = ("text", "character varying")
+"""`varchar` is accepted too: without a length it equals `text`, and with one it still holds notes."""
+_COLUMN_TYPE_QUERY = """select format_type(atttypid, null) from pg_attribute
   where attrelid = 'notes'::regclass and attname = 'note'"""
-_TABLES = "select tablename::text from pg_tables where schemaname = 'public'"
+_TABLES_QUERY = "select tablename::text from pg_tables where schemaname = 'public'"
+
+_INSERT_THREE_NOTES = "insert into notes values ('one'), ('two'), ('three');"
 
 
-def _psql(sql: str, options: str = "") -> str:
+def _psql_code(sql: str, options: str = "") -> str:
     return f"%%bash\npsql -q -h \"$WRITER\" {options} <<'SQL'\n{sql}\nSQL\n"
-
-
-_THREE = "insert into notes values ('one'), ('two'), ('three');"
 
 
 @exercise(
@@ -34,31 +33,31 @@ _THREE = "insert into notes values ('one'), ('two'), ('three');"
     ],
     wrong={
         "no-table": Wrong(
-            _psql("begin;\ncreate table notes (note text);\n" + _THREE),
+            _psql_code("begin;\ncreate table notes (note text);\n" + _INSERT_THREE_NOTES),
             "Did psql print an error? With several statements in one `-c`, an error in one undoes all of them. Or "
             "did you write `begin` and no `commit`? Then the table disappeared when psql exited, just like `lost?` "
             "above. If it has another name, rename it: `alter table OLD rename to notes`.",
         ),
         "other-column": Wrong(
-            _psql("create table notes (text text);\n" + _THREE),
+            _psql_code("create table notes (text text);\n" + _INSERT_THREE_NOTES),
             "Rename it: `alter table notes rename column OLD to note`.",
-            _psql("drop table notes;"),
+            _psql_code("drop table notes;"),
         ),
         "other-type": Wrong(
-            _psql("create table notes (note integer);\ninsert into notes values (1), (2), (3);"),
+            _psql_code("create table notes (note integer);\ninsert into notes values (1), (2), (3);"),
             "Turn the column into text: `alter table notes alter column note type text`.",
-            _psql("drop table notes;"),
+            _psql_code("drop table notes;"),
         ),
         "empty": Wrong(
-            _psql("create table notes (note text);\nbegin;\n" + _THREE),
+            _psql_code("create table notes (note text);\nbegin;\n" + _INSERT_THREE_NOTES),
             "Did psql print an error? In SQL, text goes between single quotes. Or did you write `begin` but no "
             "`commit`? Then PostgreSQL rolled the rows back when psql exited, just like `lost?` above.",
-            _psql("drop table notes;"),
+            _psql_code("drop table notes;"),
         ),
         "too-few": Wrong(
-            _psql("create table notes (note text);\ninsert into notes values ('one');"),
+            _psql_code("create table notes (note text);\ninsert into notes values ('one');"),
             "One `insert` can add several rows: `values ('...'), ('...'), ('...')`.",
-            _psql("drop table notes;"),
+            _psql_code("drop table notes;"),
         ),
     },
     prediction=Prediction(
@@ -71,12 +70,12 @@ _THREE = "insert into notes values ('one'), ('two'), ('three');"
     ),
 )
 def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
-    """Three committed rows in the table."""
-    cluster = cluster_of(region, CLUSTER)
-    the_instance(region)
+    """The table `notes` has at least three committed rows with text."""
+    cluster = require_cluster(region, CLUSTER)
+    require_instance(region)
     try:
         rows = region.query(cluster["Endpoint"], "select note::text from notes", LOGIN)
-        ((kind,),) = region.query(cluster["Endpoint"], _TYPE, LOGIN)
+        ((column_type,),) = region.query(cluster["Endpoint"], _COLUMN_TYPE_QUERY, LOGIN)
     except SqlError as error:
         if "password authentication failed" in str(error):  # a refused connection has no SQLSTATE
             raise Mistake(
@@ -92,14 +91,14 @@ def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
             ) from error
         if error.sqlstate != "42P01":
             raise
-        tables = [name for (name,) in region.query(cluster["Endpoint"], _TABLES, LOGIN)]
+        tables = [name for (name,) in region.query(cluster["Endpoint"], _TABLES_QUERY, LOGIN)]
         raise Mistake(
             "no-table",
-            f"The database {LOGIN.database} has no table `notes`. Its tables: {names(tables)}.",
+            f"The database {LOGIN.database} has no table `notes`. Its tables: {format_names(tables)}.",
             "A table `notes` in it.",
         ) from error
-    if kind not in TEXTS:
-        raise Mistake("other-type", f"The column `note` has the type {kind}.", "The type `text`.")
+    if column_type not in TEXT_TYPES:
+        raise Mistake("other-type", f"The column `note` has the type {column_type}.", "The type `text`.")
     notes = [row for row in rows if row[0]]
     if len(notes) < min(len(rows), MIN_NOTES):
         raise Mistake(

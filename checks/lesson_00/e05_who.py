@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, holds, writer_of
+from ..looks import describe_variable, require_cluster, require_writer
 from .looks import CLUSTER
 
 
@@ -38,26 +38,26 @@ from .looks import CLUSTER
         "call the function that says which instance you're connected to. What does it say?",
     ),
 )
-def check_who(region: RegionView, evidence: Evidence) -> Passed:
-    """What the instance calls itself."""
-    cluster = cluster_of(region, CLUSTER)
+def check_instance_identifier(region: RegionView, evidence: Evidence) -> Passed:
+    """`who` holds the identifier of the instance behind the writer endpoint."""
+    cluster = require_cluster(region, CLUSTER)
     match evidence.get("who"):
-        case [[str(name)]]:  # a driver's rows
+        case [[str(name)]]:  # rows as a driver returns them
             lines = [name]
         case _:
             lines = need_lines(evidence, "who")
     expected = "One line: the name that the function returns."
-    if lines == [writer := writer_of(cluster)]:
+    if lines == [writer := require_writer(cluster)]:
         return Passed(f"{writer} answered, through the writer endpoint.")
     if lines == [CLUSTER]:
         raise Mistake("the-cluster", f"`who` is {CLUSTER}, which is the cluster.", expected)
     if lines == [cluster["Endpoint"]]:
         raise Mistake("the-host", "`who` is the host name that you connected to.", expected)
     if writer in lines and lines[0] == "aurora_db_instance_identifier":
-        raise Mistake("more-than-the-name", holds("who", " / ".join(lines)), expected)
+        raise Mistake("more-than-the-name", describe_variable("who", " / ".join(lines)), expected)
     raise Mistake(
         "something-else",
-        holds("who", " / ".join(lines)),
+        describe_variable("who", " / ".join(lines)),
         expected,
         "If that's an error, read what it says. Otherwise, does psql run the query, and does `who` keep only what "
         "the function returns?",

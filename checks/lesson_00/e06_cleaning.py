@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import CLUSTER, INSTANCE, instances, without
+from ..looks import format_names
+from .looks import CLUSTER, INSTANCE, create_instances_code, delete_instances_code
 
 
 @exercise(
@@ -23,10 +23,10 @@ from .looks import CLUSTER, INSTANCE, instances, without
             "answer tries to, did it end with an error?",
         ),
         "cluster-left": Wrong(
-            without("first-1"),
+            delete_instances_code("first-1"),
             "A cluster with no instances costs less, but it's still there, and so is its data. Delete it, too. "
             "Did the call fail with an error about a final snapshot? Pass `SkipFinalSnapshot=True`.",
-            instances("first-1"),
+            create_instances_code("first-1"),
         ),
         "stopped": Wrong(
             'rds.stop_db_cluster(DBClusterIdentifier="first")\n'
@@ -46,8 +46,8 @@ from .looks import CLUSTER, INSTANCE, instances, without
         ask="What's the most expensive thing you've ever deleted by accident? Would a refusal have helped?",
     ),
 )
-def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
-    """Nothing is left of what was once there."""
+def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
+    """The instance and the cluster were created, and both have been deleted."""
     cluster = region.cluster(CLUSTER)
     if cluster is None:
         if not region.events(CLUSTER):
@@ -78,19 +78,19 @@ def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
             "It is gone.",
             "That takes a moment. Wait, then check again.",
         )
-    left = region.instances(CLUSTER)
-    if left and {item["DBInstanceStatus"] for item in left.values()} == {"deleting"}:
+    remaining = region.instances(CLUSTER)
+    if remaining and {instance["DBInstanceStatus"] for instance in remaining.values()} == {"deleting"}:
         raise Pending(
             "not-gone-yet",
-            f"Still being deleted: `{names(left)}`.",
+            f"Still being deleted: `{format_names(remaining)}`.",
             "Neither the instance nor the cluster.",
             "Wait until it's gone, and then delete the cluster. The region won't delete a cluster that has "
             "an instance.",
         )
-    if left:
+    if remaining:
         raise Mistake(
             "instance-left",
-            f"Still there, in `{CLUSTER}`: `{', '.join(sorted(left))}`.",
+            f"Still there, in `{CLUSTER}`: `{', '.join(sorted(remaining))}`.",
             "Neither the instance nor the cluster.",
         )
     if cluster["DeletionProtection"]:

@@ -1,39 +1,41 @@
+"""Shared by the checks of lesson 00: names, lookups, and notebook code for wrong answers."""
+
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, Login, RegionView
 
-from ..looks import cluster_of
+from ..looks import require_cluster
 
 CLUSTER = "first"
 INSTANCE = "first-1"
 LOGIN = Login("me", "first-steps-1", "postgres")
 
 
-def the_instance(region: RegionView) -> Document:
-    """The lesson's instance, available. Raises Mistake."""
-    cluster_of(region, CLUSTER)
-    found = region.instances(CLUSTER)
-    if INSTANCE not in found and (other := region.instance(INSTANCE)):
+def require_instance(region: RegionView) -> Document:
+    """Return the lesson's instance. Raise Mistake unless it is in the cluster and available."""
+    require_cluster(region, CLUSTER)
+    instances = region.instances(CLUSTER)
+    if INSTANCE not in instances and (other_instance := region.instance(INSTANCE)):
         raise Mistake(
             "elsewhere",
-            f"`{INSTANCE}` belongs to {other.get('DBClusterIdentifier') or 'no cluster'}.",
+            f"`{INSTANCE}` belongs to {other_instance.get('DBClusterIdentifier') or 'no cluster'}.",
             f"It belongs to `{CLUSTER}`.",
             f'An instance can\'t move. Delete it, and create it again with `DBClusterIdentifier="{CLUSTER}"` and '
             "the engine `aurora-postgresql`.",
         )
-    if not found:
+    if not instances:
         raise Mistake(
             "no-instance",
             f"`{CLUSTER}` has no DB instance.",
             f"The DB instance `{INSTANCE}` in it.",
             "Run your answer to 00.3. If it ends with an error, read the message.",
         )
-    if INSTANCE not in found:
+    if INSTANCE not in instances:
         raise Mistake(
             "other-name",
-            f"The instances of `{CLUSTER}`: {', '.join(sorted(found))}.",
+            f"The instances of `{CLUSTER}`: {', '.join(sorted(instances))}.",
             f"An instance named `{INSTANCE}`.",
         )
-    instance = found[INSTANCE]
+    instance = instances[INSTANCE]
     if instance["DBInstanceStatus"] != "available":
         raise Mistake(
             "not-available",
@@ -46,24 +48,21 @@ def the_instance(region: RegionView) -> Document:
     return instance
 
 
-# What wrong answers are made of.
-
-
-def instances(*names: str, size: str = "db.t4g.medium") -> str:
+def create_instances_code(*names: str, instance_class: str = "db.t4g.medium") -> str:
     return f"""
 for name in {names!r}:
     rds.create_db_instance(
         DBInstanceIdentifier=name,
         DBClusterIdentifier="first",
         Engine="aurora-postgresql",
-        DBInstanceClass="{size}",
+        DBInstanceClass="{instance_class}",
     )
 for name in {names!r}:
     rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
 """
 
 
-def without(*names: str) -> str:
+def delete_instances_code(*names: str) -> str:
     return f"""
 for name in {names!r}:
     rds.delete_db_instance(DBInstanceIdentifier=name)

@@ -1,18 +1,20 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import cluster_of, names, running_writer
-from .looks import CLUSTER, LOGIN, psql
+from ..looks import format_names, require_available_writer, require_cluster
+from .looks import CLUSTER, LOGIN, psql_code
 
 CUSTOMERS = {"Ada", "Grace"}
 
-_TABLE = "create table customers (id integer generated always as identity primary key, name varchar(40));"
-_ROWS = "insert into customers (name) values ('Ada'), ('Grace');"
-_NO_CUSTOMERS = psql("drop table customers")
+_CREATE_CUSTOMERS = (
+    "create table customers (id integer generated always as identity primary key, name varchar(40));"
+)
+_INSERT_CUSTOMERS = "insert into customers (name) values ('Ada'), ('Grace');"
+_DROP_CUSTOMERS = psql_code("drop table customers")
 
 
-def _script(text: str) -> str:
-    return f'os.environ["SCRIPT"] = """{text}"""\n!psql -h "$WRITER" -c "$SCRIPT"\n'
+def _run_script_code(script: str) -> str:
+    return f'os.environ["SCRIPT"] = """{script}"""\n!psql -h "$WRITER" -c "$SCRIPT"\n'
 
 
 @exercise(
@@ -28,24 +30,24 @@ def _script(text: str) -> str:
     ],
     wrong={
         "no-table": Wrong(
-            _script(_TABLE + _ROWS.replace("customers", "`customers`")),
+            _run_script_code(_CREATE_CUSTOMERS + _INSERT_CUSTOMERS.replace("customers", "`customers`")),
             "Did one of the two statements still fail? `psql -c` sends both as one transaction, so if one fails, "
             "the other is rolled back, too.",
         ),
         "no-number-by-itself": Wrong(
-            _script(
+            _run_script_code(
                 "create table customers (id integer primary key, name varchar(40));"
                 "insert into customers values (1, 'Ada'), (2, 'Grace');"
             ),
             "You've entered the numbers by hand. MySQL's `auto_increment` did that automatically; in PostgreSQL, "
             "it's `generated always as identity`. Drop the table and create it again.",
-            _NO_CUSTOMERS,
+            _DROP_CUSTOMERS,
         ),
         "no-rows": Wrong(
-            _script(_TABLE),
+            _run_script_code(_CREATE_CUSTOMERS),
             "The table is right, but it's empty. The script's second statement is missing; remove its backticks, "
             "too.",
-            _NO_CUSTOMERS,
+            _DROP_CUSTOMERS,
         ),
     },
     prediction=Prediction(
@@ -60,9 +62,9 @@ def _script(text: str) -> str:
         "cluster do with it?",
     ),
 )
-def check_script_of_mysql(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table customers: its id comes by itself, and both rows are in it."""
-    writer = running_writer(region, cluster_of(region, CLUSTER))
+def check_ported_mysql_script(region: RegionView, _evidence: Evidence) -> Passed:
+    """The table `customers` generates its ids and has both rows."""
+    writer = require_available_writer(region, require_cluster(region, CLUSTER))
     query = (
         "select column_name, is_identity = 'YES' or column_default like 'nextval%%' from information_schema.columns "
         "where table_schema = 'public' and table_name = %s"
@@ -75,7 +77,9 @@ def check_script_of_mysql(region: RegionView, _evidence: Evidence) -> Passed:
             "A table `customers` in it.",
         )
     if not {"id", "name"} <= set(columns):
-        raise Mistake("other-columns", f"`customers` has {names(columns)}.", "The columns id and name.")
+        raise Mistake(
+            "other-columns", f"`customers` has {format_names(columns)}.", "The columns id and name."
+        )
     if not columns["id"]:
         raise Mistake(
             "no-number-by-itself",
@@ -83,12 +87,14 @@ def check_script_of_mysql(region: RegionView, _evidence: Evidence) -> Passed:
             "A column that PostgreSQL numbers automatically.",
         )
     try:
-        rows = region.query(cluster_of(region, CLUSTER)["Endpoint"], "select name from customers", LOGIN)
+        rows = region.query(require_cluster(region, CLUSTER)["Endpoint"], "select name from customers", LOGIN)
     except SqlError as error:
         raise Mistake(
             "not-readable", f"A new connection as {LOGIN.user} was refused: {error}.", "It can read."
         ) from error
-    there = {str(row[0]).strip() for row in rows}
-    if not there >= CUSTOMERS:
-        raise Mistake("no-rows", f"`customers` has: {names(there)}.", f"{names(CUSTOMERS)}.")
-    return Passed(f"`customers` numbers its rows automatically, and has {names(there)}.")
+    customers = {str(row[0]).strip() for row in rows}
+    if not customers >= CUSTOMERS:
+        raise Mistake(
+            "no-rows", f"`customers` has: {format_names(customers)}.", f"{format_names(CUSTOMERS)}."
+        )
+    return Passed(f"`customers` numbers its rows automatically, and has {format_names(customers)}.")

@@ -1,14 +1,16 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
-from .looks import CLUSTER, modify
+from ..looks import require_cluster
+from .looks import CLUSTER, modify_cluster_code
 
-DAYS = 7
-WINDOW = "mon:03:00-mon:04:00"
+RETENTION_DAYS = 7
+MAINTENANCE_WINDOW = "mon:03:00-mon:04:00"
 
-_MONDAYS = 'PreferredMaintenanceWindow="Mon:03:00-Mon:04:00"'
-_AS_BEFORE = modify('BackupRetentionPeriod=1, PreferredMaintenanceWindow="Sat:07:00-Sat:07:30"')
+_MONDAY_WINDOW = 'PreferredMaintenanceWindow="Mon:03:00-Mon:04:00"'
+_RESET_SETTINGS = modify_cluster_code(
+    'BackupRetentionPeriod=1, PreferredMaintenanceWindow="Sat:07:00-Sat:07:30"'
+)
 
 
 @exercise(
@@ -25,22 +27,22 @@ _AS_BEFORE = modify('BackupRetentionPeriod=1, PreferredMaintenanceWindow="Sat:07
     ],
     wrong={
         "still-one-day": Wrong(
-            modify(_MONDAYS),
+            modify_cluster_code(_MONDAY_WINDOW),
             "One day is the default [11.1]. Set `BackupRetentionPeriod`.",
-            _AS_BEFORE,
+            _RESET_SETTINGS,
         ),
         "other-days": Wrong(
-            modify(f"BackupRetentionPeriod=35, {_MONDAYS}"),
+            modify_cluster_code(f"BackupRetentionPeriod=35, {_MONDAY_WINDOW}"),
             "That isn't the number of days she asked for. Only the first day is free [8.36], and how far back "
             "she can go is her decision.",
-            _AS_BEFORE,
+            _RESET_SETTINGS,
         ),
         "other-window": Wrong(
-            modify("BackupRetentionPeriod=7"),
+            modify_cluster_code("BackupRetentionPeriod=7"),
             "The backups are what she wanted. But the maintenance window isn't Monday from 3 to 4 a.m. (UTC) "
             "yet: set `PreferredMaintenanceWindow`, too. (If the API says that two windows overlap, move "
             "`PreferredBackupWindow` out of the way.)",
-            _AS_BEFORE,
+            _RESET_SETTINGS,
         ),
     },
     prediction=Prediction(
@@ -55,16 +57,16 @@ _AS_BEFORE = modify('BackupRetentionPeriod=1, PreferredMaintenanceWindow="Sat:07
     ),
 )
 def check_settings(region: RegionView, _evidence: Evidence) -> Passed:
-    """Seven days of backups and a window on Mondays, as the API shows them."""
-    cluster = cluster_of(region, CLUSTER)
+    """The cluster keeps backups for seven days and has its maintenance window on Mondays."""
+    cluster = require_cluster(region, CLUSTER)
     days, window = cluster["BackupRetentionPeriod"], cluster["PreferredMaintenanceWindow"].lower()
-    kept = "1 day" if days == 1 else f"{days} days"
-    seen = f"`{CLUSTER}` keeps its backups for {kept}; its maintenance window is {window}."
-    expected = f"{DAYS} days, and {WINDOW}."
+    retention = "1 day" if days == 1 else f"{days} days"
+    seen = f"`{CLUSTER}` keeps its backups for {retention}; its maintenance window is {window}."
+    expected = f"{RETENTION_DAYS} days, and {MAINTENANCE_WINDOW}."
     if days == 1:
         raise Mistake("still-one-day", seen, expected)
-    if days != DAYS:
+    if days != RETENTION_DAYS:
         raise Mistake("other-days", seen, expected)
-    if window != WINDOW:
+    if window != MAINTENANCE_WINDOW:
         raise Mistake("other-window", seen, expected)
     return Passed(seen)

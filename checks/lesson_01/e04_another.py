@@ -1,12 +1,20 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, running_writer
-from .looks import CLUSTER, ENDED, FIRST, LAST, all_of, orders, told
+from ..looks import format_names, require_available_writer, require_cluster
+from .looks import (
+    CLUSTER,
+    DELETED_EVENT,
+    FIRST_ORDER,
+    LAST_ORDER,
+    event_times,
+    fetch_orders,
+    require_all_orders,
+)
 
-MADE = "DB instance created."
+CREATED_EVENT = "DB instance created."
 
-_AGAIN_BAKERY_1 = 'add("bakery-1", "us-west-2a")\n'
+_ADD_BAKERY_1 = 'add("bakery-1", "us-west-2a")\n'
 
 
 @exercise(
@@ -39,19 +47,19 @@ while bakery.ask("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
             'add("bakery-2", "us-west-2b")\nremove("bakery-1")\n',
             "So there was always an instance using the volume. Take the last one away: remove bakery-2, look at "
             "the map, and add it again.",
-            _AGAIN_BAKERY_1 + 'remove("bakery-2")\n',
+            _ADD_BAKERY_1 + 'remove("bakery-2")\n',
         ),
         "no-instance": Wrong(
             'remove("bakery-1")\n',
             "Take a moment to look at this: a cluster that holds 200 orders, and nothing that can read them. Now "
             "add bakery-2.",
-            _AGAIN_BAKERY_1,
+            _ADD_BAKERY_1,
         ),
         "other-az": Wrong(
             'remove("bakery-1")\nadd("bakery-2", "us-west-2c")\n',
             "Any AZ would work, because the volume is in all three. But the readers in 01.5 use the other two, "
             "so remove bakery-2 and add it in us-west-2b.",
-            'remove("bakery-2")\n' + _AGAIN_BAKERY_1,
+            'remove("bakery-2")\n' + _ADD_BAKERY_1,
         ),
     },
     prediction=Prediction(
@@ -64,34 +72,41 @@ while bakery.ask("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
         "orders now?",
     ),
 )
-def check_another(region: RegionView, _evidence: Evidence) -> Passed:
-    """bakery-2 writes, was made after bakery-1 was gone, and reads what bakery-1 took."""
-    cluster = cluster_of(region, CLUSTER)
-    found = region.instances(CLUSTER)
-    if "bakery-1" in found:
-        status = found["bakery-1"]["DBInstanceStatus"]
+def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passed:
+    """bakery-2 is the writer, was created after bakery-1 was deleted, and has the orders that bakery-1 took."""
+    cluster = require_cluster(region, CLUSTER)
+    instances = region.instances(CLUSTER)
+    if "bakery-1" in instances:
+        status = instances["bakery-1"]["DBInstanceStatus"]
         raise Mistake("still-there", f"`bakery-1` is still there ({status}).", "`bakery-2` alone.")
-    gone, made = told(region, "bakery-1", ENDED), told(region, "bakery-2", MADE)
-    if not found:
+    deletion_times, creation_times = (
+        event_times(region, "bakery-1", DELETED_EVENT),
+        event_times(region, "bakery-2", CREATED_EVENT),
+    )
+    if not instances:
         raise Mistake(
             "no-instance",
             "The cluster has no instance. Its volume is there, but nothing can read it.",
             "`bakery-2`, in us-west-2b.",
         )
-    if "bakery-2" not in found:
-        raise Mistake("other-name", f"The instances: {names(found)}.", "`bakery-2`, in us-west-2b.")
-    zone = found["bakery-2"]["AvailabilityZone"]
+    if "bakery-2" not in instances:
+        raise Mistake(
+            "other-name", f"The instances: {format_names(instances)}.", "`bakery-2`, in us-west-2b."
+        )
+    zone = instances["bakery-2"]["AvailabilityZone"]
     if zone != "us-west-2b":
         raise Mistake("other-az", f"`bakery-2` is in {zone}.", "It is in us-west-2b.")
-    writer = running_writer(region, cluster)
-    if gone and made and made[-1] < gone[-1]:
+    writer = require_available_writer(region, cluster)
+    if deletion_times and creation_times and creation_times[-1] < deletion_times[-1]:
         raise Mistake(
             "never-empty",
             "`bakery-2` was there before `bakery-1` was gone, so it took over.",
             "A cluster that had no instances at all for a moment.",
         )
-    stored = all_of(orders(region, writer, FIRST, LAST), FIRST, LAST)
-    taken = sorted({order.by for order in stored.values()})
+    orders = require_all_orders(
+        fetch_orders(region, writer, FIRST_ORDER, LAST_ORDER), FIRST_ORDER, LAST_ORDER
+    )
+    taken_by = sorted({order.taken_by for order in orders.values()})
     return Passed(
-        f"{writer} in {zone} shows {len(stored)} orders. They were taken by {names(taken)}, which is gone."
+        f"{writer} in {zone} shows {len(orders)} orders. They were taken by {format_names(taken_by)}, which is gone."
     )

@@ -1,14 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, running_writer
-from .looks import CLUSTER, LOGIN, READERS, count, number
+from ..looks import format_names, require_available_writer, require_cluster
+from .looks import CLUSTER, LOGIN, READER_ZONES, psql_capture_code, read_psql_number
 
 COPIES = 6
 
-_NODES = "select count(*) from aurora_lab_storage_nodes()"
-_READERS = 'add("bakery-3", "us-west-2c")\nadd("bakery-4", "us-west-2a")\n'
-_NO_READERS = 'remove("bakery-3")\nremove("bakery-4")\n'
+_COUNT_NODES_QUERY = "select count(*) from aurora_lab_storage_nodes()"
+_ADD_READERS = 'add("bakery-3", "us-west-2c")\nadd("bakery-4", "us-west-2a")\n'
+_REMOVE_READERS = 'remove("bakery-3")\nremove("bakery-4")\n'
 
 
 @exercise(
@@ -24,22 +24,24 @@ _NO_READERS = 'remove("bakery-3")\nremove("bakery-4")\n'
     ],
     wrong={
         "no-reader": Wrong(
-            count("before", _NODES) + count("after", _NODES),
+            psql_capture_code("before", _COUNT_NODES_QUERY) + psql_capture_code("after", _COUNT_NODES_QUERY),
             "Both counts are from a cluster with one instance. Add the two readers in between.",
         ),
         "one-reader": Wrong(
-            count("before", _NODES) + 'add("bakery-3", "us-west-2c")\n' + count("after", _NODES),
+            psql_capture_code("before", _COUNT_NODES_QUERY)
+            + 'add("bakery-3", "us-west-2c")\n'
+            + psql_capture_code("after", _COUNT_NODES_QUERY),
             "One reader would be enough to see it. But later exercises need the second one, so add bakery-4 and "
             "count again.",
             'remove("bakery-3")\n',
         ),
         "counted-instances": Wrong(
-            count("before", "select count(*) from aurora_replica_status()")
-            + _READERS
-            + count("after", "select count(*) from aurora_replica_status()"),
+            psql_capture_code("before", "select count(*) from aurora_replica_status()")
+            + _ADD_READERS
+            + psql_capture_code("after", "select count(*) from aurora_replica_status()"),
             "`aurora_replica_status()` has a row for each instance. The storage nodes are rows of "
             "`aurora_lab_storage_nodes()`.",
-            _NO_READERS,
+            _REMOVE_READERS,
         ),
     },
     variables=("before", "after"),
@@ -51,24 +53,26 @@ _NO_READERS = 'remove("bakery-3")\nremove("bakery-4")\n'
         ask="What would each new reader cost if it needed copies of its own?",
     ),
 )
-def check_copies(region: RegionView, evidence: Evidence) -> Passed:
-    """Two readers in two other AZs, six log copies all the same, and counted before and after."""
-    writer = running_writer(region, cluster_of(region, CLUSTER))
-    found = region.instances(CLUSTER)
-    readers = set(found) - {writer}
+def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
+    """Two readers were added in other AZs, and both counts of the storage nodes are six."""
+    writer = require_available_writer(region, require_cluster(region, CLUSTER))
+    instances = region.instances(CLUSTER)
+    readers = set(instances) - {writer}
     if not readers:
         raise Mistake("no-reader", f"`{writer}` is the only instance.", "Two readers as well.")
-    if readers != set(READERS):
-        kind = "one-reader" if readers < set(READERS) else "other-names"
-        raise Mistake(kind, f"The readers: {names(readers)}.", f"{names(READERS)}.")
-    zones = {name: found[name]["AvailabilityZone"] for name in READERS}
-    if zones != READERS:
+    if readers != set(READER_ZONES):
+        mistake_name = "one-reader" if readers < set(READER_ZONES) else "other-names"
+        raise Mistake(
+            mistake_name, f"The readers: {format_names(readers)}.", f"{format_names(READER_ZONES)}."
+        )
+    zones = {name: instances[name]["AvailabilityZone"] for name in READER_ZONES}
+    if zones != READER_ZONES:
         seen = ", ".join(f"{name} in {zone}" for name, zone in zones.items())
         raise Mistake("other-azs", f"{seen}.", "bakery-3 in us-west-2c, bakery-4 in us-west-2a.")
     nodes = region.sql(
         writer, "select availability_zone from aurora_lab_storage_nodes()", database=LOGIN.database
     )
-    before, after = number(evidence, "before"), number(evidence, "after")
+    before, after = read_psql_number(evidence, "before"), read_psql_number(evidence, "after")
     if (before, after) == (1, 3):
         raise Mistake("counted-instances", "`before` is 1 and `after` is 3.", "The number of log copies.")
     if (before, after) != (COPIES, len(nodes)):
@@ -79,5 +83,5 @@ def check_copies(region: RegionView, evidence: Evidence) -> Passed:
             "Count the rows of `aurora_lab_storage_nodes()`: each is a copy. Several copies can share an AZ.",
         )
     return Passed(
-        f"{len(nodes)} copies in {len({zone for (zone,) in nodes})} AZs, with one instance and with {len(found)}."
+        f"{len(nodes)} copies in {len({zone for (zone,) in nodes})} AZs, with one instance and with {len(instances)}."
     )

@@ -3,15 +3,27 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import cluster_of, holds, led_to, names, running_writer, tally, word, words
-from .looks import CLUSTER, orders, psql, span
+from ..looks import (
+    count_connections,
+    describe_variable,
+    format_counts,
+    format_names,
+    read_names,
+    read_string,
+    require_available_writer,
+    require_cluster,
+)
+from .looks import CLUSTER, fetch_orders, psql_code, time_range
 
-SCRIPTS_ORDERS = (301, 330)
-GUESTS = 30
-RUN_IT = "Did the script stop early? Run its whole cell again, and read what it prints."
+ORDER_RANGE = (301, 330)
+READ_CONNECTIONS = 30
+RERUN_ADVICE = "Did the script stop early? Run its whole cell again, and read what it prints."
+
+_WRITER_HOST, _READER_HOST = 'os.environ["WRITER"]', 'os.environ["READER"]'
+_DELETE_ORDERS = psql_code("delete from orders where id between 301 and 330")
 
 
-def _spread(to_write: str, to_read: str) -> str:
+def _script_code(to_write: str, to_read: str) -> str:
     return f"""
 to_write, to_read = {to_write}, {to_read}
 TAKE = "insert into orders values (%s) on conflict do nothing"
@@ -27,10 +39,6 @@ for _ in range(30):
 """
 
 
-_W, _R = 'os.environ["WRITER"]', 'os.environ["READER"]'
-_NO_30 = psql("delete from orders where id between 301 and 330")
-
-
 @exercise(
     "01.6",
     "Fix his script",
@@ -43,38 +51,39 @@ _NO_30 = psql("delete from orders where id between 301 and 330")
     ],
     wrong={
         "some-refused": Wrong(
-            _spread('[item["Endpoint"]["Address"] for item in instances().values()]', _R),
+            _script_code('[item["Endpoint"]["Address"] for item in instances().values()]', _READER_HOST),
             "Readers rejected the orders that went to them, and his script swallows the errors. Only the writer "
             "takes orders, so send all of them to the writer endpoint.",
-            _NO_30,
+            _DELETE_ORDERS,
         ),
         "none-stored": Wrong(
-            _spread(f"[{_R}]", _R),
+            _script_code(f"[{_READER_HOST}]", _READER_HOST),
             "The reader endpoint leads to readers, and readers can't write. Send the orders to the writer endpoint.",
         ),
         "readers-this-time": Wrong(
-            _spread(f"[{_W}]", _R) + _spread(f"[{_R}]", _R),
+            _script_code(f"[{_WRITER_HOST}]", _READER_HOST) + _script_code(f"[{_READER_HOST}]", _READER_HOST),
             "This time, the readers refused every order: the reader endpoint leads to them, and they can't write. Send "
             "the orders to the writer endpoint.",
-            _NO_30,
+            _DELETE_ORDERS,
         ),
         "one-writer-by-name": Wrong(
-            _spread('[instances()["bakery-2"]["Endpoint"]["Address"]]', _R),
+            _script_code('[instances()["bakery-2"]["Endpoint"]["Address"]]', _READER_HOST),
             "An instance's own name always leads to that instance, even when it's gone or has become a reader. "
             "The writer endpoint always leads to the current writer. Run the script again with that.",
-            _NO_30,
+            _DELETE_ORDERS,
         ),
         "read-from-the-writer": Wrong(
-            _spread(f"[{_W}]", 'instances()["bakery-3"]["Endpoint"]["Address"]') + _spread(f"[{_W}]", _W),
+            _script_code(f"[{_WRITER_HOST}]", 'instances()["bakery-3"]["Endpoint"]["Address"]')
+            + _script_code(f"[{_WRITER_HOST}]", _WRITER_HOST),
             "The orders are safe, but the customers are still getting in the writer's way while two readers have "
             "nothing to do. Have the customers read through the reader endpoint.",
-            _NO_30,
+            _DELETE_ORDERS,
         ),
         "one-reader-by-name": Wrong(
-            _spread(f"[{_W}]", 'instances()["bakery-3"]["Endpoint"]["Address"]'),
+            _script_code(f"[{_WRITER_HOST}]", 'instances()["bakery-3"]["Endpoint"]["Address"]'),
             "An instance's own name always leads to that instance, even when it's gone or has become the writer. "
             "The reader endpoint leads to whatever readers there are.",
-            _NO_30,
+            _DELETE_ORDERS,
         ),
     },
     variables=("to_write", "to_read"),
@@ -89,31 +98,34 @@ _NO_30 = psql("delete from orders where id between 301 and 330")
         "in line. How many are stored?",
     ),
 )
-def check_script(region: RegionView, evidence: Evidence) -> Passed:
-    """All orders of the script are stored, and its guests were led to readers by the reader endpoint.
+def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
+    """The script stored all its orders, and its reads reached readers through the reader endpoint.
 
-    The orders may be those of an earlier run, so what counts is the names that the script has now, and how many
-    connections it has just made to them.
+    The orders may come from an earlier run, so this checks the host names that the script uses now and the number of
+    recent connections to them.
     """
-    cluster = cluster_of(region, CLUSTER)
-    to_write, to_read = words(evidence, "to_write"), word(evidence, "to_read")
+    cluster = require_cluster(region, CLUSTER)
+    to_write, to_read = read_names(evidence, "to_write"), read_string(evidence, "to_read")
     if isinstance(evidence["to_write"], str) or not isinstance(evidence["to_read"], str):
         raise Mistake(
             "not-a-list",
-            f"{holds('to_write', evidence['to_write'])} {holds('to_read', evidence['to_read'])}",
+            f"{describe_variable('to_write', evidence['to_write'])} "
+            f"{describe_variable('to_read', evidence['to_read'])}",
             "A list of host names, and a single host name.",
             "The script needs brackets around what `to_write` holds, and none around `to_read`.",
         )
-    writer = running_writer(region, cluster)
-    first, last = SCRIPTS_ORDERS
-    found = orders(region, writer, first, last)
-    if len(found) < last - first + 1:
-        kind = "none-stored" if not found else "some-refused"
+    writer = require_available_writer(region, cluster)
+    first, last = ORDER_RANGE
+    orders = fetch_orders(region, writer, first, last)
+    if len(orders) < last - first + 1:
+        mistake_name = "none-stored" if not orders else "some-refused"
         raise Mistake(
-            kind, f"Of orders {first} to {last}, {len(found)} are stored.", f"All {last - first + 1}."
+            mistake_name,
+            f"Of orders {first} to {last}, {len(orders)} are stored.",
+            f"All {last - first + 1}.",
         )
-    since = span(found)[0]
-    # The connection that brought the first order came before it.
+    since = time_range(orders)[0]
+    # The first order's connection was opened before `since`, so one connection fewer is expected below.
     hosts = {str(name).lower() for name in to_write}
     if hosts == {cluster["ReaderEndpoint"]}:
         raise Mistake(
@@ -124,52 +136,55 @@ def check_script(region: RegionView, evidence: Evidence) -> Passed:
     if hosts != {cluster["Endpoint"]}:
         raise Mistake(
             "one-writer-by-name",
-            f"All orders are stored, but the script sends them to {names(map(str, to_write))}.",
+            f"All orders are stored, but the script sends them to {format_names(map(str, to_write))}.",
             "Each order through the writer endpoint.",
         )
-    if (sent := led_to(region, cluster["Endpoint"], since).total()) < last - first:
+    if (writer_connections := count_connections(region, cluster["Endpoint"], since).total()) < last - first:
         raise Mistake(
             "not-run",
-            f"All orders are stored, but only {sent} connections came through the writer endpoint.",
+            f"All orders are stored, but only {writer_connections} connections came through the writer endpoint.",
             "Each order through the writer endpoint.",
-            RUN_IT,
+            RERUN_ADVICE,
         )
-    for_readers = {
-        item["Endpoint"]
-        for item in region.endpoints(CLUSTER)
-        if "READER" in (item["EndpointType"], item.get("CustomEndpointType"))
+    reader_endpoints = {
+        endpoint["Endpoint"]
+        for endpoint in region.endpoints(CLUSTER)
+        if "READER" in (endpoint["EndpointType"], endpoint.get("CustomEndpointType"))
     }
-    visits = [visit.instance for visit in region.connections(to_read.lower()) if visit.at >= since]
-    led = Counter(visits[-GUESTS:])
-    if to_read.lower() not in for_readers:
-        raise _not_by_the_endpoint(region, cluster, to_read.lower())
-    if led.total() < GUESTS:
+    read_instances = [
+        connection.instance for connection in region.connections(to_read.lower()) if connection.at >= since
+    ]
+    read_counts = Counter(read_instances[-READ_CONNECTIONS:])
+    if to_read.lower() not in reader_endpoints:
+        raise _wrong_read_host_mistake(region, cluster, to_read.lower())
+    if read_counts.total() < READ_CONNECTIONS:
         raise Mistake(
             "not-run",
-            f"All orders are stored, but only {led.total()} connections came through the reader endpoint.",
-            f"{GUESTS} customers, through the reader endpoint.",
-            RUN_IT,
+            f"All orders are stored, but only {read_counts.total()} connections came through the reader endpoint.",
+            f"{READ_CONNECTIONS} customers, through the reader endpoint.",
+            RERUN_ADVICE,
         )
-    if led[writer] == led.total():
+    if read_counts[writer] == read_counts.total():
         raise Mistake(
             "no-reader-left", f"The reader endpoint led to {writer}, the writer.", "A cluster with readers."
         )
     return Passed(
-        f"{writer} took all {len(found)} orders. The reader endpoint led its customers to readers: {tally(led)}."
+        f"{writer} took all {len(orders)} orders. The reader endpoint led its customers to readers: "
+        f"{format_counts(read_counts)}."
     )
 
 
-def _not_by_the_endpoint(region: RegionView, cluster: Document, to_read: str) -> Mistake:
-    """Where the guests go who don't come by the reader endpoint."""
-    expected = f"{GUESTS} customers, through the reader endpoint."
+def _wrong_read_host_mistake(region: RegionView, cluster: Document, to_read: str) -> Mistake:
+    """Return the Mistake for a script that reads from a host other than a reader endpoint."""
+    expected = f"{READ_CONNECTIONS} customers, through the reader endpoint."
     if to_read == cluster["Endpoint"]:
         return Mistake(
             "read-from-the-writer",
             "All orders are stored, but the customers read through the writer endpoint.",
             expected,
         )
-    for name, item in region.instances(CLUSTER).items():
-        if item["Endpoint"]["Address"] == to_read:
+    for name, instance in region.instances(CLUSTER).items():
+        if instance["Endpoint"]["Address"] == to_read:
             return Mistake(
                 "one-reader-by-name", f"All customers go to {name}, through its own name.", expected
             )

@@ -3,16 +3,31 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, tally, writer_of
-from .looks import CLUSTER, RESTARTED, WHO, Order, all_of, count, failovers, number, orders, psql, span, told
+from ..looks import format_counts, format_names, require_cluster, require_writer
+from .looks import (
+    CLUSTER,
+    QUERY_WRITER_CODE,
+    RESTARTED_EVENT,
+    Order,
+    completed_failovers,
+    event_times,
+    fetch_orders,
+    psql_capture_code,
+    psql_code,
+    read_psql_number,
+    require_all_orders,
+    time_range,
+)
 
-CRASH_ORDERS = (501, 700)
+ORDER_RANGE = (501, 700)
 
-_MISSING_500 = count("missing", "select 200 - count(*) from orders where id between 501 and 700")
-_NO_700 = """
+_COUNT_MISSING = psql_capture_code(
+    "missing", "select 200 - count(*) from orders where id between 501 and 700"
+)
+_DELETE_ORDERS = """
 for name in instances():
     rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-""" + psql("delete from orders where id > 500")
+""" + psql_code("delete from orders where id > 500")
 
 
 @exercise(
@@ -28,7 +43,7 @@ for name in instances():
     ],
     wrong={
         "a-reader-died": Wrong(
-            WHO
+            QUERY_WRITER_CODE
             + """
 import time
 reader = next(name for name in instances() if name != who[0])
@@ -39,31 +54,31 @@ for _ in range(100):
         break
     time.sleep(0.1)
 """
-            + _MISSING_500,
+            + _COUNT_MISSING,
             "The shop didn't notice, because you killed a reader. Delete these orders with `delete from orders "
             "where id > 500`, ask through `$WRITER` who the writer is, and kill that one.",
-            _NO_700,
+            _DELETE_ORDERS,
         ),
         "no-crash": Wrong(
-            "gap = take_orders(501, 700)\n" + _MISSING_500,
+            "gap = take_orders(501, 700)\n" + _COUNT_MISSING,
             "No instance was killed while these orders came in. Does the fault name one? `who` is a list, so its "
             "name is `who[0]`. Delete these orders (`delete from orders where id > 500`), and try again.",
-            _NO_700,
+            _DELETE_ORDERS,
         ),
         "nobody-waited": Wrong(
-            "gap = take_orders(501, 700)\n" + WHO + 'lab.fault("instance", who[0])\n'
-            "take_orders(701, 740)\n" + _MISSING_500,
+            "gap = take_orders(501, 700)\n" + QUERY_WRITER_CODE + 'lab.fault("instance", who[0])\n'
+            "take_orders(701, 740)\n" + _COUNT_MISSING,
             "These orders were stored before the writer died: it died too late, or they were left over from an earlier "
             "try. Delete them (`delete from orders where id > 500`), ask again who the writer is, and kill it halfway "
             "through.",
-            _NO_700,
+            _DELETE_ORDERS,
         ),
         "other-count": Wrong(
-            WHO
+            QUERY_WRITER_CODE
             + 'gap = take_orders(501, 700, fault=f"instance {who[0]}")\n'
-            + count("missing", "select count(*) from orders where id between 501 and 700"),
+            + psql_capture_code("missing", "select count(*) from orders where id between 501 and 700"),
             "You've counted the orders that are there. Subtract that from 200 to see how many aren't.",
-            _NO_700,
+            _DELETE_ORDERS,
         ),
     },
     variables=("gap", "missing"),
@@ -77,40 +92,46 @@ for _ in range(100):
     ),
 )
 def check_failover(region: RegionView, evidence: Evidence) -> Passed:
-    """All orders are there, and two writers took them, with a failover in between."""
-    writer = writer_of(cluster_of(region, CLUSTER))
-    found = all_of(orders(region, writer, *CRASH_ORDERS), *CRASH_ORDERS)
-    since = span(found)[0]
-    done = failovers(region, since)
-    if not done:
-        crashed = [name for name in region.instances(CLUSTER) if told(region, name, RESTARTED, since=since)]
+    """All orders are stored, and two writers took them, with a failover in between."""
+    writer = require_writer(require_cluster(region, CLUSTER))
+    orders = require_all_orders(fetch_orders(region, writer, *ORDER_RANGE), *ORDER_RANGE)
+    since = time_range(orders)[0]
+    failovers = completed_failovers(region, since)
+    if not failovers:
+        crashed = [
+            name
+            for name in region.instances(CLUSTER)
+            if event_times(region, name, RESTARTED_EVENT, since=since)
+        ]
         if crashed:
             raise Mistake(
                 "a-reader-died",
-                f"Killed and restarted: {names(crashed)}. The writer kept running.",
+                f"Killed and restarted: {format_names(crashed)}. The writer kept running.",
                 "The writer dies while it's taking orders.",
             )
         raise Mistake(
-            "no-crash", f"All orders were taken by {by_instance(found)}.", "The writer dies halfway through."
+            "no-crash",
+            f"All orders were taken by {format_orders_per_instance(orders)}.",
+            "The writer dies halfway through.",
         )
-    target = done[-1][1]
-    if len({order.by for order in found.values()}) < 2:
+    new_writer = failovers[-1][1]
+    if len({order.taken_by for order in orders.values()}) < 2:
         raise Mistake(
             "nobody-waited",
-            f"{target} became the writer, but all orders were taken by {by_instance(found)}.",
+            f"{new_writer} became the writer, but all orders were taken by {format_orders_per_instance(orders)}.",
             "Orders from both before and after the failover.",
         )
-    if number(evidence, "missing") != 0:
+    if read_psql_number(evidence, "missing") != 0:
         raise Mistake(
             "other-count",
-            f"`missing` is {number(evidence, 'missing'):g}; the table has all {len(found)} orders.",
+            f"`missing` is {read_psql_number(evidence, 'missing'):g}; the table has all {len(orders)} orders.",
             "How many of orders 501 to 700 are not in the table.",
         )
     return Passed(
-        f"{by_instance(found)}. {target} took over, no order is missing, and one customer waited "
-        f"{number(evidence, 'gap'):g} s."
+        f"{format_orders_per_instance(orders)}. {new_writer} took over, no order is missing, and one customer waited "
+        f"{read_psql_number(evidence, 'gap'):g} s."
     )
 
 
-def by_instance(found: dict[int, Order]) -> str:
-    return tally(Counter(order.by for order in found.values()))
+def format_orders_per_instance(orders: dict[int, Order]) -> str:
+    return format_counts(Counter(order.taken_by for order in orders.values()))

@@ -1,17 +1,19 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, names, running_writer
-from .looks import CLUSTER, modify, orders
+from ..looks import count_connections, format_names, require_available_writer, require_cluster
+from .looks import CLUSTER, fetch_orders, modify_cluster_code
 
-RANGE = (0.5, 8.0)
+CAPACITY_RANGE = (0.5, 8.0)
 
-_SCALING = modify('ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8}')
-_ASK = """
+_SET_CAPACITY_RANGE = modify_cluster_code(
+    'ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8}'
+)
+_QUERY_REPORT_INSTANCE = """
 os.environ["REPORT"] = instances()["bakery-report"]["Endpoint"]["Address"]
 !psql -h "$REPORT" -c "select count(*) from orders"
 """
-_NO_REPORT = 'remove("bakery-report")\n'
+_REMOVE_REPORT_INSTANCE = 'remove("bakery-report")\n'
 
 
 @exercise(
@@ -40,24 +42,24 @@ except rds.exceptions.ClientError as error:
             "so set `ServerlessV2ScalingConfiguration` first.",
         ),
         "fixed-size": Wrong(
-            _SCALING + 'add("bakery-report", "us-west-2a")\n' + _ASK,
+            _SET_CAPACITY_RANGE + 'add("bakery-report", "us-west-2a")\n' + _QUERY_REPORT_INSTANCE,
             "By default, `add` creates an instance of a fixed size. Remove it, and add it again with "
             '`size="db.serverless"`.',
-            _NO_REPORT,
+            _REMOVE_REPORT_INSTANCE,
         ),
         "other-range": Wrong(
-            modify('ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 128}')
+            modify_cluster_code('ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 128}')
             + 'add("bakery-report", "us-west-2a", size="db.serverless")\n'
-            + _ASK,
+            + _QUERY_REPORT_INSTANCE,
             "The top of the range caps the bill for each serverless instance [5.1]. Use `rds.modify_db_cluster` "
             "to set the range that the exercise asks for.",
-            _NO_REPORT,
+            _REMOVE_REPORT_INSTANCE,
         ),
         "not-asked": Wrong(
-            _SCALING + 'add("bakery-report", "us-west-2a", size="db.serverless")\n',
+            _SET_CAPACITY_RANGE + 'add("bakery-report", "us-west-2a", size="db.serverless")\n',
             "The instance is there, but idle. Connect to its own host name, and have it count the orders: `psql "
             '-h "$REPORT" ...`.',
-            _NO_REPORT,
+            _REMOVE_REPORT_INSTANCE,
         ),
     },
     prediction=Prediction(
@@ -69,16 +71,16 @@ except rds.exceptions.ClientError as error:
         ask="Which job at your company needs a strong machine for one night a month?",
     ),
 )
-def check_report(region: RegionView, _evidence: Evidence) -> Passed:
-    """A db.serverless reader in the same cluster, of the range asked for, that was asked by its own name."""
-    cluster = cluster_of(region, CLUSTER)
-    found = region.instances(CLUSTER)
-    report = found.get("bakery-report")
-    range_ = cluster.get("ServerlessV2ScalingConfiguration") or {}
+def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
+    """The cluster has the required capacity range and a db.serverless reader, queried through its instance endpoint."""
+    cluster = require_cluster(region, CLUSTER)
+    instances = region.instances(CLUSTER)
+    report = instances.get("bakery-report")
+    scaling = cluster.get("ServerlessV2ScalingConfiguration") or {}
     if report is None:
         raise Mistake(
             "no-report",
-            f"The instances: {names(found)}. The range of the cluster: {'none' if not range_ else 'set'}.",
+            f"The instances: {format_names(instances)}. The range of the cluster: {'none' if not scaling else 'set'}.",
             "An instance named `bakery-report`, too.",
         )
     if report["DBInstanceClass"] != "db.serverless":
@@ -87,9 +89,9 @@ def check_report(region: RegionView, _evidence: Evidence) -> Passed:
             f"`bakery-report` has the class {report['DBInstanceClass']}.",
             "The class db.serverless.",
         )
-    lowest, highest = range_.get("MinCapacity"), range_.get("MaxCapacity")
-    if (lowest, highest) != RANGE:
-        raise Mistake("other-range", f"The range is {lowest:g} to {highest:g} ACUs.", "0.5 to 8 ACUs.")
+    min_acus, max_acus = scaling.get("MinCapacity"), scaling.get("MaxCapacity")
+    if (min_acus, max_acus) != CAPACITY_RANGE:
+        raise Mistake("other-range", f"The range is {min_acus:g} to {max_acus:g} ACUs.", "0.5 to 8 ACUs.")
     if report["DBInstanceStatus"] != "available":
         raise Mistake(
             "not-available",
@@ -97,17 +99,24 @@ def check_report(region: RegionView, _evidence: Evidence) -> Passed:
             "It is available.",
             "Wait a moment, then check again.",
         )
-    if not led_to(region, report["Endpoint"]["Address"], report["InstanceCreateTime"]):
+    if not count_connections(region, report["Endpoint"]["Address"], report["InstanceCreateTime"]):
         raise Mistake(
             "not-asked",
             f"Nobody has connected to {report['Endpoint']['Address']}.",
             "A query on bakery-report itself.",
         )
-    writer = running_writer(region, cluster)
-    here, there = orders(region, "bakery-report", 1, 2000), orders(region, writer, 1, 2000)
-    if len(here) != len(there):
-        raise Pending("behind", f"`bakery-report` shows {len(here)} of {len(there)} orders.", "All of them.")
+    writer = require_available_writer(region, cluster)
+    reader_orders, writer_orders = (
+        fetch_orders(region, "bakery-report", 1, 2000),
+        fetch_orders(region, writer, 1, 2000),
+    )
+    if len(reader_orders) != len(writer_orders):
+        raise Pending(
+            "behind",
+            f"`bakery-report` shows {len(reader_orders)} of {len(writer_orders)} orders.",
+            "All of them.",
+        )
     return Passed(
-        f"bakery-report (db.serverless) shows all {len(here)} orders, just like {writer} "
-        f"({found[writer]['DBInstanceClass']})."
+        f"bakery-report (db.serverless) shows all {len(reader_orders)} orders, just like {writer} "
+        f"({instances[writer]['DBInstanceClass']})."
     )

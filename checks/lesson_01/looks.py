@@ -1,29 +1,31 @@
+"""Shared by the checks of lesson 01: orders, events, and notebook code for wrong answers."""
+
 from dataclasses import dataclass
 from datetime import datetime
 
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import Login, RegionView, SqlError
 
-from ..looks import alone, as_number, holds, moment
+from ..looks import describe_variable, from_epoch, parse_number, unwrap_singleton
 
 CLUSTER = "bakery"
 LOGIN = Login("baker", "fresh-bread-1", "bakery")
-ENDED = "DB instance deleted."
-RESTARTED = "DB instance restarted."
-FIRST, LAST = 1, 200
-READERS = {"bakery-3": "us-west-2c", "bakery-4": "us-west-2a"}
+DELETED_EVENT = "DB instance deleted."
+RESTARTED_EVENT = "DB instance restarted."
+FIRST_ORDER, LAST_ORDER = 1, 200
+READER_ZONES = {"bakery-3": "us-west-2c", "bakery-4": "us-west-2a"}
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
     """A stored order: when it was taken, and by which instance."""
 
-    at: datetime
-    by: str
+    taken_at: datetime
+    taken_by: str
 
 
-def orders(region: RegionView, instance: str, first: int, last: int) -> dict[int, Order]:
-    """The orders with these numbers, as one instance shows them."""
+def fetch_orders(region: RegionView, instance: str, first: int, last: int) -> dict[int, Order]:
+    """Return the orders `first` to `last` by id, as `instance` sees them."""
     query = "select id, extract(epoch from at)::float8, taken_by from orders where id between %s and %s order by id"
     try:
         rows = region.sql(instance, query, first, last, database=LOGIN.database)
@@ -36,62 +38,62 @@ def orders(region: RegionView, instance: str, first: int, last: int) -> dict[int
             "The table from the top of the lesson.",
             "Run the cells that create the cluster and the table.",
         ) from error
-    return {int(number): Order(moment(float(at)), str(by)) for number, at, by in rows}
+    return {int(order_id): Order(from_epoch(float(at)), str(taken_by)) for order_id, at, taken_by in rows}
 
 
-def all_of(found: dict[int, Order], first: int, last: int) -> dict[int, Order]:
-    """The same; Mistake where some of these orders are not stored."""
-    wanted = last - first + 1
-    if not found:
+def require_all_orders(orders: dict[int, Order], first: int, last: int) -> dict[int, Order]:
+    """Return the orders unchanged. Raise Mistake if any id from `first` to `last` is missing."""
+    expected_count = last - first + 1
+    if not orders:
         raise Mistake(
             "no-orders",
             f"The table `orders` has none of orders {first} to {last}.",
-            f"All {wanted}.",
+            f"All {expected_count}.",
             "Did your answer cell run to the end? Read what it printed.",
         )
-    if len(found) < wanted:
+    if len(orders) < expected_count:
         raise Mistake(
             "too-few",
-            f"Of orders {first} to {last}, {len(found)} are stored.",
-            f"All {wanted}.",
+            f"Of orders {first} to {last}, {len(orders)} are stored.",
+            f"All {expected_count}.",
             "`take_orders` includes the last number. Did it give up before the end?",
         )
-    return found
+    return orders
 
 
-def span(found: dict[int, Order]) -> tuple[datetime, datetime]:
-    """When the first and the last of these orders were taken."""
-    moments = [order.at for order in found.values()]
-    return min(moments), max(moments)
+def time_range(orders: dict[int, Order]) -> tuple[datetime, datetime]:
+    """Return the times of the earliest and the latest order."""
+    times = [order.taken_at for order in orders.values()]
+    return min(times), max(times)
 
 
-def told(
+def event_times(
     region: RegionView,
     identifier: str,
     message: str,
-    source: str = "db-instance",
+    source_type: str = "db-instance",
     since: datetime | None = None,
 ) -> list[datetime]:
-    """When the event log says this of a source, since a moment; oldest first."""
+    """Return the times of a source's events that have exactly this message, oldest first."""
     return [
         event["Date"]
-        for event in region.events(identifier, source)
+        for event in region.events(identifier, source_type)
         if event["Message"] == message and (since is None or event["Date"] >= since)
     ]
 
 
-def failovers(region: RegionView, since: datetime) -> list[tuple[datetime, str]]:
-    """The failovers that were completed since a moment, and to whom."""
-    done = "Completed failover to DB instance: "
+def completed_failovers(region: RegionView, since: datetime) -> list[tuple[datetime, str]]:
+    """Return (time, new writer) for each failover that completed at or after `since`."""
+    prefix = "Completed failover to DB instance: "
     return [
-        (event["Date"], event["Message"].removeprefix(done).rstrip("."))
+        (event["Date"], event["Message"].removeprefix(prefix).rstrip("."))
         for event in region.events(CLUSTER)
-        if event["Message"].startswith(done) and event["Date"] >= since
+        if event["Message"].startswith(prefix) and event["Date"] >= since
     ]
 
 
-def number(evidence: Evidence, name: str) -> float:
-    """A number that the notebook holds, with a word on what psql may have printed instead. Raises Mistake."""
+def read_psql_number(evidence: Evidence, name: str) -> float:
+    """Read a variable as a number. If psql printed something else, raise a Mistake that explains why."""
     value = need(evidence, name)
     expected = "One number, as `psql -At` prints it."
     if value == []:
@@ -105,35 +107,32 @@ def number(evidence: Evidence, name: str) -> float:
     if '"{"' in str(value):
         raise Mistake(
             "braces",
-            holds(name, value),
+            describe_variable(name, value),
             expected,
             "In a line that uses `$WRITER`, `{...}` isn't replaced by a Python variable: write out the statement, "
             "or put it into `os.environ`.",
         )
-    if isinstance(alone(value), list) or "error" in str(value).lower():
+    if isinstance(unwrap_singleton(value), list) or "error" in str(value).lower():
         raise Mistake(
             "not-a-number",
-            holds(name, value),
+            describe_variable(name, value),
             expected,
             "If it's an error, read what it says: the SQL after `-c` belongs in double quotes. If it's rows, count "
             "them with `count(*)`. `psql -At` prints just the value.",
         )
-    return as_number(value, name)
+    return parse_number(value, name)
 
 
-# What wrong answers are made of.
-
-
-def psql(statement: str) -> str:
+def psql_code(statement: str) -> str:
     return f'!psql -q -h "$WRITER" -c "{statement}"\n'
 
 
-def count(name: str, statement: str) -> str:
-    return f'{name} = !psql -h "$WRITER" -Atc "{statement}"\n'
+def psql_capture_code(variable: str, statement: str) -> str:
+    return f'{variable} = !psql -h "$WRITER" -Atc "{statement}"\n'
 
 
-def modify(values: str) -> str:
-    return f'rds.modify_db_cluster(DBClusterIdentifier="bakery", {values})\n'
+def modify_cluster_code(arguments: str) -> str:
+    return f'rds.modify_db_cluster(DBClusterIdentifier="bakery", {arguments})\n'
 
 
-WHO = count("who", "select aurora_db_instance_identifier()")
+QUERY_WRITER_CODE = psql_capture_code("who", "select aurora_db_instance_identifier()")

@@ -1,23 +1,22 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import word
-from .looks import LOGIN, SHOP, available, the_database
+from ..looks import read_string
+from .looks import LOGIN, PRIMARY, require_instance_available, require_rds_instance
 
-GIB, SIZE = 20, "db.r6g.large"
+STORAGE_GIB, INSTANCE_CLASS = 20, "db.r6g.large"
+
+_READ_STANDBY_AZ = 'standby = instance("rds-shop")["SecondaryAvailabilityZone"]\n'
+_REMOVE_PRIMARY = 'remove("rds-shop")\n'
 
 
-def _make(more: str, size: str = "db.r6g.large") -> str:
+def _create_instance_code(arguments: str, instance_class: str = "db.r6g.large") -> str:
     return f"""
 rds.create_db_instance(
-    DBInstanceIdentifier="rds-shop", Engine="postgres", DBInstanceClass="{size}",
-    AllocatedStorage=20, **LOGIN, {more})
+    DBInstanceIdentifier="rds-shop", Engine="postgres", DBInstanceClass="{instance_class}",
+    AllocatedStorage=20, **LOGIN, {arguments})
 wait_for("rds-shop")
 """
-
-
-_STANDBY = 'standby = instance("rds-shop")["SecondaryAvailabilityZone"]\n'
-_NO_SHOP = 'remove("rds-shop")\n'
 
 
 @exercise(
@@ -36,35 +35,37 @@ _NO_SHOP = 'remove("rds-shop")\n'
     ],
     wrong={
         "single-az": Wrong(
-            _make('DBName="shop"') + 'standby = instance("rds-shop")["AvailabilityZone"]\n',
+            _create_instance_code('DBName="shop"') + 'standby = instance("rds-shop")["AvailabilityZone"]\n',
             "One machine, one disk, one AZ: RDS creates a standby only if you ask for one. To add it: "
             '`rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=True, ApplyImmediately=True)`.',
-            _NO_SHOP,
+            _REMOVE_PRIMARY,
         ),
         "standby-pending": Wrong(
-            _make('DBName="shop"')
+            _create_instance_code('DBName="shop"')
             + 'rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=True)\n'
             + 'standby = instance("rds-shop").get("SecondaryAvailabilityZone")\n',
             "The change is waiting for the next maintenance window. Make the same call again, with "
             "`ApplyImmediately=True`.",
-            _NO_SHOP,
+            _REMOVE_PRIMARY,
         ),
         "no-database": Wrong(
-            _make("MultiAZ=True") + _STANDBY,
+            _create_instance_code("MultiAZ=True") + _READ_STANDBY_AZ,
             'The server is there, but it needs `DBName="shop"` and the login from above, `**LOGIN`. Which one did the '
             "call lack? Remove rds-shop, and create it again.",
-            _NO_SHOP,
+            _REMOVE_PRIMARY,
         ),
         "other-class": Wrong(
-            _make('DBName="shop", MultiAZ=True', size="db.t4g.medium") + _STANDBY,
+            _create_instance_code('DBName="shop", MultiAZ=True', instance_class="db.t4g.medium")
+            + _READ_STANDBY_AZ,
             "Both shops should run on machines of the same size. To change it: `rds.modify_db_instance("
             'DBInstanceIdentifier="rds-shop", DBInstanceClass="db.r6g.large", ApplyImmediately=True)`.',
-            _NO_SHOP,
+            _REMOVE_PRIMARY,
         ),
         "other-az": Wrong(
-            _make('DBName="shop", MultiAZ=True') + 'standby = instance("rds-shop")["AvailabilityZone"]\n',
+            _create_instance_code('DBName="shop", MultiAZ=True')
+            + 'standby = instance("rds-shop")["AvailabilityZone"]\n',
             "That's the primary's AZ. The other machine's is in the field `SecondaryAvailabilityZone`.",
-            _NO_SHOP,
+            _REMOVE_PRIMARY,
         ),
     },
     variables=("standby",),
@@ -76,45 +77,48 @@ _NO_SHOP = 'remove("rds-shop")\n'
         ask="If you can't name the second machine, what can you use it for?",
     ),
 )
-def check_make(region: RegionView, evidence: Evidence) -> Passed:
-    """rds-shop, of the engine postgres, with a standby, whose AZ the learner has found."""
-    found = available(the_database(region, SHOP))
-    if not found["MultiAZ"] and found.get("PendingModifiedValues", {}).get("MultiAZ"):
+def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
+    """rds-shop is a Multi-AZ instance of RDS for PostgreSQL, and `standby` holds its standby's AZ."""
+    instance = require_instance_available(require_rds_instance(region, PRIMARY))
+    if not instance["MultiAZ"] and instance.get("PendingModifiedValues", {}).get("MultiAZ"):
         raise Mistake(
             "standby-pending",
-            f"`{SHOP}` has no standby yet: MultiAZ is in its `PendingModifiedValues`.",
+            f"`{PRIMARY}` has no standby yet: MultiAZ is in its `PendingModifiedValues`.",
             "An instance with a standby.",
         )
-    if not found["MultiAZ"]:
+    if not instance["MultiAZ"]:
         raise Mistake(
-            "single-az", f"`{SHOP}` has no standby: MultiAZ is false.", "An instance with a standby."
+            "single-az", f"`{PRIMARY}` has no standby: MultiAZ is false.", "An instance with a standby."
         )
-    if found["AllocatedStorage"] != GIB:
+    if instance["AllocatedStorage"] != STORAGE_GIB:
         raise Mistake(
             "other-size",
-            f"It has {found['AllocatedStorage']} GiB of storage.",
-            f"{GIB} GiB.",
+            f"It has {instance['AllocatedStorage']} GiB of storage.",
+            f"{STORAGE_GIB} GiB.",
             "Storage can't shrink. Remove rds-shop, and create it again.",
         )
-    if found["DBInstanceClass"] != SIZE:
-        raise Mistake("other-class", f"It has the class {found['DBInstanceClass']}.", f"The class {SIZE}.")
+    if instance["DBInstanceClass"] != INSTANCE_CLASS:
+        raise Mistake(
+            "other-class", f"It has the class {instance['DBInstanceClass']}.", f"The class {INSTANCE_CLASS}."
+        )
     try:
-        region.query(found["Endpoint"]["Address"], "select 1", LOGIN)
+        region.query(instance["Endpoint"]["Address"], "select 1", LOGIN)
     except SqlError as error:
         raise Mistake(
             "no-database",
             f"A connection as {LOGIN.user} to the database {LOGIN.database} was refused: {error}.",
             "You can connect.",
         ) from error
-    there = found["SecondaryAvailabilityZone"]
-    if (told := word(evidence, "standby")) != there:
+    standby_zone = instance["SecondaryAvailabilityZone"]
+    if (answer := read_string(evidence, "standby")) != standby_zone:
         raise Mistake(
-            "other-az" if told == found["AvailabilityZone"] else "no-az",
-            f"`standby` is {str(told)[:60]}; the primary is in {found['AvailabilityZone']}.",
+            "other-az" if answer == instance["AvailabilityZone"] else "no-az",
+            f"`standby` is {str(answer)[:60]}; the primary is in {instance['AvailabilityZone']}.",
             "The AZ of the other machine.",
             "Store the name of the AZ alone, as a string: the field `SecondaryAvailabilityZone` as it is.",
         )
     return Passed(
-        f"{SHOP} has its primary in {found['AvailabilityZone']}, its standby in {there}, and a single name: "
-        f"{found['Endpoint']['Address']}."
+        f"{PRIMARY} has its primary in {instance['AvailabilityZone']}, its standby in {standby_zone}, and a "
+        "single name: "
+        f"{instance['Endpoint']['Address']}."
     )

@@ -1,23 +1,25 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, number
-from .looks import CLUSTER, COPY, SHOP, available, the_database
+from ..looks import count_connections, read_number, require_cluster
+from .looks import CLUSTER, PRIMARY, REPLICA, require_instance_available, require_rds_instance
 
-ADDED_NEXT = "aurora-3"
-"""The cell after this exercise adds it; a count from before then stays right."""
-EACH_COUNTS = "Every machine that answered at one of your host names counts, whether it writes or only reads."
+LATER_READER = "aurora-3"
+"""The cell after this exercise adds this instance. A count made before that still passes."""
+COUNTING_ADVICE = (
+    "Every machine that answered at one of your host names counts, whether it writes or only reads."
+)
 
-_REPLICA = """
+_CREATE_REPLICA = """
 rds.create_db_instance_read_replica(
     DBInstanceIdentifier="rds-copy", SourceDBInstanceIdentifier="rds-shop",
     AvailabilityZone="{zone}")
 wait_for("rds-copy")
 """
-_COPY_IN_C = _REPLICA.format(zone="us-west-2c")
-_COPYS_NAME = 'instance("rds-copy")["Endpoint"]["Address"]'
-_ASK_ALL = f"for host in (SHOP, {_COPYS_NAME}, READERS):\n    print(answers(host))\n"
-_NO_COPY = 'remove("rds-copy")\n'
+_CREATE_REPLICA_IN_2C = _CREATE_REPLICA.format(zone="us-west-2c")
+_REPLICA_HOST = 'instance("rds-copy")["Endpoint"]["Address"]'
+_QUERY_ALL_HOSTS = f"for host in (SHOP, {_REPLICA_HOST}, READERS):\n    print(answers(host))\n"
+_REMOVE_REPLICA = 'remove("rds-copy")\n'
 
 
 @exercise(
@@ -41,21 +43,23 @@ _NO_COPY = 'remove("rds-copy")\n'
             "The third machine is missing: create the read replica. Did you try? Then read what your cell printed.",
         ),
         "replica-in-other-az": Wrong(
-            _REPLICA.format(zone="us-west-2b") + _ASK_ALL + "rds_machines, aurora_machines = 2, 2\n",
+            _CREATE_REPLICA.format(zone="us-west-2b")
+            + _QUERY_ALL_HOSTS
+            + "rds_machines, aurora_machines = 2, 2\n",
             "rds-shop has a machine in that AZ, and part 4 needs the replica in another one. Remove it, and "
             "create it again.",
-            _NO_COPY,
+            _REMOVE_REPLICA,
         ),
         "not-asked": Wrong(
-            _COPY_IN_C + "rds_machines, aurora_machines = 2, 2\n",
+            _CREATE_REPLICA_IN_2C + "rds_machines, aurora_machines = 2, 2\n",
             "Measure before you count: call `answers` with each name that has had no connection.",
-            _NO_COPY,
+            _REMOVE_REPLICA,
         ),
         "counted-the-standby": Wrong(
-            _COPY_IN_C + _ASK_ALL + "rds_machines, aurora_machines = 3, 2\n",
+            _CREATE_REPLICA_IN_2C + _QUERY_ALL_HOSTS + "rds_machines, aurora_machines = 3, 2\n",
             "Yes, there are three machines. But no name leads to the standby: both of the names you asked lead "
             "somewhere else.",
-            _NO_COPY,
+            _REMOVE_REPLICA,
         ),
     },
     variables=("rds_machines", "aurora_machines"),
@@ -69,46 +73,48 @@ _NO_COPY = 'remove("rds-copy")\n'
         "three machines answer reads?",
     ),
 )
-def check_reads(region: RegionView, evidence: Evidence) -> Passed:
-    """A replica of rds-shop in us-west-2c, three names that were asked, and the machines behind them counted."""
-    cluster, shop = cluster_of(region, CLUSTER), the_database(region, SHOP)
-    copy = region.instance(COPY)
-    if copy is None:
-        raise Mistake("no-replica", f"There is no instance `{COPY}`.", f"A read replica of `{SHOP}`.")
-    available(copy)
-    if copy.get("ReadReplicaSourceDBInstanceIdentifier") != SHOP:
-        raise Mistake("no-copy", f"`{COPY}` is a standalone database.", f"A read replica of `{SHOP}`.")
-    if copy["AvailabilityZone"] != "us-west-2c":
-        raise Mistake("replica-in-other-az", f"It is in {copy['AvailabilityZone']}.", "It is in us-west-2c.")
-    since = copy["InstanceCreateTime"]
+def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
+    """rds-shop has a read replica in us-west-2c, all three endpoints were queried, and both counts are right."""
+    cluster, primary = require_cluster(region, CLUSTER), require_rds_instance(region, PRIMARY)
+    replica = region.instance(REPLICA)
+    if replica is None:
+        raise Mistake("no-replica", f"There is no instance `{REPLICA}`.", f"A read replica of `{PRIMARY}`.")
+    require_instance_available(replica)
+    if replica.get("ReadReplicaSourceDBInstanceIdentifier") != PRIMARY:
+        raise Mistake("no-copy", f"`{REPLICA}` is a standalone database.", f"A read replica of `{PRIMARY}`.")
+    if replica["AvailabilityZone"] != "us-west-2c":
+        raise Mistake(
+            "replica-in-other-az", f"It is in {replica['AvailabilityZone']}.", "It is in us-west-2c."
+        )
+    since = replica["InstanceCreateTime"]
     hosts = {
-        SHOP: shop["Endpoint"]["Address"],
-        COPY: copy["Endpoint"]["Address"],
+        PRIMARY: primary["Endpoint"]["Address"],
+        REPLICA: replica["Endpoint"]["Address"],
         "Aurora's reader endpoint": cluster["ReaderEndpoint"],
     }
-    asked = {name: led_to(region, host, since).total() for name, host in hosts.items()}
-    if unasked := [name for name, many in asked.items() if not many]:
+    connection_counts = {name: count_connections(region, host, since).total() for name, host in hosts.items()}
+    if unused := [name for name, count in connection_counts.items() if not count]:
         raise Mistake(
             "not-asked",
-            f"Connections since `{COPY}` was created: "
-            + ", ".join(f"{many} × {name}" for name, many in asked.items())
+            f"Connections since `{REPLICA}` was created: "
+            + ", ".join(f"{count} × {name}" for name, count in connection_counts.items())
             + ".",
-            f"Connections to each. None yet: {', '.join(unasked)}.",
+            f"Connections to each. None yet: {', '.join(unused)}.",
         )
-    machines, readers = number(evidence, "rds_machines"), number(evidence, "aurora_machines")
-    if machines != 2:
+    rds_count, aurora_count = read_number(evidence, "rds_machines"), read_number(evidence, "aurora_machines")
+    if rds_count != 2:
         raise Mistake(
-            "counted-the-standby" if machines == 3 else "other-count",
-            f"`rds_machines` is {machines:g}.",
+            "counted-the-standby" if rds_count == 3 else "other-count",
+            f"`rds_machines` is {rds_count:g}.",
             "How many of the three (primary, standby, replica) answer.",
-            EACH_COUNTS,
+            COUNTING_ADVICE,
         )
     members = region.instances(CLUSTER).keys()
-    if readers not in (len(members), len(members - {ADDED_NEXT})):
+    if aurora_count not in (len(members), len(members - {LATER_READER})):
         raise Mistake(
             "aurora-miscounted",
-            f"`aurora_machines` is {readers:g}; the cluster has {len(members)} instances.",
+            f"`aurora_machines` is {aurora_count:g}; the cluster has {len(members)} instances.",
             "Every instance in the cluster that answers reads, including the writer.",
-            EACH_COUNTS,
+            COUNTING_ADVICE,
         )
-    return Passed(f"RDS: 2 of 3 machines answer reads. Aurora: {readers:g} of {readers:g}.")
+    return Passed(f"RDS: 2 of 3 machines answer reads. Aurora: {aurora_count:g} of {aurora_count:g}.")

@@ -1,15 +1,23 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, number, running_writer
-from .looks import AURORA_DONE, CLUSTER, SHOP, all_orders, available, the_database, told
+from ..looks import read_number, require_available_writer, require_cluster
+from .looks import (
+    AURORA_FAILOVER_COMPLETED,
+    CLUSTER,
+    PRIMARY,
+    event_times,
+    require_instance_available,
+    require_order_times,
+    require_rds_instance,
+)
 
-RDS_BEGAN = "Multi-AZ instance failover started."
-RDS_DONE = "Multi-AZ instance failover completed."
-AURORA_BEGAN = "Started "
-ORDERS = (101, 200)
+RDS_FAILOVER_STARTED = "Multi-AZ instance failover started."
+RDS_FAILOVER_COMPLETED = "Multi-AZ instance failover completed."
+AURORA_FAILOVER_STARTED = "Started "
+ORDER_RANGE = (101, 200)
 
-_TAKE = """
+_TAKE_ORDERS = """
 rds_gap = take_orders(SHOP, 101, 200, fail_rds)
 aurora_gap = take_orders(AURORA, 101, 200, fail_aurora)
 """
@@ -18,11 +26,11 @@ fail_rds = partial(
     rds.reboot_db_instance, DBInstanceIdentifier="rds-shop", ForceFailover={force})
 """
 _FAIL_AURORA = 'fail_aurora = partial(rds.failover_db_cluster, DBClusterIdentifier="aurora-shop")\n'
-_REFUSED_AURORA = """
+_REBOOT_AURORA = """
 fail_aurora = partial(
     rds.reboot_db_instance, DBInstanceIdentifier="aurora-1", ForceFailover=True)
 """
-_NO_200 = """
+_DELETE_ORDERS = """
 wait_for("rds-shop", "rds-copy", "aurora-1", "aurora-2", "aurora-3")
 take_orders(SHOP, 1, 1)
 take_orders(AURORA, 1, 1)
@@ -44,23 +52,23 @@ ask(AURORA, "delete from orders")
     wrong={
         "both-refused": Wrong(
             'fail_rds = partial(rds.failover_db_cluster, DBClusterIdentifier="rds-shop")\n'
-            + _REFUSED_AURORA
-            + _TAKE,
+            + _REBOOT_AURORA
+            + _TAKE_ORDERS,
             "Read what your cell printed: were the calls refused? In her script, each was meant for the other shop. "
             "A plain reboot isn't refused, but it isn't a failover either.",
-            _NO_200,
+            _DELETE_ORDERS,
         ),
         "only-rebooted": Wrong(
-            _FAIL_RDS.format(force=False) + _FAIL_AURORA + _TAKE,
+            _FAIL_RDS.format(force=False) + _FAIL_AURORA + _TAKE_ORDERS,
             "RDS's call is `reboot_db_instance` with `ForceFailover=True`: without that, the same machine restarts. Is "
             "that your call already? Then read what your cell printed.",
-            _NO_200,
+            _DELETE_ORDERS,
         ),
         "only-rds": Wrong(
-            _FAIL_RDS.format(force=True) + _REFUSED_AURORA + _TAKE,
+            _FAIL_RDS.format(force=True) + _REBOOT_AURORA + _TAKE_ORDERS,
             "Aurora's call is `failover_db_cluster`. A reboot won't do: a plain one restarts the same instance, and "
             "`ForceFailover` is refused [7.7]. Is that your call already? Then read what your cell printed.",
-            _NO_200,
+            _DELETE_ORDERS,
         ),
         "after-closing-time": Wrong(
             _FAIL_RDS.format(force=True)
@@ -71,7 +79,7 @@ ask(AURORA, "delete from orders")
             'wait_for("rds-shop")\n',
             "Nobody was waiting anymore. Pass the functions to `take_orders`, without parentheses: it calls them "
             "halfway through. Empty the tables first, as her script does.",
-            _NO_200,
+            _DELETE_ORDERS,
         ),
     },
     variables=("rds_gap", "aurora_gap"),
@@ -87,31 +95,34 @@ ask(AURORA, "delete from orders")
     ),
 )
 def check_failover(region: RegionView, evidence: Evidence) -> Passed:
-    """All orders are in both shops, and each has failed over between its first and its last one."""
-    available(the_database(region, SHOP))
-    spans = {}
-    for name in (SHOP, running_writer(region, cluster_of(region, CLUSTER))):
-        found = all_orders(region, name, *ORDERS).values()
-        spans[name] = min(found), max(found)
-    (since, until), (aurora_since, aurora_until) = spans.values()
-    in_rds = told(region, SHOP, RDS_DONE, since)
-    in_aurora = told(region, "aurora-shop", AURORA_DONE, aurora_since, "db-cluster")
+    """Both databases have all orders, and each failed over between its first order and its last."""
+    require_instance_available(require_rds_instance(region, PRIMARY))
+    time_ranges = {}
+    for name in (PRIMARY, require_available_writer(region, require_cluster(region, CLUSTER))):
+        order_times = require_order_times(region, name, *ORDER_RANGE).values()
+        time_ranges[name] = min(order_times), max(order_times)
+    (rds_since, rds_until), (aurora_since, aurora_until) = time_ranges.values()
+    rds_completed = event_times(region, PRIMARY, RDS_FAILOVER_COMPLETED, rds_since)
+    aurora_completed = event_times(
+        region, "aurora-shop", AURORA_FAILOVER_COMPLETED, aurora_since, "db-cluster"
+    )
     expected = "A failover of each shop, halfway through its orders."
-    if not in_rds and not in_aurora:
+    if not rds_completed and not aurora_completed:
         raise Mistake("both-refused", "Neither shop has failed over since its first order.", expected)
-    if not in_rds:
+    if not rds_completed:
         raise Mistake(
-            "only-rebooted", f"`{SHOP}` hasn't failed over since its first order; Aurora has.", expected
+            "only-rebooted", f"`{PRIMARY}` hasn't failed over since its first order; Aurora has.", expected
         )
-    if not in_aurora:
-        raise Mistake("only-rds", f"`{SHOP}` has failed over; the Aurora cluster hasn't.", expected)
-    began = told(region, SHOP, RDS_BEGAN, since)
-    aurora_began = told(region, "aurora-shop", AURORA_BEGAN, aurora_since, "db-cluster")
-    if began[:1] > [until] or aurora_began[:1] > [aurora_until]:
+    if not aurora_completed:
+        raise Mistake("only-rds", f"`{PRIMARY}` has failed over; the Aurora cluster hasn't.", expected)
+    rds_started = event_times(region, PRIMARY, RDS_FAILOVER_STARTED, rds_since)
+    aurora_started = event_times(region, "aurora-shop", AURORA_FAILOVER_STARTED, aurora_since, "db-cluster")
+    if rds_started[:1] > [rds_until] or aurora_started[:1] > [aurora_until]:
         raise Mistake("after-closing-time", "A failover started after the last order.", expected)
-    aurora = running_writer(region, cluster_of(region, CLUSTER))
+    aurora_writer = require_available_writer(region, require_cluster(region, CLUSTER))
     return Passed(
-        f"{SHOP} failed over to its standby, and the register waited {number(evidence, 'rds_gap'):g} s. Aurora "
-        f"failed over to {aurora}, and the register waited {number(evidence, 'aurora_gap'):g} s. Both have all "
-        f"{ORDERS[1] - ORDERS[0] + 1} orders."
+        f"{PRIMARY} failed over to its standby, and the register waited {read_number(evidence, 'rds_gap'):g} s. Aurora "
+        f"failed over to {aurora_writer}, and the register waited {read_number(evidence, 'aurora_gap'):g} s. "
+        "Both have all "
+        f"{ORDER_RANGE[1] - ORDER_RANGE[0] + 1} orders."
     )

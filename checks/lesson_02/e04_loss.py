@@ -1,30 +1,30 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, number, running_writer
+from ..looks import read_number, require_available_writer, require_cluster
 from .looks import (
-    AURORA_DONE,
+    AURORA_FAILOVER_COMPLETED,
     CLUSTER,
-    COPY,
-    NIGHT,
-    SHOP,
-    all_orders,
-    available,
-    orders,
-    outages,
-    the_database,
-    told,
+    NIGHT_ORDERS,
+    PRIMARY,
+    REPLICA,
+    az_outages,
+    event_times,
+    fetch_order_times,
+    require_instance_available,
+    require_order_times,
+    require_rds_instance,
 )
 
-COPYS_ZONE = "us-west-2c"
+REPLICA_ZONE = "us-west-2c"
 
-_C_OUT = 'lab.fault("az", "us-west-2c")\n'
-_C_BACK = 'lab.fault("az", "us-west-2c", "undo")\n'
-_ZONE_OUT = 'lab.fault("az", zone)\n'
-_SELL = "take_orders(SHOP, 301, 400)\ntake_orders(AURORA, 301, 400)\n"
+_FAIL_REPLICA_AZ = 'lab.fault("az", "us-west-2c")\n'
+_RESTORE_REPLICA_AZ = 'lab.fault("az", "us-west-2c", "undo")\n'
+_FAIL_WRITER_AZ = 'lab.fault("az", zone)\n'
+_TAKE_ORDERS = "take_orders(SHOP, 301, 400)\ntake_orders(AURORA, 301, 400)\n"
 _PROMOTE = 'rds.promote_read_replica(DBInstanceIdentifier="rds-copy")\nwait_for("rds-copy")\n'
-_COUNT = "rds_lost, aurora_lost = missing(COPY, 301, 400), missing(AURORA, 301, 400)\n"
-_DAY_BEFORE = """
+_COUNT_LOST = "rds_lost, aurora_lost = missing(COPY, 301, 400), missing(AURORA, 301, 400)\n"
+_RESET_TO_EVENING = """
 import time
 zone = evening()
 while missing(COPY, 201, 300) != missing(SHOP, 201, 300):
@@ -60,21 +60,25 @@ wait_for("rds-copy")
     ],
     wrong={
         "not-promoted": Wrong(
-            _C_OUT + _SELL + _ZONE_OUT + _C_BACK + "rds_lost, aurora_lost = 100, missing(AURORA, 301, 400)\n",
+            _FAIL_REPLICA_AZ
+            + _TAKE_ORDERS
+            + _FAIL_WRITER_AZ
+            + _RESTORE_REPLICA_AZ
+            + "rds_lost, aurora_lost = 100, missing(AURORA, 301, 400)\n",
             "Aurora already has a new writer. RDS is waiting for you: a read replica doesn't take over on its own. "
             "Promote it.",
-            _DAY_BEFORE,
+            _RESET_TO_EVENING,
         ),
         "copy-was-there": Wrong(
-            _SELL + _ZONE_OUT + _PROMOTE + _COUNT,
+            _TAKE_ORDERS + _FAIL_WRITER_AZ + _PROMOTE + _COUNT_LOST,
             "The replica was up, and a moment behind at most. For a really bad night, its AZ has to fail before the "
             "orders come in. Run `zone = evening()`, then start again at step 1.",
-            _DAY_BEFORE,
+            _RESET_TO_EVENING,
         ),
         "it-caught-up": Wrong(
-            _C_OUT
-            + _SELL
-            + _C_BACK
+            _FAIL_REPLICA_AZ
+            + _TAKE_ORDERS
+            + _RESTORE_REPLICA_AZ
             + """
 import time
 for _ in range(150):
@@ -82,12 +86,12 @@ for _ in range(150):
         break
     time.sleep(0.1)
 """
-            + _ZONE_OUT
+            + _FAIL_WRITER_AZ
             + _PROMOTE
-            + _COUNT,
+            + _COUNT_LOST,
             "The replica came back while its source was still up, and caught up. Step 3 comes before step 4. Run "
             "`zone = evening()`, then start again at step 1.",
-            _DAY_BEFORE,
+            _RESET_TO_EVENING,
         ),
         "aurora-stayed": Wrong(
             """
@@ -97,26 +101,26 @@ rds.failover_db_cluster(DBClusterIdentifier="aurora-shop", TargetDBInstanceIdent
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")
 time.sleep(lab.dns_ttl())
 """
-            + _C_OUT
-            + _SELL
-            + _ZONE_OUT
-            + _C_BACK
+            + _FAIL_REPLICA_AZ
+            + _TAKE_ORDERS
+            + _FAIL_WRITER_AZ
+            + _RESTORE_REPLICA_AZ
             + _PROMOTE
-            + _COUNT,
+            + _COUNT_LOST,
             "Aurora's writer was in another AZ and never failed, so this night didn't test it. `zone = evening()` "
             "puts both writers in the same AZ. Run it, then start again at step 1.",
-            _DAY_BEFORE,
+            _RESET_TO_EVENING,
         ),
         "other-count": Wrong(
-            _C_OUT
-            + _SELL
-            + _ZONE_OUT
-            + _C_BACK
+            _FAIL_REPLICA_AZ
+            + _TAKE_ORDERS
+            + _FAIL_WRITER_AZ
+            + _RESTORE_REPLICA_AZ
             + _PROMOTE
             + "rds_lost, aurora_lost = 100 - missing(COPY, 301, 400), 100 - missing(AURORA, 301, 400)\n",
             "Are the two swapped? Or did you count the orders that are there? `rds_lost` is what `missing` returns "
             "for `COPY`, and `aurora_lost` what it returns for `AURORA`.",
-            _DAY_BEFORE,
+            _RESET_TO_EVENING,
         ),
     },
     variables=("rds_lost", "aurora_lost"),
@@ -133,47 +137,55 @@ time.sleep(lab.dns_ttl())
         "RDS, and in Aurora?",
     ),
 )
-def check_loss(region: RegionView, evidence: Evidence) -> Passed:
-    """rds-copy is promoted without what was sold while its AZ was out; Aurora has all; both are counted."""
-    writer = running_writer(region, cluster_of(region, CLUSTER))
-    stored = all_orders(region, writer, *NIGHT)
-    copy = the_database(region, COPY)
-    if "ReadReplicaSourceDBInstanceIdentifier" in copy:
+def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
+    """The promoted rds-copy lacks the orders from its AZ's outage, Aurora has all, and both counts are right."""
+    writer = require_available_writer(region, require_cluster(region, CLUSTER))
+    aurora_orders = require_order_times(region, writer, *NIGHT_ORDERS)
+    replica = require_rds_instance(region, REPLICA)
+    if "ReadReplicaSourceDBInstanceIdentifier" in replica:
         raise Mistake(
-            "not-promoted", f"`{COPY}` is still a read replica of `{SHOP}`.", "A standalone database."
+            "not-promoted", f"`{REPLICA}` is still a read replica of `{PRIMARY}`.", "A standalone database."
         )
-    available(copy)
-    outs = [
-        moment for moment, zone in outages(region) if zone == COPYS_ZONE and moment <= min(stored.values())
+    require_instance_available(replica)
+    outage_times = [
+        at for at, zone in az_outages(region) if zone == REPLICA_ZONE and at <= min(aurora_orders.values())
     ]
-    backs = told(region, CLUSTER, f"AZ {COPYS_ZONE} is back", outs[-1], "db-cluster") if outs else []
-    expected = f"{COPYS_ZONE} is out while both shops take orders 301 to 400."
-    if not outs or (backs and backs[0] < max(stored.values())):
-        raise Mistake("copy-was-there", f"{COPYS_ZONE} was up while these orders were taken.", expected)
-    if not told(region, CLUSTER, AURORA_DONE, min(stored.values()), "db-cluster"):
+    recovery_times = (
+        event_times(region, CLUSTER, f"AZ {REPLICA_ZONE} is back", outage_times[-1], "db-cluster")
+        if outage_times
+        else []
+    )
+    expected = f"{REPLICA_ZONE} is out while both shops take orders 301 to 400."
+    if not outage_times or (recovery_times and recovery_times[0] < max(aurora_orders.values())):
+        raise Mistake("copy-was-there", f"{REPLICA_ZONE} was up while these orders were taken.", expected)
+    if not event_times(region, CLUSTER, AURORA_FAILOVER_COMPLETED, min(aurora_orders.values()), "db-cluster"):
         raise Mistake(
             "aurora-stayed",
-            f"Aurora hasn't failed over since order {NIGHT[0]}: its writer, {writer}, was in another AZ.",
+            f"Aurora hasn't failed over since order {NIGHT_ORDERS[0]}: its writer, {writer}, was in another AZ.",
             "The AZ that fails is the one with both writers.",
         )
-    there = orders(region, COPY, *NIGHT)
-    if there:
+    replica_orders = fetch_order_times(region, REPLICA, *NIGHT_ORDERS)
+    if replica_orders:
         raise Mistake(
             "it-caught-up",
-            f"`{COPY}` has {len(there)} of these orders: `{SHOP}` was up when {COPYS_ZONE} came back.",
-            f"The AZ of `{SHOP}` fails before {COPYS_ZONE} is back.",
+            f"`{REPLICA}` has {len(replica_orders)} of these orders: `{PRIMARY}` was up when {REPLICA_ZONE} came back.",
+            f"The AZ of `{PRIMARY}` fails before {REPLICA_ZONE} is back.",
         )
-    wanted = NIGHT[1] - NIGHT[0] + 1
-    lost, kept = number(evidence, "rds_lost"), number(evidence, "aurora_lost")
-    if (lost, kept) != (wanted, 0):
+    order_count = NIGHT_ORDERS[1] - NIGHT_ORDERS[0] + 1
+    rds_lost, aurora_lost = read_number(evidence, "rds_lost"), read_number(evidence, "aurora_lost")
+    if (rds_lost, aurora_lost) != (order_count, 0):
         raise Mistake(
-            "other-count" if (lost, kept) == (len(there), len(stored)) else "not-counted",
-            f"`rds_lost` is {lost:g} and `aurora_lost` is {kept:g}. Of these orders, `{COPY}` has {len(there)}, and "
-            f"Aurora has {len(stored)}.",
-            f"How many of the {wanted} are missing in `{COPY}`, and how many in Aurora.",
+            "other-count"
+            if (rds_lost, aurora_lost) == (len(replica_orders), len(aurora_orders))
+            else "not-counted",
+            f"`rds_lost` is {rds_lost:g} and `aurora_lost` is {aurora_lost:g}. Of these orders, `{REPLICA}` has "
+            f"{len(replica_orders)}, and "
+            f"Aurora has {len(aurora_orders)}.",
+            f"How many of the {order_count} are missing in `{REPLICA}`, and how many in Aurora.",
             "Did you ask `missing` about orders 301 to 400, and store its answers in this order?",
         )
     return Passed(
-        f"Of {wanted} confirmed orders, {COPY} has {len(there)}, and Aurora has all {len(stored)}. Its writer is "
+        f"Of {order_count} confirmed orders, {REPLICA} has {len(replica_orders)}, and Aurora has all "
+        f"{len(aurora_orders)}. Its writer is "
         f"now {writer}."
     )

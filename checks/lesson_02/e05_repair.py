@@ -1,12 +1,20 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import COPY, NIGHT, SHOP, all_orders, available, orders, the_database
+from .looks import (
+    NIGHT_ORDERS,
+    PRIMARY,
+    REPLICA,
+    fetch_order_times,
+    require_instance_available,
+    require_order_times,
+    require_rds_instance,
+)
 
-MORNING = (401, 410)
+MORNING_ORDERS = (401, 410)
 
-_MORNING = 'lab.fault("az", zone, "undo")\nwait_for("rds-shop")\n'
-_NO_NIGHT = """
+_RESTORE_PRIMARY_AZ = 'lab.fault("az", zone, "undo")\nwait_for("rds-shop")\n'
+_DELETE_COPIED_ORDERS = """
 ask(COPY, "delete from orders where id between 301 and 400")
 ask(SHOP, "delete from orders where id > 400")
 """
@@ -27,36 +35,37 @@ ask(SHOP, "delete from orders where id > 400")
     ],
     wrong={
         "still-missing": Wrong(
-            _MORNING + 'print(missing(SHOP, 301, 410), missing(COPY, 301, 410), "and now I wait")\n',
+            _RESTORE_PRIMARY_AZ
+            + 'print(missing(SHOP, 301, 410), missing(COPY, 301, 410), "and now I wait")\n',
             "Nothing flows between the two by itself. Read the orders from rds-shop, and insert them "
             "into rds-copy.",
-            _NO_NIGHT,
+            _DELETE_COPIED_ORDERS,
         ),
         "partly-copied": Wrong(
-            _MORNING
+            _RESTORE_PRIMARY_AZ
             + """
 for row in ask(SHOP, "select id, at from orders where id > 300 and id < 400"):
     ask(COPY, "insert into orders values (%s, %s)", *row)
 """,
             "Does your query include both 301 and 400? Did the cell run to the end? To copy the rest without "
             "tripping over the others, end your `insert` with `on conflict do nothing`.",
-            _NO_NIGHT,
+            _DELETE_COPIED_ORDERS,
         ),
         "sold-again": Wrong(
-            _MORNING + "take_orders(COPY, 301, 400)\n",
+            _RESTORE_PRIMARY_AZ + "take_orders(COPY, 301, 400)\n",
             "The numbers are there, but the times aren't the ones in rds-shop. They should match to the microsecond. "
             "Delete these orders in rds-copy, and copy the rows with both columns, unchanged.",
-            _NO_NIGHT,
+            _DELETE_COPIED_ORDERS,
         ),
         "wrong-way": Wrong(
-            _MORNING
+            _RESTORE_PRIMARY_AZ
             + """
 for row in ask(COPY, "select id, at from orders where id > 400"):
     ask(SHOP, "insert into orders values (%s, %s)", *row)
 """,
             "The register sells on rds-copy now, so that's where the orders have to go. Delete orders 401 and up in "
             "rds-shop, and copy the other way.",
-            _NO_NIGHT,
+            _DELETE_COPIED_ORDERS,
         ),
     },
     prediction=Prediction(
@@ -69,35 +78,41 @@ for row in ask(COPY, "select id, at from orders where id > 400"):
         "100 orders. What does `rds-shop` do when it's back?",
     ),
 )
-def check_repair(region: RegionView, _evidence: Evidence) -> Passed:
-    """rds-copy has the lost orders with their own moments, and rds-shop is as it was."""
-    available(the_database(region, SHOP))
-    evidence = all_orders(region, SHOP, *NIGHT)
-    strange = orders(region, SHOP, *MORNING)
-    if strange:
+def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
+    """rds-copy has the lost orders with their original times, and rds-shop is unchanged."""
+    require_instance_available(require_rds_instance(region, PRIMARY))
+    night_orders = require_order_times(region, PRIMARY, *NIGHT_ORDERS)
+    misplaced = fetch_order_times(region, PRIMARY, *MORNING_ORDERS)
+    if misplaced:
         raise Mistake(
-            "wrong-way", f"`{SHOP}` has {len(strange)} of the morning's orders.", f"`{SHOP}` the way it was."
+            "wrong-way",
+            f"`{PRIMARY}` has {len(misplaced)} of the morning's orders.",
+            f"`{PRIMARY}` the way it was.",
         )
-    there = orders(region, COPY, NIGHT[0], MORNING[1])
-    if lost := sorted(evidence.keys() - there.keys()):
+    replica_orders = fetch_order_times(region, REPLICA, NIGHT_ORDERS[0], MORNING_ORDERS[1])
+    if missing_night := sorted(night_orders.keys() - replica_orders.keys()):
         raise Mistake(
-            "still-missing" if len(lost) == len(evidence) else "partly-copied",
-            f"`{COPY}` lacks {len(lost)} of orders 301 to 400, starting with order {lost[0]}.",
+            "still-missing" if len(missing_night) == len(night_orders) else "partly-copied",
+            f"`{REPLICA}` lacks {len(missing_night)} of orders 301 to 400, starting with order {missing_night[0]}.",
             "None are missing.",
         )
-    if gone := [order for order in range(MORNING[0], MORNING[1] + 1) if order not in there]:
+    if missing_morning := [
+        order for order in range(MORNING_ORDERS[0], MORNING_ORDERS[1] + 1) if order not in replica_orders
+    ]:
         raise Mistake(
             "no-morning",
-            f"`{COPY}` has the night's orders, but lacks {len(gone)} of the morning's, 401 to 410.",
+            f"`{REPLICA}` has the night's orders, but lacks {len(missing_morning)} of the morning's, 401 to 410.",
             "None are missing.",
             "rds-shop never had those, so you can't copy them. Did a `delete` go too far? Take them again: "
             "`take_orders(COPY, 401, 410)`.",
         )
-    late = [order for order, at in evidence.items() if there[order] != at]
-    if late:
+    mismatched = [order for order, at in night_orders.items() if replica_orders[order] != at]
+    if mismatched:
         raise Mistake(
             "sold-again",
-            f"{len(late)} of them have a different time in `{COPY}` than in `{SHOP}`.",
+            f"{len(mismatched)} of them have a different time in `{REPLICA}` than in `{PRIMARY}`.",
             "Each order with the time when it was taken.",
         )
-    return Passed(f"{COPY} has every order from the night and the morning; {SHOP} has none from the morning.")
+    return Passed(
+        f"{REPLICA} has every order from the night and the morning; {PRIMARY} has none from the morning."
+    )

@@ -3,24 +3,24 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, number, running_writer
-from .looks import AURORA_DONE, CLUSTER, all_orders, outages, told
+from ..looks import format_names, read_number, require_available_writer, require_cluster
+from .looks import AURORA_FAILOVER_COMPLETED, CLUSTER, az_outages, event_times, require_order_times
 
-ENDED = "DB instance deleted."
-LAST = (601, 800)
-MACHINES = 2
-REPORTS = 10
+DELETED_EVENT = "DB instance deleted."
+ORDER_RANGE = (601, 800)
+INSTANCE_COUNT = 2
+MIN_REPORTS = 10
 
-_WHO = """
+_FIND_WRITER = """
 writer = ask(AURORA, "select aurora_db_instance_identifier()")[0][0]
 zones = {name: instance(name)["AvailabilityZone"] for name in ("aurora-1", "aurora-2", "aurora-3")}
 others = [name for name in zones if name != writer]
 """
-_REMOVE = "remove(others[0])\n"
-_REPORTS = "reports = answers(READERS)\n"
-_WRITERS_AZ = 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[writer]))\n'
-_WRITERS_BACK = 'lab.fault("az", zones[writer], "undo")\n'
-_THREE_AGAIN = """
+_REMOVE_READER = "remove(others[0])\n"
+_RUN_REPORTS = "reports = answers(READERS)\n"
+_FAIL_WRITER_AZ = 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[writer]))\n'
+_RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
+_RESET_CLUSTER = """
 there = [item["DBInstanceIdentifier"] for item in rds.describe_db_instances()["DBInstances"]]
 for name in zones:
     if name not in there:
@@ -48,37 +48,37 @@ ask(AURORA, "delete from orders where id > 600")
     ],
     wrong={
         "one-too-many": Wrong(
-            _WHO + _REPORTS + _WRITERS_AZ + _WRITERS_BACK,
+            _FIND_WRITER + _RUN_REPORTS + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             "It works, but with three machines. She's paying for two. Remove a reader, and try again.",
-            _THREE_AGAIN,
+            _RESET_CLUSTER,
         ),
         "no-reports": Wrong(
-            _WHO + _REMOVE + 'reports = "none"\n' + _WRITERS_AZ + _WRITERS_BACK,
+            _FIND_WRITER + _REMOVE_READER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             "It took over, but did it do its day job, too? Call `answers(READERS)` before the orders, and try again.",
-            _THREE_AGAIN,
+            _RESET_CLUSTER,
         ),
         "the-writer-stayed": Wrong(
-            _WHO
-            + _REMOVE
-            + _REPORTS
+            _FIND_WRITER
+            + _REMOVE_READER
+            + _RUN_REPORTS
             + 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[others[1]]))\n'
             + 'lab.fault("az", zones[others[1]], "undo")\n',
             "The shop keeps selling without its reader? That doesn't prove much. Make the writer's AZ fail.",
-            _THREE_AGAIN,
+            _RESET_CLUSTER,
         ),
         "nobodys-az": Wrong(
-            _WHO
-            + _REMOVE
-            + _REPORTS
+            _FIND_WRITER
+            + _REMOVE_READER
+            + _RUN_REPORTS
             + 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[others[0]]))\n'
             + 'lab.fault("az", zones[others[0]], "undo")\n',
             "None of your instances was in that AZ, so nothing had to take over. Make the writer's own AZ fail.",
-            _THREE_AGAIN,
+            _RESET_CLUSTER,
         ),
         "still-out": Wrong(
-            _WHO + _REMOVE + _REPORTS + _WRITERS_AZ,
+            _FIND_WRITER + _REMOVE_READER + _RUN_REPORTS + _FAIL_WRITER_AZ,
             'The shop is standing on one leg until you bring the AZ back: `lab.fault("az", ..., "undo")`.',
-            _WRITERS_BACK + _THREE_AGAIN,
+            _RESTORE_WRITER_AZ + _RESET_CLUSTER,
         ),
     },
     variables=("reports", "gap"),
@@ -91,26 +91,30 @@ ask(AURORA, "delete from orders where id > 600")
         ask="Which of the three does your most important database have today?",
     ),
 )
-def check_choice(region: RegionView, evidence: Evidence) -> Passed:
-    """Two instances; one served the reports, and took over when the writer's AZ failed."""
-    cluster = cluster_of(region, CLUSTER)
-    found = region.instances(CLUSTER)
-    if len(found) != MACHINES:
-        kind = "one-too-many" if len(found) > MACHINES else "one-too-few"
+def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed:
+    """Two instances are left. The reader served the reports, and took over when the writer's AZ failed."""
+    cluster = require_cluster(region, CLUSTER)
+    instances = region.instances(CLUSTER)
+    if len(instances) != INSTANCE_COUNT:
+        mistake_name = "one-too-many" if len(instances) > INSTANCE_COUNT else "one-too-few"
         raise Mistake(
-            kind,
-            f"Instances to pay for: {names(found)}.",
+            mistake_name,
+            f"Instances to pay for: {format_names(instances)}.",
             "Two.",
             'Did a second run of your cell remove one more? Add a reader in another AZ than the writer\'s: `add("...", '
             '"us-west-2...")`.',
         )
-    writer = running_writer(region, cluster_of(region, CLUSTER))
-    stored = all_orders(region, writer, *LAST)
-    since, until = min(stored.values()), max(stored.values())
-    gone = [at for name in ("aurora-1", "aurora-2", "aurora-3") for at in told(region, name, ENDED, _ever())]
-    outs = [(moment, zone) for moment, zone in outages(region) if moment >= since]
-    done = told(region, CLUSTER, AURORA_DONE, since, "db-cluster")
-    if not outs:
+    writer = require_available_writer(region, require_cluster(region, CLUSTER))
+    order_times = require_order_times(region, writer, *ORDER_RANGE)
+    since, until = min(order_times.values()), max(order_times.values())
+    deletion_times = [
+        at
+        for name in ("aurora-1", "aurora-2", "aurora-3")
+        for at in event_times(region, name, DELETED_EVENT, _epoch())
+    ]
+    outages = [(failed_at, zone) for failed_at, zone in az_outages(region) if failed_at >= since]
+    failover_times = event_times(region, CLUSTER, AURORA_FAILOVER_COMPLETED, since, "db-cluster")
+    if not outages:
         raise Mistake(
             "no-outage",
             "No AZ has failed since the first order.",
@@ -118,14 +122,16 @@ def check_choice(region: RegionView, evidence: Evidence) -> Passed:
             'Is the fault the fourth argument of `take_orders`: `partial(lab.fault, "az", ...)`? Then read what your '
             "cell printed.",
         )
-    if not done:
-        seen = f"{outs[-1][1]} failed, and {writer} kept writing."
-        empty = outs[-1][1] not in {item["AvailabilityZone"] for item in found.values()}
+    if not failover_times:
+        seen = f"{outages[-1][1]} failed, and {writer} kept writing."
+        is_zone_empty = outages[-1][1] not in {item["AvailabilityZone"] for item in instances.values()}
         raise Mistake(
-            "nobodys-az" if empty else "the-writer-stayed", seen, "The writer's AZ fails halfway through."
+            "nobodys-az" if is_zone_empty else "the-writer-stayed",
+            seen,
+            "The writer's AZ fails halfway through.",
         )
-    moment, zone = outs[-1]
-    if moment > until:
+    failed_at, zone = outages[-1]
+    if failed_at > until:
         raise Mistake(
             "after-closing-time",
             f"{zone} failed after the last order.",
@@ -133,27 +139,29 @@ def check_choice(region: RegionView, evidence: Evidence) -> Passed:
             'Is the fault the fourth argument of `take_orders`: `partial(lab.fault, "az", ...)`? If so, are these the '
             "orders of an earlier try? Then delete orders 601 and up in Aurora first.",
         )
-    if not told(region, CLUSTER, f"AZ {zone} is back", moment, "db-cluster"):
+    if not event_times(region, CLUSTER, f"AZ {zone} is back", failed_at, "db-cluster"):
         raise Mistake("still-out", f"{zone} is still out.", f"{zone} is back.")
     reports = [
         item.instance
         for item in region.connections(cluster["ReaderEndpoint"])
-        if max(gone, default=_ever()) <= item.at <= moment
+        if max(deletion_times, default=_epoch()) <= item.at <= failed_at
     ]
     need(evidence, "reports")
-    if len(reports) < REPORTS:
+    if len(reports) < MIN_REPORTS:
         raise Mistake(
             "no-reports",
             f"After you got down to two instances, {len(reports)} reports came through the reader endpoint "
             f"before {zone} failed.",
-            f"At least {REPORTS}.",
+            f"At least {MIN_REPORTS}.",
         )
     return Passed(
-        f"{names(found)}: {len(reports)} reports on {names(set(reports))}. Then {zone} failed, {writer} took "
-        f"over, and none of the {len(stored)} orders is missing. One customer waited {number(evidence, 'gap'):g} "
+        f"{format_names(instances)}: {len(reports)} reports on {format_names(set(reports))}. Then {zone} "
+        f"failed, {writer} took "
+        f"over, and none of the {len(order_times)} orders is missing. One customer waited "
+        f"{read_number(evidence, 'gap'):g} "
         "s."
     )
 
 
-def _ever() -> datetime:
+def _epoch() -> datetime:
     return datetime.fromtimestamp(0).astimezone()

@@ -1,31 +1,33 @@
+"""Shared by the checks of lesson 02: RDS instances, orders and events."""
+
 from datetime import datetime
 
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 
 CLUSTER = "aurora-shop"
-SHOP, COPY = "rds-shop", "rds-copy"
+PRIMARY, REPLICA = "rds-shop", "rds-copy"
 LOGIN = Login("baker", "fresh-bread-1", "shop")
-AURORA_DONE = "Completed failover to DB instance: "
-NIGHT = (301, 400)
+AURORA_FAILOVER_COMPLETED = "Completed failover to DB instance: "
+NIGHT_ORDERS = (301, 400)
 
 
-def the_database(region: RegionView, name: str) -> Document:
-    """The RDS instance. Mistake where there is none."""
-    found = region.instance(name)
-    if found is None:
+def require_rds_instance(region: RegionView, name: str) -> Document:
+    """Return the RDS instance. Raise Mistake if it doesn't exist."""
+    instance = region.instance(name)
+    if instance is None:
         raise Mistake(
             "no-instance",
             f"There is no DB instance `{name}` in the region.",
             f"A DB instance named `{name}`, with the engine postgres.",
             "Read what your answer cell printed: was the call refused?",
         )
-    return found
+    return instance
 
 
-def available(item: Document) -> Document:
-    """The same; Mistake where it is in the middle of something."""
-    name, status = item["DBInstanceIdentifier"], item["DBInstanceStatus"]
+def require_instance_available(instance: Document) -> Document:
+    """Return the instance unchanged. Raise Mistake unless its status is "available"."""
+    name, status = instance["DBInstanceIdentifier"], instance["DBInstanceStatus"]
     if status != "available":
         raise Mistake(
             "not-available",
@@ -33,11 +35,11 @@ def available(item: Document) -> Document:
             "It's available.",
             f'Is its AZ still out? `lab.map()` shows you. If not, wait with `wait_for("{name}")`, then check again.',
         )
-    return item
+    return instance
 
 
-def orders(region: RegionView, instance: str, first: int, last: int) -> dict[int, datetime]:
-    """When each of these orders was taken, as one instance shows them."""
+def fetch_order_times(region: RegionView, instance: str, first: int, last: int) -> dict[int, datetime]:
+    """Return the times of the orders `first` to `last` by id, as `instance` sees them."""
     query = "select id, extract(epoch from at)::float8 from orders where id between %s and %s"
     try:
         rows = region.sql(instance, query, first, last, database=LOGIN.database)
@@ -56,36 +58,36 @@ def orders(region: RegionView, instance: str, first: int, last: int) -> dict[int
             "Is its AZ out, or was the instance deleted? `lab.map()` shows you. If it's just starting up, check "
             "again in a moment.",
         ) from error
-    return {int(number): datetime.fromtimestamp(float(at)).astimezone() for number, at in rows}
+    return {int(order_id): datetime.fromtimestamp(float(at)).astimezone() for order_id, at in rows}
 
 
-def all_orders(region: RegionView, instance: str, first: int, last: int) -> dict[int, datetime]:
-    """The same; Mistake where some are not stored."""
-    found = orders(region, instance, first, last)
-    wanted = last - first + 1
-    if len(found) < wanted:
+def require_order_times(region: RegionView, instance: str, first: int, last: int) -> dict[int, datetime]:
+    """Return the times of the orders `first` to `last` by id. Raise Mistake if any is missing."""
+    orders = fetch_order_times(region, instance, first, last)
+    expected_count = last - first + 1
+    if len(orders) < expected_count:
         raise Mistake(
             "too-few",
-            f"Of orders {first} to {last}, `{instance}` has {len(found)}.",
-            f"All {wanted}.",
+            f"Of orders {first} to {last}, `{instance}` has {len(orders)}.",
+            f"All {expected_count}.",
             "Did your answer cell run to the end? Read what it printed.",
         )
-    return found
+    return orders
 
 
-def told(
-    region: RegionView, identifier: str, message: str, since: datetime, source: str = "db-instance"
+def event_times(
+    region: RegionView, identifier: str, prefix: str, since: datetime, source_type: str = "db-instance"
 ) -> list[datetime]:
-    """When the event log says this of a source (as its text begins), since a moment; oldest first."""
+    """Return the times of a source's events whose message starts with `prefix`, oldest first."""
     return [
         event["Date"]
-        for event in region.events(identifier, source)
-        if event["Message"].startswith(message) and event["Date"] >= since
+        for event in region.events(identifier, source_type)
+        if event["Message"].startswith(prefix) and event["Date"] >= since
     ]
 
 
-def outages(region: RegionView) -> list[tuple[datetime, str]]:
-    """When which AZ was out."""
+def az_outages(region: RegionView) -> list[tuple[datetime, str]]:
+    """Return (start time, AZ) for each AZ outage in the event log."""
     return [
         (event["Date"], event["Message"].split()[1])
         for event in region.events(CLUSTER)

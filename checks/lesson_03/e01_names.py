@@ -1,11 +1,17 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import as_word, cluster_of, led_to, mapping, names
-from .looks import CLUSTER, own_name
+from ..looks import count_connections, format_names, parse_string, read_dict, require_cluster
+from .looks import CLUSTER, instance_endpoint
+
+_WRITER_HOST, _READER_HOST, _INSTANCE_HOST = (
+    "tickets.cluster-{label}",
+    "tickets.cluster-ro-{label}",
+    "tickets-2.{label}",
+)
 
 
-def _names(writer: str, reader: str, instance: str) -> str:
+def _connect_to_hosts_code(writer: str, reader: str, instance: str) -> str:
     return f"""
 label = own_name("tickets-1").partition(".")[2]
 hosts = {{"writer": f"{writer}", "reader": f"{reader}", "tickets-2": f"{instance}"}}
@@ -16,9 +22,6 @@ for host in hosts.values():
     except psycopg.Error as error:
         print(error)
 """
-
-
-_WRITER, _READER, _INSTANCE = "tickets.cluster-{label}", "tickets.cluster-ro-{label}", "tickets-2.{label}"
 
 
 @exercise(
@@ -35,26 +38,26 @@ _WRITER, _READER, _INSTANCE = "tickets.cluster-{label}", "tickets.cluster-ro-{la
     ],
     wrong={
         "writer-name": Wrong(
-            _names("tickets.{label}", _READER, _INSTANCE),
+            _connect_to_hosts_code("tickets.{label}", _READER_HOST, _INSTANCE_HOST),
             "`tickets.ID` would be an instance named tickets. The writer endpoint has `cluster-` right before the ID.",
         ),
         "reader-name": Wrong(
-            _names(_WRITER, "tickets-ro.cluster-{label}", _INSTANCE),
+            _connect_to_hosts_code(_WRITER_HOST, "tickets-ro.cluster-{label}", _INSTANCE_HOST),
             "The reader endpoint has `cluster-ro-` right before the ID. With just `cluster-`, it's a writer "
             "endpoint: `tickets-ro.cluster-ID` would belong to a cluster named tickets-ro.",
         ),
         "ro-twice": Wrong(
-            _names(_WRITER, "tickets-ro.cluster-ro-{label}", _INSTANCE),
+            _connect_to_hosts_code(_WRITER_HOST, "tickets-ro.cluster-ro-{label}", _INSTANCE_HOST),
             "`cluster-ro-` is in the right place. But the part before the first dot is the cluster's name, and no "
             "cluster is named tickets-ro.",
         ),
         "not-the-role": Wrong(
-            _names("tickets-1.{label}", _READER, _INSTANCE),
+            _connect_to_hosts_code("tickets-1.{label}", _READER_HOST, _INSTANCE_HOST),
             "That's an instance endpoint: it leads to the same instance, whatever its role. A name that "
             "always leads to the writer, or to a reader, begins with the cluster's name: see the table at the top.",
         ),
         "instance-name": Wrong(
-            _names(_WRITER, _READER, "tickets-2.cluster-{label}"),
+            _connect_to_hosts_code(_WRITER_HOST, _READER_HOST, "tickets-2.cluster-{label}"),
             "An instance endpoint has no `cluster-` in it. `tickets-2.cluster-ID` would be the writer endpoint of a "
             "cluster named tickets-2.",
         ),
@@ -71,39 +74,48 @@ _WRITER, _READER, _INSTANCE = "tickets.cluster-{label}", "tickets.cluster-ro-{la
         "host names can you connect to?",
     ),
 )
-def check_names(region: RegionView, evidence: Evidence) -> Passed:
-    """The three names as the API gives them, and a connection to each."""
-    cluster = cluster_of(region, CLUSTER)
-    hosts = mapping(evidence, "hosts", "writer", "reader", "tickets-2")
-    wanted = {
+def check_endpoint_names(region: RegionView, evidence: Evidence) -> Passed:
+    """`hosts` has the three host names that the API reports, and each has had a connection."""
+    cluster = require_cluster(region, CLUSTER)
+    hosts = read_dict(evidence, "hosts", "writer", "reader", "tickets-2")
+    expected_hosts = {
         "writer": cluster["Endpoint"],
         "reader": cluster["ReaderEndpoint"],
-        "tickets-2": own_name(region, "tickets-2"),
+        "tickets-2": instance_endpoint(region, "tickets-2"),
     }
-    for key, host in wanted.items():
-        given = as_word(hosts[key], f'hosts["{key}"]').lower()
-        if given != host:
+    for key, host in expected_hosts.items():
+        answer = parse_string(hosts[key], f'hosts["{key}"]').lower()
+        if answer != host:
             kind = "instance" if key == "tickets-2" else key
-            built = {"writer": f"{CLUSTER}.", "reader": f"{CLUSTER}-ro.", "instance": "tickets-2.cluster-"}
-            if kind != "instance" and given in {own_name(region, name) for name in region.instances(CLUSTER)}:
-                slip = "not-the-role"
-            elif kind == "reader" and given == host.replace(CLUSTER, f"{CLUSTER}-ro", 1):
-                slip = "ro-twice"
+            wrong_prefixes = {
+                "writer": f"{CLUSTER}.",
+                "reader": f"{CLUSTER}-ro.",
+                "instance": "tickets-2.cluster-",
+            }
+            if kind != "instance" and answer in {
+                instance_endpoint(region, name) for name in region.instances(CLUSTER)
+            }:
+                mistake_name = "not-the-role"
+            elif kind == "reader" and answer == host.replace(CLUSTER, f"{CLUSTER}-ro", 1):
+                mistake_name = "ro-twice"
             else:
-                slip = f"{kind}-name" if given.startswith(built[kind]) else "other-name"
+                mistake_name = f"{kind}-name" if answer.startswith(wrong_prefixes[kind]) else "other-name"
             raise Mistake(
-                slip,
-                f'`hosts["{key}"]` is {given or "empty"}.',
+                mistake_name,
+                f'`hosts["{key}"]` is {answer or "empty"}.',
                 f"The name of the {kind} endpoint{' of tickets-2' if kind == 'instance' else ''}.",
                 "Compare it with the table at the top, part by part.",
             )
-    silent = [host for host in wanted.values() if not led_to(region, host)]
-    if silent:
+    unused_hosts = [host for host in expected_hosts.values() if not count_connections(region, host)]
+    if unused_hosts:
         raise Mistake(
             "not-tried",
-            f"Nobody has connected to {silent[0]}.",
+            f"Nobody has connected to {unused_hosts[0]}.",
             "A connection to each of the three.",
             "The lower half of the cell does that. Run the whole cell.",
         )
-    seen = [f"{key} leads to {names(led_to(region, host))}" for key, host in wanted.items()]
+    seen = [
+        f"{key} leads to {format_names(count_connections(region, host))}"
+        for key, host in expected_hosts.items()
+    ]
     return Passed(f"{', '.join(seen)}.")

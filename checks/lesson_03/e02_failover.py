@@ -1,25 +1,26 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, writer_of
-from .looks import CLUSTER, failover_to, own_name, sale
+from ..looks import count_connections, require_cluster, require_writer
+from .looks import CLUSTER, find_sale, instance_endpoint, last_failover_time
+
+_WAIT_FOR_INSTANCES = """
+for number in (1, 2, 3):
+    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"tickets-{number}")
+time.sleep(2 * lab.dns_ttl())
+"""
+_DELETE_SALES = '!psql -q -h "$WRITER" -c "delete from sold where id > 1"\n'
+_SELL_THROUGH_WRITER = 'sell(3, os.environ["WRITER"])\n'
 
 
-def _failover(target: str) -> str:
+def _failover_code(target: str) -> str:
     return f"""
 rds.failover_db_cluster(DBClusterIdentifier="tickets", TargetDBInstanceIdentifier="{target}")
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
 """
 
 
-_ALL = """
-for number in (1, 2, 3):
-    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"tickets-{number}")
-time.sleep(2 * lab.dns_ttl())
-"""
-_UNSOLD = '!psql -q -h "$WRITER" -c "delete from sold where id > 1"\n'
-_BACK = _ALL + _failover("tickets-1") + _ALL + _UNSOLD
-_BY_WRITER = 'sell(3, os.environ["WRITER"])\n'
+_FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTANCES + _DELETE_SALES
 
 
 @exercise(
@@ -39,37 +40,40 @@ _BY_WRITER = 'sell(3, os.environ["WRITER"])\n'
     ],
     wrong={
         "no-failover": Wrong(
-            _BY_WRITER,
+            _SELL_THROUGH_WRITER,
             "That may be a good name, but nothing has happened yet to prove it. Fail over to tickets-2 first.",
-            _UNSOLD,
+            _DELETE_SALES,
         ),
         "other-target": Wrong(
-            _failover("tickets-3") + _ALL + "sell(2, host)\n" + _BY_WRITER,
+            _failover_code("tickets-3") + _WAIT_FOR_INSTANCES + "sell(2, host)\n" + _SELL_THROUGH_WRITER,
             "If you don't name a target, Aurora picks the reader itself. Fail over again, this time to tickets-2, "
             "and sell ticket 3 again.",
-            _BACK,
+            _FAIL_BACK,
         ),
         "sold-before": Wrong(
-            _BY_WRITER + _failover("tickets-2") + _ALL + "sell(2, host)\n",
+            _SELL_THROUGH_WRITER + _failover_code("tickets-2") + _WAIT_FOR_INSTANCES + "sell(2, host)\n",
             "Ticket 3 was sold before the failover, so it doesn't prove anything about the name. Delete it and sell "
             "it again.",
-            _BACK,
+            _FAIL_BACK,
         ),
         "another-instance-name": Wrong(
-            # `settle` connects to the writer endpoint, and that doesn't make it the learner's choice.
-            _failover("tickets-2")
+            # `settle` connects to the writer endpoint. That connection must not count as the learner's.
+            _failover_code("tickets-2")
             + 'tickets.settle()\nsell(2, host)\nhost = own_name("tickets-2")\nsell(3, host)\n',
             "The name of tickets-2 is right until the next failover, and then it breaks the same way. Run "
             "`!psql -h \"$WRITER\" -c 'delete from sold where id = 3'`, and sell it again, through the name that "
             "follows the writer.",
-            'host = own_name("tickets-1")\n' + _BACK,
+            'host = own_name("tickets-1")\n' + _FAIL_BACK,
         ),
         "connected-only": Wrong(
-            _failover("tickets-2") + _ALL + 'sell(2, host)\nsell(3, own_name("tickets-2"))\n' + _BY_WRITER,
+            _failover_code("tickets-2")
+            + _WAIT_FOR_INSTANCES
+            + 'sell(2, host)\nsell(3, own_name("tickets-2"))\n'
+            + _SELL_THROUGH_WRITER,
             "Connecting isn't selling: ticket 3 was already sold when you tried the better name, so that name hasn't "
             "sold anything yet. Run `!psql -h \"$WRITER\" -c 'delete from sold where id = 3'`, and sell it again, "
             "through `$WRITER`.",
-            _BACK,
+            _FAIL_BACK,
         ),
     },
     prediction=Prediction(
@@ -83,40 +87,40 @@ _BY_WRITER = 'sell(3, os.environ["WRITER"])\n'
     ),
 )
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """tickets-2 writes by a failover; the old name was tried since; ticket 3 came by the writer endpoint."""
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
-    since = failover_to(region, "tickets-2")
+    """After a failover to tickets-2, the old host name was tried and ticket 3 was sold through the writer endpoint."""
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    since = last_failover_time(region, "tickets-2")
     if writer == "tickets-1":
         raise Mistake("no-failover", "The writer is still tickets-1.", "A failover to tickets-2.")
     if writer != "tickets-2" or since is None:
         raise Mistake("other-target", f"The writer is {writer}.", "The writer is tickets-2.")
-    sold = sale(region, cluster, writer, 3)
-    if sold is None:
+    sale = find_sale(region, cluster, writer, 3)
+    if sale is None:
         raise Mistake(
             "not-sold",
             "Ticket 3 hasn't been sold.",
             "Ticket 3, sold after the failover.",
             "Was it refused with 25006? Then an old DNS answer still led to the old writer. Sell it again.",
         )
-    if sold.by != writer:
+    if sale.sold_by != writer:
         raise Mistake(
-            "sold-before", f"Ticket 3 was sold by {sold.by}.", f"A sale by {writer}, the new writer."
+            "sold-before", f"Ticket 3 was sold by {sale.sold_by}.", f"A sale by {writer}, the new writer."
         )
-    if not led_to(region, cluster["Endpoint"], since):
+    if not count_connections(region, cluster["Endpoint"], since):
         raise Mistake(
             "another-instance-name",
             f"Ticket 3 was sold by {writer}, but nobody has used the writer endpoint since the failover.",
             "A name that will still be right after the next failover.",
         )
-    if sold.through not in (None, cluster["Endpoint"]):
-        tried = led_to(region, cluster["Endpoint"], sold.at)
+    if sale.host not in (None, cluster["Endpoint"]):
+        later_connections = count_connections(region, cluster["Endpoint"], sale.sold_at)
         raise Mistake(
-            "connected-only" if tried else "another-instance-name",
-            f"Ticket 3 was sold through {sold.through}.",
+            "connected-only" if later_connections else "another-instance-name",
+            f"Ticket 3 was sold through {sale.host}.",
             "Ticket 3, sold through a name that will still be right after the next failover.",
         )
-    if not led_to(region, own_name(region, "tickets-1"), since):
+    if not count_connections(region, instance_endpoint(region, "tickets-1"), since):
         raise Mistake(
             "not-tried",
             "Since the failover, nobody has connected with the old setting, the name of tickets-1.",
@@ -124,5 +128,5 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "Run `sell(2, own_name('tickets-1'))`, and read what it says.",
         )
     return Passed(
-        f"The name of tickets-1 now leads to a reader. The writer endpoint led to {sold.by}, which sold ticket 3."
+        f"The name of tickets-1 now leads to a reader. The writer endpoint led to {sale.sold_by}, which sold ticket 3."
     )

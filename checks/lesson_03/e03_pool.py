@@ -3,25 +3,23 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import IN_SECONDS, cluster_of, names, number, tally, words, writer_of
-from .looks import CLUSTER, own_name
+from ..looks import (
+    SECONDS_UNIT,
+    format_counts,
+    format_names,
+    read_names,
+    read_number,
+    require_cluster,
+    require_writer,
+)
+from .looks import CLUSTER, instance_endpoint
 
-POOL = 20
-LEAST_SHARE = 0.15
-LEAST_PAUSE = 0.9
-"""Of the life of a DNS answer: connecting takes a moment, too."""
+POOL_SIZE = 20
+MIN_READER_SHARE = 0.15
+MIN_PAUSE_FRACTION = 0.9
+"""The shortest accepted pause, as a fraction of the DNS TTL. It is below 1 because connecting takes time too."""
 
-
-def _asked(fill: str) -> str:
-    return f"""
-{fill}
-answers = [session.execute(WHO).fetchone()[0] for session in pool for _ in range(5)]
-for connection in pool:
-    connection.close()
-"""
-
-
-_NO_PAUSE = """
+_FILL_WITHOUT_PAUSE = """
 pause, pool = 0, []
 for _ in range(20):
     pool.append(psycopg.connect(host=os.environ["READER"]))
@@ -29,10 +27,19 @@ for _ in range(20):
 """
 
 
+def _query_pool_code(fill_code: str) -> str:
+    return f"""
+{fill_code}
+answers = [session.execute(WHO).fetchone()[0] for session in pool for _ in range(5)]
+for connection in pool:
+    connection.close()
+"""
+
+
 @exercise(
     "03.3",
     "One pool, both readers",
-    cell_seconds=120,  # whoever waits as long as on AWS needs 100
+    cell_seconds=120,  # a learner who waits as long as on AWS needs 100 s
     hints=[
         "When does a DNS lookup return a different answer?",
         "Once the old answer has expired. The text above says which function tells you how long that takes here.",
@@ -40,24 +47,24 @@ for _ in range(20):
     ],
     wrong={
         "no-pause": Wrong(
-            _asked(_NO_PAUSE),
+            _query_pool_code(_FILL_WITHOUT_PAUSE),
             "Without a long enough pause, it's up to your machine: a fast one makes all 20 connections while one DNS "
             "answer is good, and they all end up on the same reader. `lab.dns_ttl()` tells you how long to wait.",
         ),
         "no-pool": Wrong(
-            _asked("pool = []"),
+            _query_pool_code("pool = []"),
             "An empty pool can't ask anyone. Append connections to it: `pool.append(psycopg.connect(host=...))`.",
         ),
         "small-pool": Wrong(
-            _asked('pool = [psycopg.connect(host=os.environ["READER"]) for _ in range(4)]'),
+            _query_pool_code('pool = [psycopg.connect(host=os.environ["READER"]) for _ in range(4)]'),
             "With so few connections, it's a matter of luck whether both readers get one. Open 20.",
         ),
         "not-readers": Wrong(
-            _asked('pool = [psycopg.connect(host=os.environ["WRITER"]) for _ in range(20)]'),
+            _query_pool_code('pool = [psycopg.connect(host=os.environ["WRITER"]) for _ in range(20)]'),
             "These connections went through the writer endpoint. Reads belong on readers: use `$READER`.",
         ),
         "by-instance-names": Wrong(
-            _asked(
+            _query_pool_code(
                 'pool = [psycopg.connect(host=own_name(name)) for name in ("tickets-1", "tickets-3") for _ in '
                 "range(10)]"
             ),
@@ -76,44 +83,58 @@ for _ in range(20):
     ),
 )
 def check_pool(region: RegionView, evidence: Evidence) -> Passed:
-    """20 connections by the reader endpoint, both readers among them; and answers in the same proportion.
+    """20 connections through the reader endpoint reached both readers, and the answers are in the same proportion.
 
-    Where connecting takes longer than an answer of DNS lives, connections spread out without any pause. So the pause
-    counts as well, and not the machine. (Notebooks of earlier releases have none.)
+    If connecting takes longer than the DNS TTL, connections spread out without any pause. `pause` is therefore
+    checked too, so that the verdict doesn't depend on the machine's speed. Notebooks of earlier releases have no
+    `pause`.
     """
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
-    answers = Counter(words(evidence, "answers"))
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    answers = Counter(read_names(evidence, "answers"))
     if not answers:
         raise Mistake(
             "no-pool",
             "`pool` is empty, so nobody was asked.",
-            f"{POOL} connections in `pool`.",
+            f"{POOL_SIZE} connections in `pool`.",
             "Fill it first.",
         )
     readers = set(region.instances(cluster["DBClusterIdentifier"])) - {writer}
-    strange = set(answers) - readers
-    if strange:
-        raise Mistake("not-readers", f"{names(strange)} answered.", f"Only readers: {names(readers)}.")
-    if answers.total() < 5 * POOL:
+    non_readers = set(answers) - readers
+    if non_readers:
         raise Mistake(
-            "small-pool", f"{answers.total()} queries were answered.", f"{5 * POOL}: 5 on each of {POOL}."
+            "not-readers", f"{format_names(non_readers)} answered.", f"Only readers: {format_names(readers)}."
         )
-    last = region.connections(cluster["ReaderEndpoint"])[-POOL:]
-    by_name = [item.at for name in readers for item in region.connections(own_name(region, name))]
-    if not last or max(by_name, default=last[0].at) > last[0].at:
+    if answers.total() < 5 * POOL_SIZE:
+        raise Mistake(
+            "small-pool",
+            f"{answers.total()} queries were answered.",
+            f"{5 * POOL_SIZE}: 5 on each of {POOL_SIZE}.",
+        )
+    pool_connections = region.connections(cluster["ReaderEndpoint"])[-POOL_SIZE:]
+    direct_connection_times = [
+        connection.at
+        for name in readers
+        for connection in region.connections(instance_endpoint(region, name))
+    ]
+    if (
+        not pool_connections
+        or max(direct_connection_times, default=pool_connections[0].at) > pool_connections[0].at
+    ):
         raise Mistake(
             "by-instance-names",
             "The newest connections went through instance endpoints.",
-            f"{POOL} connections through the reader endpoint.",
+            f"{POOL_SIZE} connections through the reader endpoint.",
         )
-    made = Counter(item.instance for item in last)
-    if any(abs(answers[name] / answers.total() - made[name] / POOL) > 0.1 for name in readers):
+    connection_counts = Counter(connection.instance for connection in pool_connections)
+    if any(
+        abs(answers[name] / answers.total() - connection_counts[name] / POOL_SIZE) > 0.1 for name in readers
+    ):
         raise Mistake(
             "not-these-connections",
-            f"The answers: {tally(answers)}. The last {POOL} connections through the reader endpoint: "
-            f"{tally(made)}.",
-            f"{POOL} connections through the reader endpoint, one at a time, with the same number of queries on "
+            f"The answers: {format_counts(answers)}. The last {POOL_SIZE} connections through the reader endpoint: "
+            f"{format_counts(connection_counts)}.",
+            f"{POOL_SIZE} connections through the reader endpoint, one at a time, with the same number of queries on "
             "each.",
         )
     pause, ttl = evidence.get("pause"), region.dns_ttl()
@@ -124,17 +145,20 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
             "A number of seconds.",
             "`time.sleep` takes a number, so your cell ended with an error. Leave out the quotes.",
         )
-    if pause is not None and number(evidence, "pause", IN_SECONDS) < LEAST_PAUSE * ttl:
+    if pause is not None and read_number(evidence, "pause", SECONDS_UNIT) < MIN_PAUSE_FRACTION * ttl:
         raise Mistake(
             "no-pause",
             f"`pause` is {pause} s, and a DNS answer is good for {ttl:g} s.",
             "A pause after which the old answer has expired.",
         )
-    if len(answers) < len(readers) or min(answers.values()) < LEAST_SHARE * answers.total():
+    if len(answers) < len(readers) or min(answers.values()) < MIN_READER_SHARE * answers.total():
         raise Mistake(
             "one-reader-works",
-            f"The answers: {tally(answers)}.",
-            f"At least {LEAST_SHARE:.0%} for each reader.",
+            f"The answers: {format_counts(answers)}.",
+            f"At least {MIN_READER_SHARE:.0%} for each reader.",
             "Too many connections used the same DNS answer. Wait `lab.dns_ttl()` seconds between connections.",
         )
-    return Passed(f"{POOL} connections: {tally(made)}. {answers.total()} queries: {tally(answers)}.")
+    return Passed(
+        f"{POOL_SIZE} connections: {format_counts(connection_counts)}. {answers.total()} queries: "
+        f"{format_counts(answers)}."
+    )

@@ -4,32 +4,32 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, tally
-from .looks import CLUSTER, NEW, REPORTS, custom
+from ..looks import format_counts, format_names, require_cluster
+from .looks import CLUSTER, NEW_READER, REPORT_READER, require_custom_endpoint
 
-VISIT = 12
+CONNECTIONS_PER_VISIT = 12
+_ADD_READER = 'add("tickets-4", "us-west-2a")\n'
+_VISIT_BOTH = 'visit(host_of("report"), 2)\nvisit(host_of("website"))\n'
+_DELETE_ENDPOINTS = """
+for name in ("report", "website"):
+    rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)
+"""
+_DELETE_READER = """
+rds.delete_db_instance(DBInstanceIdentifier="tickets-4")
+rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="tickets-4")
+"""
 
 
-def _endpoint(name: str, members: str, kind: str = "READER") -> str:
+def _create_endpoint_code(name: str, members: str, endpoint_type: str = "READER") -> str:
     return f"""
 rds.create_db_cluster_endpoint(
-    DBClusterIdentifier="tickets", DBClusterEndpointIdentifier="{name}", EndpointType="{kind}", {members}
+    DBClusterIdentifier="tickets", DBClusterEndpointIdentifier="{name}", EndpointType="{endpoint_type}", {members}
 )
 """
 
 
-_REPORT = _endpoint("report", 'StaticMembers=["tickets-3"]')
-_WEBSITE = _endpoint("website", 'ExcludedMembers=["tickets-3"]')
-_NEW = 'add("tickets-4", "us-west-2a")\n'
-_VISIT = 'visit(host_of("report"), 2)\nvisit(host_of("website"))\n'
-_NO_ENDPOINTS = """
-for name in ("report", "website"):
-    rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)
-"""
-_NO_NEW = """
-rds.delete_db_instance(DBInstanceIdentifier="tickets-4")
-rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="tickets-4")
-"""
+_CREATE_REPORT = _create_endpoint_code("report", 'StaticMembers=["tickets-3"]')
+_CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"]')
 
 
 @exercise(
@@ -47,38 +47,40 @@ rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="tickets-4")
     ],
     wrong={
         "no-new-reader": Wrong(
-            _REPORT + _WEBSITE,
+            _CREATE_REPORT + _CREATE_WEBSITE,
             "The endpoints are right. To find out whether they'll still be right next year, add a new reader: "
             "tickets-4.",
-            _NO_ENDPOINTS,
+            _DELETE_ENDPOINTS,
         ),
         "websites-list": Wrong(
-            _REPORT + _endpoint("website", 'StaticMembers=["tickets-1"]') + _NEW,
+            _CREATE_REPORT + _create_endpoint_code("website", 'StaticMembers=["tickets-1"]') + _ADD_READER,
             "A list of members never changes on its own, so next year's readers would sit idle. Give this endpoint "
             "the other kind of list: `rds.modify_db_cluster_endpoint(..., ExcludedMembers=...)`.",
-            _NO_ENDPOINTS + _NO_NEW,
+            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "reports-list": Wrong(
-            _endpoint("report", 'ExcludedMembers=["tickets-1"]') + _WEBSITE + _NEW,
+            _create_endpoint_code("report", 'ExcludedMembers=["tickets-1"]') + _CREATE_WEBSITE + _ADD_READER,
             "A list of exceptions lets in every reader you add, so the report would end up next to the website. "
             "Give this endpoint the other kind of list: `rds.modify_db_cluster_endpoint(..., StaticMembers=...)`.",
-            _NO_ENDPOINTS + _NO_NEW,
+            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "shared": Wrong(
-            _REPORT
-            + _endpoint("website", 'ExcludedMembers=["tickets-1"]')
-            + _NEW
-            + _VISIT
+            _CREATE_REPORT
+            + _create_endpoint_code("website", 'ExcludedMembers=["tickets-1"]')
+            + _ADD_READER
+            + _VISIT_BOTH
             + 'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ExcludedMembers=["tickets-3"])\n',
             "The lists are right now, but they were different when you visited. Visit both again: "
             "`visit(host_of(...))`.",
-            _NO_ENDPOINTS + _NO_NEW,
+            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "other-type": Wrong(
-            _endpoint("report", 'StaticMembers=["tickets-3"]', "ANY") + _WEBSITE + _NEW,
+            _create_endpoint_code("report", 'StaticMembers=["tickets-3"]', "ANY")
+            + _CREATE_WEBSITE
+            + _ADD_READER,
             "An endpoint with the type ANY keeps a member that becomes the writer, and then the report would slow "
             "down sales. Use `rds.modify_db_cluster_endpoint(..., EndpointType=...)`.",
-            _NO_ENDPOINTS + _NO_NEW,
+            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
     },
     prediction=Prediction(
@@ -89,44 +91,48 @@ rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="tickets-4")
         ask="Which of the two lists would you rather maintain for three years?",
     ),
 )
-def check_groups(region: RegionView, _evidence: Evidence) -> Passed:
-    """The two endpoints with their types and lists, the new reader, and connections to both."""
-    cluster = cluster_of(region, CLUSTER)
+def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
+    """Both custom endpoints have the right type and members and were visited, and the new reader exists."""
+    cluster = require_cluster(region, CLUSTER)
     since = cluster["ClusterCreateTime"]
-    report, website = custom(region, "report"), custom(region, "website")
+    report, website = require_custom_endpoint(region, "report"), require_custom_endpoint(region, "website")
     for name, endpoint in (("report", report), ("website", website)):
         if endpoint["CustomEndpointType"] != "READER":
             raise Mistake(
                 "other-type", f"`{name}` has the type {endpoint['CustomEndpointType']}.", "The type READER."
             )
-    if report["StaticMembers"] != [REPORTS]:
+    if report["StaticMembers"] != [REPORT_READER]:
         seen = (
-            f"the members {names(report['StaticMembers'])}"
+            f"the members {format_names(report['StaticMembers'])}"
             if report["StaticMembers"]
-            else f"all readers except {names(report['ExcludedMembers'])}"
+            else f"all readers except {format_names(report['ExcludedMembers'])}"
         )
-        raise Mistake("reports-list", f"`report` leads to {seen}.", f"The list of members [{REPORTS}].")
-    if website["ExcludedMembers"] != [REPORTS]:
-        seen = names(website["StaticMembers"]) if website["StaticMembers"] else "every reader"
-        raise Mistake("websites-list", f"`website` leads to {seen}.", f"The list of exceptions [{REPORTS}].")
-    if NEW not in region.instances(CLUSTER):
-        raise Mistake("no-new-reader", f"There's no instance `{NEW}`.", f"The reader `{NEW}`.")
-    to_report, to_website = (visits(region, item["Endpoint"], since) for item in (report, website))
-    seen = f"The report reached {tally(to_report)}; the website reached {tally(to_website)}."
-    if not to_report or not to_website[NEW]:
+        raise Mistake("reports-list", f"`report` leads to {seen}.", f"The list of members [{REPORT_READER}].")
+    if website["ExcludedMembers"] != [REPORT_READER]:
+        seen = format_names(website["StaticMembers"]) if website["StaticMembers"] else "every reader"
+        raise Mistake(
+            "websites-list", f"`website` leads to {seen}.", f"The list of exceptions [{REPORT_READER}]."
+        )
+    if NEW_READER not in region.instances(CLUSTER):
+        raise Mistake("no-new-reader", f"There's no instance `{NEW_READER}`.", f"The reader `{NEW_READER}`.")
+    report_counts, website_counts = (
+        count_recent_connections(region, item["Endpoint"], since) for item in (report, website)
+    )
+    seen = f"The report reached {format_counts(report_counts)}; the website reached {format_counts(website_counts)}."
+    if not report_counts or not website_counts[NEW_READER]:
         raise Mistake(
             "not-visited",
             seen,
-            f"Visits to both, and {NEW} among the instances that answer.",
+            f"Visits to both, and {NEW_READER} among the instances that answer.",
             "To visit, run `visit(host_of('report'))` and `visit(host_of('website'))`, once the new reader is "
             "available.",
         )
-    if set(to_report) & set(to_website):
+    if set(report_counts) & set(website_counts):
         raise Mistake("shared", seen, "No instance serves both.")
     return Passed(seen)
 
 
-def visits(region: RegionView, host: str, since: datetime) -> Counter[str]:
-    """The newest connections to a host name, as many as one visit makes, since a moment."""
-    made = [item.instance for item in region.connections(host) if item.at >= since]
-    return Counter(made[-VISIT:])
+def count_recent_connections(region: RegionView, host: str, since: datetime) -> Counter[str]:
+    """Count the connections of the latest visit to `host` by instance, ignoring those before `since`."""
+    instances = [connection.instance for connection in region.connections(host) if connection.at >= since]
+    return Counter(instances[-CONNECTIONS_PER_VISIT:])

@@ -1,14 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, deleted_at, names, writer_of
-from .looks import CLUSTER, DATABASE, NEW
+from ..looks import format_names, last_deleted_at, require_cluster, require_writer
+from .looks import CLUSTER, DATABASE, NEW_READER
 
-GONE = ("tickets-1", "tickets-2", NEW)
+DELETED_READERS = ("tickets-1", "tickets-2", NEW_READER)
 
-_KEEP = '!psql -q -h "$WRITER" -c "$KEEP"\n'
-_HARMLESS = 'PGOPTIONS="-c default_transaction_read_only=on" psql'
-_FOR_ALL = """select 1 from pg_db_role_setting
+_RESTORE_ROWS = '!psql -q -h "$WRITER" -c "$KEEP"\n'
+_READ_ONLY_PSQL = 'PGOPTIONS="-c default_transaction_read_only=on" psql'
+_READ_ONLY_DEFAULT_QUERY = """select 1 from pg_db_role_setting
   where 'default_transaction_read_only=on' = any(setconfig)"""
 
 
@@ -22,28 +22,29 @@ _FOR_ALL = """select 1 from pg_db_role_setting
     ],
     wrong={
         "deleted": Wrong(
-            _KEEP + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
+            _RESTORE_ROWS + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
             "The job did its job, because the writer was behind the name. The session has to be read-only from the "
             'start: `PGOPTIONS="-c default_transaction_read_only=on"`, in front of `psql`.',
         ),
         "not-by-the-reader-endpoint": Wrong(
-            _KEEP + f'job = !{_HARMLESS} -h "$WRITER" -c "$JOB" 2>&1\n',
+            _RESTORE_ROWS + f'job = !{_READ_ONLY_PSQL} -h "$WRITER" -c "$JOB" 2>&1\n',
             "It was refused, as it should be. But every night, the job comes through the reader endpoint. Use "
             "`$READER`.",
         ),
         "not-a-setting": Wrong(
-            _KEEP + 'job = !PGOPTIONS=default_transaction_read_only=on psql -h "$READER" -c "$JOB" 2>&1\n',
+            _RESTORE_ROWS
+            + 'job = !PGOPTIONS=default_transaction_read_only=on psql -h "$READER" -c "$JOB" 2>&1\n',
             "PostgreSQL didn't even let the job in, because it couldn't read `PGOPTIONS`. The setting needs `-c` and "
             'a space in front of it, and quotes around both: `PGOPTIONS="-c name=value"`.',
         ),
         "other-setting": Wrong(
-            _KEEP
+            _RESTORE_ROWS
             + 'job = !PGOPTIONS="-c default_transaction_readonly=on" psql -h "$READER" -c "$JOB" 2>&1\n',
             "PostgreSQL has no setting with that name, so it didn't let the job in at all. It's called "
             "`default_transaction_read_only`.",
         ),
         "for-everybody": Wrong(
-            _KEEP
+            _RESTORE_ROWS
             + '!psql -q -h "$WRITER" -c "alter role clerk set default_transaction_read_only = on"\n'
             + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
             "The job is harmless now, but the box office can't sell anything: it signs in as the same user. Take that "
@@ -53,7 +54,7 @@ _FOR_ALL = """select 1 from pg_db_role_setting
             '-c "alter role clerk reset default_transaction_read_only"\n',
         ),
         "for-the-notebook": Wrong(
-            _KEEP
+            _RESTORE_ROWS
             + 'os.environ["PGOPTIONS"] = for_others = "-c default_transaction_read_only=on"\n'
             + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
             "The job is harmless now, but so is every other command from this notebook: nobody can sell a ticket. Run "
@@ -61,12 +62,12 @@ _FOR_ALL = """select 1 from pg_db_role_setting
             'del os.environ["PGOPTIONS"]\nfor_others = ""\n',
         ),
         "turned-away": Wrong(
-            _KEEP + 'job = !PGTARGETSESSIONATTRS=read-only psql -h "$READER" -c "$JOB" 2>&1\n',
+            _RESTORE_ROWS + 'job = !PGTARGETSESSIONATTRS=read-only psql -h "$READER" -c "$JOB" 2>&1\n',
             "psql hung up, because it found the writer behind the name. That saves the rows, but now the job can't "
             "even read. Let it in, with a session that is read-only: that's a setting in `PGOPTIONS`.",
         ),
         "not-refused": Wrong(
-            _KEEP + 'job = !psql -h "$READER" -c "begin; $JOB; rollback" 2>&1\n',
+            _RESTORE_ROWS + 'job = !psql -h "$READER" -c "begin; $JOB; rollback" 2>&1\n',
             "The rows are still there, but not because the session was read-only. Did you change the job, or roll it "
             "back? A forgotten job won't do that: run `$JOB` as is, and let PostgreSQL refuse it.",
         ),
@@ -82,63 +83,64 @@ _FOR_ALL = """select 1 from pg_db_role_setting
         "through the reader endpoint. What happens?",
     ),
 )
-def check_job(region: RegionView, evidence: Evidence) -> Passed:
-    """The job came through the reader endpoint after the rows were brought back, was refused, and they are there."""
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
-    left = set(region.instances(CLUSTER)) - {writer}
-    if left:
+def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
+    """The job connected to the reader endpoint after the rows were restored, was refused, and deleted nothing."""
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    readers = set(region.instances(CLUSTER)) - {writer}
+    if readers:
         raise Mistake(
             "readers-left",
-            f"Readers still there: {names(left)}.",
+            f"Readers still there: {format_names(readers)}.",
             "Only the writer.",
             "Run the cell that removes the readers, and wait for it.",
         )
-    text = " ".join(need_lines(evidence, "job"))
+    output = " ".join(need_lines(evidence, "job"))
     rows = region.sql(
         writer, "select count(*), extract(epoch from min(since))::float8 from kept", database=DATABASE
     )
-    kept, since = int(rows[0][0]), rows[0][1]
-    if not kept:
-        raise Mistake("deleted", f"`kept` is empty. psql printed: {text[:80]}", "All the rows in `kept`.")
-    if not text:
+    row_count, since = int(rows[0][0]), rows[0][1]
+    if not row_count:
+        raise Mistake("deleted", f"`kept` is empty. psql printed: {output[:80]}", "All the rows in `kept`.")
+    if not output:
         raise Mistake("no-job", "`job` is empty.", "What psql printed.", "Run the job, and store its output.")
-    if "invalid command-line argument" in text:
-        raise Mistake("not-a-setting", f"psql printed: {text[:160]}", "A session that is read-only.")
-    if "unrecognized configuration parameter" in text:
-        raise Mistake("other-setting", f"psql printed: {text[:160]}", "A session that is read-only.")
-    if "session is not read-only" in text or "not in hot standby mode" in text:
-        raise Mistake("turned-away", f"psql printed: … {text[-120:]}", "A session that is read-only.")
-    if text.startswith("psql: error"):
+    if "invalid command-line argument" in output:
+        raise Mistake("not-a-setting", f"psql printed: {output[:160]}", "A session that is read-only.")
+    if "unrecognized configuration parameter" in output:
+        raise Mistake("other-setting", f"psql printed: {output[:160]}", "A session that is read-only.")
+    if "session is not read-only" in output or "not in hot standby mode" in output:
+        raise Mistake("turned-away", f"psql printed: … {output[-120:]}", "A session that is read-only.")
+    if output.startswith("psql: error"):
         raise Mistake(
             "not-connected",
-            f"psql printed: {text[:240]}",
+            f"psql printed: {output[:240]}",
             "The job connects, and PostgreSQL refuses to write.",
             "psql didn't get as far as the job. What does its error say?",
         )
-    if region.sql(writer, _FOR_ALL, database=DATABASE):
+    if region.sql(writer, _READ_ONLY_DEFAULT_QUERY, database=DATABASE):
         raise Mistake(
             "for-everybody",
             "A user or a database has the setting, and so does everybody who connects.",
             "Only the job is read-only.",
         )
-    if "read_only" in str(evidence.get("for_others")):  # earlier notebooks don't say
+    if "read_only" in str(evidence.get("for_others")):  # notebooks of earlier releases don't set it
         raise Mistake(
             "for-the-notebook", "`PGOPTIONS` is still set after the job.", "Only the job is read-only."
         )
-    came = [
-        item
-        for item in region.connections(cluster["ReaderEndpoint"])
-        if item.at.timestamp() >= float(since) and item.at > (deleted_at(region, *GONE) or item.at)
+    connections = [
+        connection
+        for connection in region.connections(cluster["ReaderEndpoint"])
+        if connection.at.timestamp() >= float(since)
+        and connection.at > (last_deleted_at(region, *DELETED_READERS) or connection.at)
     ]
-    if not came:
+    if not connections:
         raise Mistake(
             "not-by-the-reader-endpoint",
             "Nobody has connected to the reader endpoint since the rows were brought back.",
             "The job, run through `$READER`.",
         )
-    if "read-only transaction" not in text:
-        raise Mistake("not-refused", f"psql printed: {text[:160]}", "PostgreSQL refuses to write.")
+    if "read-only transaction" not in output:
+        raise Mistake("not-refused", f"psql printed: {output[:160]}", "PostgreSQL refuses to write.")
     return Passed(
-        f"The reader endpoint led the job to {writer}, and it was refused: all {kept} rows are still there."
+        f"The reader endpoint led the job to {writer}, and it was refused: all {row_count} rows are still there."
     )

@@ -1,47 +1,52 @@
+"""Shared by the checks of lesson 03: endpoints, ticket sales and failovers."""
+
 from dataclasses import dataclass
 from datetime import datetime
 
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView, SqlError
 
-from ..looks import moment
+from ..looks import from_epoch
 
 CLUSTER = "tickets"
 DATABASE = "tickets"
-REPORTS = "tickets-3"
-NEW = "tickets-4"
+REPORT_READER = "tickets-3"
+NEW_READER = "tickets-4"
 
 
-def own_name(region: RegionView, instance: str) -> str:
-    """The instance endpoint."""
-    found = region.instance(instance)
-    if found is None or "Endpoint" not in found:
+def instance_endpoint(region: RegionView, name: str) -> str:
+    """Return the host name of an instance. Raise Mistake if the instance doesn't exist."""
+    instance = region.instance(name)
+    if instance is None or "Endpoint" not in instance:
         raise Mistake(
             "no-instance",
-            f"There is no instance `{instance}`.",
-            f"`{instance}`.",
+            f"There is no instance `{name}`.",
+            f"`{name}`.",
             "Did you delete it too early?",
         )
-    return str(found["Endpoint"]["Address"])
+    return str(instance["Endpoint"]["Address"])
 
 
 @dataclass(frozen=True, slots=True)
 class Sale:
-    """Who sold a ticket; when, and through which host name, where the table `sold` has a column `at`."""
+    """A sold ticket: the instance that sold it, the host name that was used, and the time.
 
-    by: str
-    through: str | None
-    at: datetime | None
+    The host name and the time are None if the table `sold` has no column `at`.
+    """
+
+    sold_by: str
+    host: str | None
+    sold_at: datetime | None
 
 
-def sale(region: RegionView, cluster: Document, writer: str, number: int) -> Sale | None:
-    """How a ticket was sold, or None."""
+def find_sale(region: RegionView, cluster: Document, writer: str, ticket_id: int) -> Sale | None:
+    """Return the sale of a ticket, or None if it hasn't been sold."""
     query = (
         "select sold_by, extract(epoch from (to_jsonb(sold) ->> 'at')::timestamptz)::float8 from sold "
         "where id = %s"
     )
     try:
-        rows = region.sql(writer, query, number, database=DATABASE)
+        rows = region.sql(writer, query, ticket_id, database=DATABASE)
     except SqlError as error:
         if error.sqlstate not in ("42P01", "3D000"):
             raise
@@ -53,37 +58,46 @@ def sale(region: RegionView, cluster: Document, writer: str, number: int) -> Sal
         ) from error
     if not rows:
         return None
-    by, at = rows[0]
+    sold_by, at = rows[0]
     if at is None:
-        return Sale(str(by), None, None)
-    return Sale(str(by), _through(region, cluster, str(by), moment(at)), moment(at))
+        return Sale(str(sold_by), None, None)
+    return Sale(str(sold_by), _infer_sale_host(region, cluster, str(sold_by), from_epoch(at)), from_epoch(at))
 
 
-def _through(region: RegionView, cluster: Document, by: str, at: datetime) -> str:
-    """The name that led to the seller last before the sale: one connects, and then sells."""
-    name = cluster["DBClusterIdentifier"]
-    hosts = {item["Endpoint"] for item in region.endpoints(name)}
+def _infer_sale_host(region: RegionView, cluster: Document, sold_by: str, sold_at: datetime) -> str:
+    """Return the host name of the last connection to the selling instance before the sale."""
+    cluster_name = cluster["DBClusterIdentifier"]
+    hosts = {item["Endpoint"] for item in region.endpoints(cluster_name)}
     hosts |= {cluster["Endpoint"], cluster["ReaderEndpoint"]}
-    hosts |= {item["Endpoint"]["Address"] for item in region.instances(name).values() if "Endpoint" in item}
-    made = [(item.at, host) for host in hosts for item in region.connections(host) if item.instance == by]
-    return max((each for each in made if each[0] <= at), default=(at, "an unknown name"))[1]
+    hosts |= {
+        item["Endpoint"]["Address"] for item in region.instances(cluster_name).values() if "Endpoint" in item
+    }
+    connections = [
+        (item.at, host) for host in hosts for item in region.connections(host) if item.instance == sold_by
+    ]
+    return max(
+        (connection for connection in connections if connection[0] <= sold_at),
+        default=(sold_at, "an unknown name"),
+    )[1]
 
 
-def failover_to(region: RegionView, instance: str) -> datetime | None:
-    """When the last failover to this instance was complete, or None."""
-    done = f"Completed failover to DB instance: {instance}."
-    found = [event["Date"] for event in region.events(CLUSTER) if event["Message"] == done]
-    return max(found, default=None)
+def last_failover_time(region: RegionView, target: str) -> datetime | None:
+    """Return when the latest failover to `target` completed, or None."""
+    message = f"Completed failover to DB instance: {target}."
+    times = [event["Date"] for event in region.events(CLUSTER) if event["Message"] == message]
+    return max(times, default=None)
 
 
-def custom(region: RegionView, name: str) -> Document:
-    """A custom endpoint of the cluster. Raises Mistake."""
-    found = {item.get("DBClusterEndpointIdentifier"): item for item in region.endpoints(CLUSTER)}
-    if name not in found:
+def require_custom_endpoint(region: RegionView, name: str) -> Document:
+    """Return the cluster's custom endpoint with this name. Raise Mistake if there is none."""
+    endpoints = {
+        endpoint.get("DBClusterEndpointIdentifier"): endpoint for endpoint in region.endpoints(CLUSTER)
+    }
+    if name not in endpoints:
         raise Mistake(
             "no-endpoint",
             f"The cluster has no custom endpoint `{name}`.",
             "Two: `report` and `website`.",
             "Did `create_db_cluster_endpoint` end with an error? Read its last line.",
         )
-    return found[name]
+    return endpoints[name]

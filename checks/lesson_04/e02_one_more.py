@@ -2,13 +2,21 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..looks import available, cluster_of, names
-from .looks import AZ_OUT, CLUSTER, Moment, moment_at, moments, psql, stored
+from ..looks import format_names, require_available, require_cluster
+from .looks import (
+    CLUSTER,
+    FAIL_AZ_CODE,
+    StorageState,
+    measurement_time,
+    psql_code,
+    storage_history,
+    storage_state_at,
+)
 
-_KILL, _BACK = 'lab.fault("storage-node", "a2")\n', 'lab.fault("storage-node", "a2", "undo")\n'
-_SECOND = "second = Commit(2)\nsecond.look(1)\n"
-_READ = '!psql -h "$WRITER" -c "$READ"\n!psql -h "$READER" -c "$READ"\n'
-_NO_SECOND = "mend()\nsecond.look(10)\n" + psql("delete from measurements where number = 2") + AZ_OUT
+_KILL_NODE, _RESTORE_NODE = 'lab.fault("storage-node", "a2")\n', 'lab.fault("storage-node", "a2", "undo")\n'
+_SEND_MEASUREMENT = "second = Commit(2)\nsecond.look(1)\n"
+_READ_BOTH_ENDPOINTS = '!psql -h "$WRITER" -c "$READ"\n!psql -h "$READER" -c "$READ"\n'
+_RESET = "mend()\nsecond.look(10)\n" + psql_code("delete from measurements where number = 2") + FAIL_AZ_CODE
 
 
 @exercise(
@@ -30,36 +38,40 @@ _NO_SECOND = "mend()\nsecond.look(10)\n" + psql("delete from measurements where 
     ],
     wrong={
         "four-were-left": Wrong(
-            _SECOND + _KILL + _READ + _BACK,
+            _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS + _RESTORE_NODE,
             "Four nodes are a write quorum, so the commit didn't have to wait. Start over: `mend()`, take the AZ "
             "out, kill `a2`, and send measurement 2 again.",
-            _NO_SECOND,
+            _RESET,
         ),
         "nobody-read": Wrong(
-            _KILL + _SECOND + _BACK + "second.look(10)\n" + _READ,
+            _KILL_NODE + _SEND_MEASUREMENT + _RESTORE_NODE + "second.look(10)\n" + _READ_BOTH_ENDPOINTS,
             "Only a read during the wait shows anything. With the AZ out, kill `a2` again, send measurement 2, and "
             "read through both `$WRITER` and `$READER` before you bring the node back. The check sees only "
             "connections that are opened during the wait.",
-            _NO_SECOND,
+            _RESET,
         ),
         "the-whole-az": Wrong(
-            _KILL + _SECOND + _READ + 'lab.fault("az", "us-west-2c", "undo")\nsecond.look(10)\n' + _BACK,
+            _KILL_NODE
+            + _SEND_MEASUREMENT
+            + _READ_BOTH_ENDPOINTS
+            + 'lab.fault("az", "us-west-2c", "undo")\nsecond.look(10)\n'
+            + _RESTORE_NODE,
             "That works, but it's more than you needed. One node is enough for a fourth copy, and `a2` isn't in the "
             "AZ that's out. Take the AZ out again, and repeat this with `a2`.",
-            _NO_SECOND,
+            _RESET,
         ),
         "mended": Wrong(
-            _KILL + _SECOND + _READ + "mend()\nsecond.look(10)\n",
+            _KILL_NODE + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS + "mend()\nsecond.look(10)\n",
             "That repairs everything at once, so you can't tell whether one node was enough. Take the AZ out again, "
             'and repeat the steps. This time, end with `lab.fault("storage-node", "a2", "undo")`.',
-            _NO_SECOND,
+            _RESET,
         ),
         "still-waits": Wrong(
-            _KILL + _SECOND + _READ,
+            _KILL_NODE + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS,
             "With fewer than four copies, a commit waits forever. Have you read through both `$WRITER` and `$READER` "
             'since you sent it? Do that first. Then bring back a node with `"undo"`. Choose one whose AZ is up: a node '
             "can't come back while its AZ is out.",
-            _NO_SECOND,
+            _RESET,
         ),
     },
     prediction=Prediction(
@@ -73,63 +85,65 @@ _NO_SECOND = "mend()\nsecond.look(10)\n" + psql("delete from measurements where 
         "writer and a reader are fine. What happens to commits, and to reads?",
     ),
 )
-def check_one_more(region: RegionView, _evidence: Evidence) -> Passed:
-    """Measurement 2 was sent to three nodes, waited while both endpoints answered, and went on with a fourth."""
-    cluster = available(cluster_of(region, CLUSTER))
-    found, sent = moments(region), stored(region, 2)
-    if not AURORA_QUORUM.can_write(AURORA_QUORUM.copies - len(found[-1].down)):
-        # What is stored of an earlier try says nothing of the one that waits.
+def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
+    """Measurement 2 was sent to three nodes, waited while both endpoints answered, and committed with a fourth node."""
+    cluster = require_available(require_cluster(region, CLUSTER))
+    history, sent_at = storage_history(region), measurement_time(region, 2)
+    if not AURORA_QUORUM.can_write(AURORA_QUORUM.copies - len(history[-1].down)):
+        # Check this first: a row stored by an earlier attempt says nothing about the commit that is waiting now.
         raise Mistake(
             "still-waits",
-            f"These storage nodes are down: {names(found[-1].down)}. No commit can be confirmed right now.",
+            f"These storage nodes are down: {format_names(history[-1].down)}. No commit can be confirmed right now.",
             "Measurement 2, confirmed in the end.",
         )
-    if sent is None:
+    if sent_at is None:
         raise Mistake(
             "not-sent",
             "Measurement 2 isn't stored, although nothing is stopping it.",
             "Measurement 2, sent while only three storage nodes are up.",
             "With the AZ out, kill `a2`, then run `second = Commit(2)`. If you did, what does `second.look()` say?",
         )
-    there = AURORA_QUORUM.copies - len(moment_at(found, sent).down)
-    if AURORA_QUORUM.can_write(there):
+    nodes_up = AURORA_QUORUM.copies - len(storage_state_at(history, sent_at).down)
+    if AURORA_QUORUM.can_write(nodes_up):
         raise Mistake(
             "four-were-left",
-            f"When measurement 2 was sent, {there} storage nodes were up.",
+            f"When measurement 2 was sent, {nodes_up} storage nodes were up.",
             "It's sent while only three are up.",
         )
-    back = next((moment for moment in found if moment.at > sent and len(moment.down) <= 2), None)
-    if back is None:
+    recovery = next((state for state in history if state.at > sent_at and len(state.down) <= 2), None)
+    if recovery is None:
         raise Mistake("still-waits", "No storage node has come back since then.", "A fourth storage node.")
-    asked = {
-        host: [item for item in region.connections(cluster[host]) if sent < item.at < back.at]
-        for host in ("Endpoint", "ReaderEndpoint")
+    connections = {
+        field: [item for item in region.connections(cluster[field]) if sent_at < item.at < recovery.at]
+        for field in ("Endpoint", "ReaderEndpoint")
     }
-    if not all(asked.values()):
-        silent = "writer" if not asked["Endpoint"] else "reader"
+    if not all(connections.values()):
+        unused_endpoint = "writer" if not connections["Endpoint"] else "reader"
         raise Mistake(
             "nobody-read",
-            f"While measurement 2 waited, nobody connected to the {silent} endpoint.",
+            f"While measurement 2 waited, nobody connected to the {unused_endpoint} endpoint.",
             "A query to both endpoints while it waits.",
         )
-    place = found.index(back)
-    returned = found[place - 1].down - back.down
-    if _all_zones(found[max(place - 2, 0) : place + 3]):
+    index = history.index(recovery)
+    restored_nodes = history[index - 1].down - recovery.down
+    if _restores_all_zones(history[max(index - 2, 0) : index + 3]):
         raise Mistake(
             "mended",
             "All three AZs were repaired in one go, as `mend()` does it.",
             "One storage node comes back.",
         )
-    if back.message.startswith("AZ") and len(returned) > 1:
-        raise Mistake("the-whole-az", f"A whole AZ came back, with {names(returned)}.", "One storage node.")
-    readers = sorted({item.instance for items in asked.values() for item in items})
+    if recovery.message.startswith("AZ") and len(restored_nodes) > 1:
+        raise Mistake(
+            "the-whole-az", f"A whole AZ came back, with {format_names(restored_nodes)}.", "One storage node."
+        )
+    queried_instances = sorted({item.instance for items in connections.values() for item in items})
     return Passed(
-        f"Measurement 2 was sent to {there} nodes, and waited {(back.at - sent).total_seconds():.1f} s for a "
-        f"fourth. In the meantime, {names(readers)} answered."
+        f"Measurement 2 was sent to {nodes_up} nodes, and waited {(recovery.at - sent_at).total_seconds():.1f} s for a "
+        f"fourth. In the meantime, {format_names(queried_instances)} answered."
     )
 
 
-def _all_zones(around: list[Moment]) -> bool:
-    """Whether the moment in the middle of these five is one of three that bring back each AZ in turn."""
-    zones = "".join(each.message[-10] if each.message.endswith(" is back.") else "-" for each in around)
+def _restores_all_zones(states: list[StorageState]) -> bool:
+    """Return whether three consecutive states among these five restore the AZs a, b and c in turn."""
+    zones = "".join(state.message[-10] if state.message.endswith(" is back.") else "-" for state in states)
     return "abc" in zones

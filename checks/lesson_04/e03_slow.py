@@ -4,32 +4,30 @@ from datetime import datetime, timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of, names
-from .looks import CLUSTER, SLOW, Moment, down_now, moments, psql, rows
+from ..looks import format_names, require_available, require_cluster
+from .looks import CLUSTER, SLOW_NODE, StorageState, nodes_down_now, psql_code, query_writer, storage_history
 
-SERIES = ("well", "one_slow", "no_spare")
-BRIEF = timedelta(seconds=1)
-"""The rows of a run that nothing held up are spread over three times as long."""
+RUN_NAMES = ("well", "one_slow", "no_spare")
+SHORT_RUN = timedelta(seconds=1)
+"""A run whose rows span less than this was blocked: the rows of an unblocked run span three times as long."""
+
+_RUN_WELL = 'well = pace("well", 1)\n'
+_RUN_ONE_SLOW = 'with slow("b1"):\n    one_slow = pace("one_slow", 1)\n'
+_PAUSE_NODE = 'lab.fault("storage-node", "{}", "pause")\n'
+_RUN_NO_SPARE = 'with slow("b1"):\n    no_spare = pace("no_spare", 1)\n'
+_PAUSE_TWO_NODES = _PAUSE_NODE.format("c1") + _PAUSE_NODE.format("c2")
+_RESET = "mend()\n" + psql_code("truncate pace")
 
 
 @dataclass(frozen=True, slots=True)
-class _Series:
-    """One run of `pace`, as its rows show it."""
+class _Run:
+    """Statistics of one run of `pace`, computed from its rows. A gap is the time from one commit to the next."""
 
     commits: int
-    since: datetime
-    until: datetime
-    middle: float
-    """Milliseconds from one commit to the next: the median and the maximum."""
-    longest: float
-
-
-_WELL = 'well = pace("well", 1)\n'
-_ONE = 'with slow("b1"):\n    one_slow = pace("one_slow", 1)\n'
-_PAUSE = 'lab.fault("storage-node", "{}", "pause")\n'
-_THIN = 'with slow("b1"):\n    no_spare = pace("no_spare", 1)\n'
-_TWO = _PAUSE.format("c1") + _PAUSE.format("c2")
-_NO_RUNS = "mend()\n" + psql("truncate pace")
+    started_at: datetime
+    ended_at: datetime
+    median_gap_ms: float
+    max_gap_ms: float
 
 
 @exercise(
@@ -53,33 +51,33 @@ _NO_RUNS = "mend()\n" + psql("truncate pace")
     ],
     wrong={
         "no-run": Wrong(
-            _WELL + _ONE,
+            _RUN_WELL + _RUN_ONE_SLOW,
             "One run is missing. Each has its own name, which `pace` writes into its rows: `well`, `one_slow`, "
             "`no_spare`.",
-            _NO_RUNS,
+            _RESET,
         ),
         "nothing-slow": Wrong(
-            _WELL + 'one_slow = pace("one_slow", 1)\n' + _TWO + _THIN + "mend()\n",
+            _RUN_WELL + 'one_slow = pace("one_slow", 1)\n' + _PAUSE_TWO_NODES + _RUN_NO_SPARE + "mend()\n",
             'In that run, `b1` answered like all the others. Is it inside `with slow("b1"):`, indented, and does '
             "`pace` get this name there? The check sees the last run of each name, from earlier tries too.",
-            _NO_RUNS,
+            _RESET,
         ),
         "still-a-spare": Wrong(
-            _WELL + _ONE + _PAUSE.format("c1") + _THIN + "mend()\n",
+            _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_NODE.format("c1") + _RUN_NO_SPARE + "mend()\n",
             "At least four nodes were fast, and four are enough. Pause both `c1` and `c2` before the third run, and "
             "call `mend()` only after it.",
-            _NO_RUNS,
+            _RESET,
         ),
         "no-spare-yet": Wrong(
-            _WELL + _TWO + _ONE + _THIN + "mend()\n",
+            _RUN_WELL + _PAUSE_TWO_NODES + _RUN_ONE_SLOW + _RUN_NO_SPARE + "mend()\n",
             "Then the second run shows the same as the third. Run `mend()`, and pause `c1` and `c2` only after "
             "`one_slow`.",
-            _NO_RUNS,
+            _RESET,
         ),
         "left-hanging": Wrong(
-            _WELL + _ONE + _TWO + _THIN,
+            _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_TWO_NODES + _RUN_NO_SPARE,
             "The runs are done, but the volume has little or nothing to spare. `mend()` brings all nodes back.",
-            _NO_RUNS,
+            _RESET,
         ),
     },
     prediction=Prediction(
@@ -93,84 +91,88 @@ _NO_RUNS = "mend()\n" + psql("truncate pace")
         "commits?",
     ),
 )
-def check_slow(region: RegionView, _evidence: Evidence) -> Passed:
-    """Rows of three runs: with nothing wrong, with b1 hanging again and again, and that without a spare node."""
-    available(cluster_of(region, CLUSTER))
-    found, runs = moments(region), _series(region)
-    missing = [name for name in SERIES if name not in runs]
+def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
+    """There are three runs: with all nodes healthy, with b1 pausing repeatedly, and the same without a spare node."""
+    require_available(require_cluster(region, CLUSTER))
+    history, runs = storage_history(region), _fetch_runs(region)
+    missing = [name for name in RUN_NAMES if name not in runs]
     if missing:
         raise Mistake(
             "no-run",
             f"The table `pace` has no rows from the run `{missing[0]}`.",
-            f"Three runs: {', '.join(SERIES)}.",
+            f"Three runs: {', '.join(RUN_NAMES)}.",
         )
-    states = {
-        name: [moment.down for moment in during(found, run.since, run.until)] for name, run in runs.items()
+    down_by_run = {
+        name: [state.down for state in states_between(history, run.started_at, run.ended_at)]
+        for name, run in runs.items()
     }
-    if any(states["well"]):
+    if any(down_by_run["well"]):
         raise Mistake(
             "not-well",
-            f"During `well`, these nodes were down: {names(frozenset().union(*states['well']))}.",
+            f"During `well`, these nodes were down: {format_names(frozenset().union(*down_by_run['well']))}.",
             "All six nodes, for the first run.",
             "Did an earlier try leave them down, or does a later run have the name `well`, too? Begin your cell with "
             "`mend()`, and give each run its own name.",
         )
-    for name in SERIES[1:]:
-        if not was_slow(found, runs[name].since, runs[name].until):
+    for name in RUN_NAMES[1:]:
+        if not was_slow_node_paused(history, runs[name].started_at, runs[name].ended_at):
             raise Mistake(
                 "nothing-slow",
-                f"During `{name}`, {SLOW} never hung.",
-                f"That run inside `with slow({SLOW!r}):`.",
+                f"During `{name}`, {SLOW_NODE} never hung.",
+                f"That run inside `with slow({SLOW_NODE!r}):`.",
             )
-    if all(len(down - {SLOW}) >= 2 for down in states["one_slow"]):
+    if all(len(down - {SLOW_NODE}) >= 2 for down in down_by_run["one_slow"]):
         raise Mistake(
             "no-spare-yet",
-            f"During `one_slow`, {names(states['one_slow'][0] - {SLOW})} were down, too.",
-            f"Only {SLOW} is slow in the second run.",
+            f"During `one_slow`, {format_names(down_by_run['one_slow'][0] - {SLOW_NODE})} were down, too.",
+            f"Only {SLOW_NODE} is slow in the second run.",
         )
-    if not all(len(down - {SLOW}) >= 2 for down in states["no_spare"]):
-        fewest = min(len(down - {SLOW}) for down in states["no_spare"])
+    if not all(len(down - {SLOW_NODE}) >= 2 for down in down_by_run["no_spare"]):
+        fewest = min(len(down - {SLOW_NODE}) for down in down_by_run["no_spare"])
         raise Mistake(
             "still-a-spare",
-            f"Nodes that were down during `no_spare`, besides {SLOW}: {fewest}.",
+            f"Nodes that were down during `no_spare`, besides {SLOW_NODE}: {fewest}.",
             "Two, the whole time.",
         )
-    left = down_now(region)
-    if left:
-        raise Mistake("left-hanging", f"Still down: {names(left)}.", "All six storage nodes.")
-    told = [
-        f"{name}: {run.commits} commits, typically {run.middle:.1f} ms apart, at most {run.longest:.0f} ms"
-        for name, run in ((name, runs[name]) for name in SERIES)
+    still_down = nodes_down_now(region)
+    if still_down:
+        raise Mistake("left-hanging", f"Still down: {format_names(still_down)}.", "All six storage nodes.")
+    summaries = [
+        f"{name}: {run.commits} commits, typically {run.median_gap_ms:.1f} ms apart, at most {run.max_gap_ms:.0f} ms"
+        for name, run in ((name, runs[name]) for name in RUN_NAMES)
     ]
-    return Passed(f"{'; '.join(told)}.")
+    return Passed(f"{'; '.join(summaries)}.")
 
 
-def was_slow(found: list[Moment], since: datetime, until: datetime) -> bool:
-    """Whether the slow node hung during a run, whose first and last rows were written at these times.
+def was_slow_node_paused(history: list[StorageState], since: datetime, until: datetime) -> bool:
+    """Return whether the slow node was paused during a run whose first and last rows have these times.
 
-    A row has the time before its commit. On a busy machine, all rows of a run may come from one of the moments in which
-    the node runs, and the last commit waits for the rest of the time.
+    A row's time precedes its commit. On a busy machine, all rows of a run may fall into one interval in which the
+    node runs, while the last commit waits for the rest of the run.
     """
-    touched = during(found, since, until)
-    if any(SLOW in moment.down for moment in touched):
+    states = states_between(history, since, until)
+    if any(SLOW_NODE in state.down for state in states):
         return True
-    place = found.index(touched[0])
-    around = [moment.message for moment in found[place : place + 2]]
-    between = [f"Storage node {SLOW} has been brought back.", f"Storage node {SLOW} has been paused."]
-    return until - since < BRIEF and around == between
+    index = history.index(states[0])
+    messages = [state.message for state in history[index : index + 2]]
+    resume_then_pause = [
+        f"Storage node {SLOW_NODE} has been brought back.",
+        f"Storage node {SLOW_NODE} has been paused.",
+    ]
+    return until - since < SHORT_RUN and messages == resume_then_pause
 
 
-def during(found: list[Moment], since: datetime, until: datetime) -> list[Moment]:
-    """The moments that reach into a span of time."""
-    ends = [moment.at for moment in found[1:]] + [None]
+def states_between(history: list[StorageState], since: datetime, until: datetime) -> list[StorageState]:
+    """Return the storage states that overlap the interval from `since` to `until`."""
+    ends = [state.at for state in history[1:]] + [None]
     return [
-        moment
-        for moment, end in zip(found, ends, strict=True)
-        if moment.at <= until and (end is None or end >= since)
+        state
+        for state, end in zip(history, ends, strict=True)
+        if state.at <= until and (end is None or end >= since)
     ]
 
 
-def _series(region: RegionView) -> dict[str, _Series]:
+def _fetch_runs(region: RegionView) -> dict[str, _Run]:
     query = """
         select series, count(*), extract(epoch from min(at))::float8, extract(epoch from max(at))::float8,
                coalesce(percentile_cont(0.5) within group (order by extract(epoch from gap)), 0)::float8 * 1000,
@@ -179,12 +181,12 @@ def _series(region: RegionView) -> dict[str, _Series]:
         group by series
     """
     return {
-        str(name): _Series(
+        str(name): _Run(
             int(count),
             datetime.fromtimestamp(since).astimezone(),
             datetime.fromtimestamp(until).astimezone(),
-            float(middle),
-            float(longest),
+            float(median_ms),
+            float(max_ms),
         )
-        for name, count, since, until, middle, longest in rows(region, query)
+        for name, count, since, until, median_ms, max_ms in query_writer(region, query)
     }

@@ -2,17 +2,17 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models import lsn
 
-from ..looks import available, cluster_of, names, number
-from .looks import CLUSTER, SLOW, down_now, results, rows
+from ..looks import format_names, read_number, require_available, require_cluster
+from .looks import CLUSTER, SLOW_NODE, nodes_down_now, query_writer, read_case_results
 
-PAUSED = frozenset({"b1", "c1", "c2"})
-SETS = ([90, 90, 90, 90, 90, 90], [50, 40, 60, 10, 30, 20], [7, 100, 100, 100, 8, 9])
+PAUSED_NODES = frozenset({"b1", "c1", "c2"})
+SCL_CASES = ([90, 90, 90, 90, 90, 90], [50, 40, 60, 10, 30, 20], [7, 100, 100, 100, 8, 9])
 
 
-def _pgcl(result: str) -> str:
+def _pgcl_code(expression: str) -> str:
     return f"""
 def pgcl(scls):
-    return {result}
+    return {expression}
 
 mine = pgcl([scl for _, _, scl in ask(os.environ["NODES"])])
 others = [pgcl(each) for each in SETS]
@@ -30,22 +30,22 @@ others = [pgcl(each) for each in SETS]
     ],
     wrong={
         "the-lowest": Wrong(
-            _pgcl("min(scls)"),
+            _pgcl_code("min(scls)"),
             "That's what all six have. If you waited for all six, every commit would be as slow as the slowest node. "
             "Four are enough.",
         ),
         "the-highest": Wrong(
-            _pgcl("max(scls)"),
+            _pgcl_code("max(scls)"),
             "That's the largest: only one node has come that far. Lose that one, and a confirmed commit is gone. "
             "Do you sort the six first, and then take the fourth from the large end?",
         ),
         "only-three": Wrong(
-            _pgcl("sorted(scls)[3]"),
+            _pgcl_code("sorted(scls)[3]"),
             "That's the third-largest: only three nodes have come that far. Sort the six, and take the fourth from "
             "the large end. If you do that already, is your index off by one? Python counts from 0.",
         ),
         "the-fifth": Wrong(
-            _pgcl("sorted(scls, reverse=True)[4]"),
+            _pgcl_code("sorted(scls, reverse=True)[4]"),
             "That's the fifth-largest: five nodes have come that far, and four are enough. Python counts from 0. Or do "
             "you count only the nodes that are *above* a position? Those exactly at it have reached it, too.",
         ),
@@ -63,49 +63,57 @@ others = [pgcl(each) for each in SETS]
     ),
 )
 def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
-    """The function applied to four sets of SCLs, one of them that of the nodes as they are."""
-    available(cluster_of(region, CLUSTER))
-    mine, others = number(evidence, "mine"), results(evidence, "others")
-    off = [
-        (scls, got)
-        for scls, got in zip(SETS, others, strict=False)
-        if got != lsn.protection_group_complete_lsn(scls)
+    """The learner's function returns the PGCL of three fixed sets of SCLs, and of the nodes' current SCLs."""
+    require_available(require_cluster(region, CLUSTER))
+    live_answer, case_answers = read_number(evidence, "mine"), read_case_results(evidence, "others")
+    mismatches = [
+        (scls, answer)
+        for scls, answer in zip(SCL_CASES, case_answers, strict=False)
+        if answer != lsn.protection_group_complete_lsn(scls)
     ]
-    seen = "For {}, the function returns {:g}.".format(*off[0]) if off else f"`others` is {others}."
-    rules = {
+    seen = (
+        "For {}, the function returns {:g}.".format(*mismatches[0])
+        if mismatches
+        else f"`others` is {case_answers}."
+    )
+    wrong_rules = {
         "the-lowest": min,
         "the-highest": max,
         "only-three": lambda scls: sorted(scls)[3],
         "the-fifth": lambda scls: sorted(scls)[1],
     }
-    for name, rule in rules.items():
-        if others == [rule(scls) for scls in SETS]:
+    for name, rule in wrong_rules.items():
+        if case_answers == [rule(scls) for scls in SCL_CASES]:
             raise Mistake(name, seen, "The highest position that four have reached.")
-    if others != [lsn.protection_group_complete_lsn(scls) for scls in SETS]:
+    if case_answers != [lsn.protection_group_complete_lsn(scls) for scls in SCL_CASES]:
         raise Mistake(
             "other-rule",
             seen,
             "The highest position that four have reached.",
             "Sort the six from largest to smallest, and count down to the fourth.",
         )
-    if down_now(region) != PAUSED:
+    if nodes_down_now(region) != PAUSED_NODES:
         raise Mistake(
             "not-paused",
-            f"Nodes that are down: {names(down_now(region))}.",
-            f"{names(PAUSED)} are paused.",
+            f"Nodes that are down: {format_names(nodes_down_now(region))}.",
+            f"{format_names(PAUSED_NODES)} are paused.",
             "Your function is right. Run `mend()`, then the cell that pauses them, then yours, then the check.",
         )
-    nodes = dict(rows(region, "select storage_node, (scl - '0/0')::bigint from aurora_lab_storage_nodes()"))
-    right = lsn.protection_group_complete_lsn(nodes.values())
-    # Of a node that has hung for a minute, the region knows only what its files show, to eight bytes.
-    if abs(mine - right) > 16:
+    scl_by_node = dict(
+        query_writer(region, "select storage_node, (scl - '0/0')::bigint from aurora_lab_storage_nodes()")
+    )
+    expected_pgcl = lsn.protection_group_complete_lsn(scl_by_node.values())
+    # Once a node has been paused for a minute, the region reads its position from its files, accurate only to eight
+    # bytes.
+    if abs(live_answer - expected_pgcl) > 16:
         raise Mistake(
             "other-moment",
-            f"`mine` is {mine:.0f}.",
-            f"The PGCL is now {right}.",
+            f"`mine` is {live_answer:.0f}.",
+            f"The PGCL is now {expected_pgcl}.",
             "Run your cell again, then check.",
         )
-    ahead = sorted(node for node, scl in nodes.items() if scl > right)
+    ahead = sorted(node for node, scl in scl_by_node.items() if scl > expected_pgcl)
     return Passed(
-        f"PGCL {right}: that's how far {SLOW} has come. Only {len(ahead)} nodes have more: {names(ahead)}."
+        f"PGCL {expected_pgcl}: that's how far {SLOW_NODE} has come. Only {len(ahead)} nodes have more: "
+        f"{format_names(ahead)}."
     )

@@ -1,30 +1,30 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models import lsn
+from aurora_lab.models import lsn as lsn_module
 
-from .looks import results
+from .looks import read_case_results
 
-Issued = list[tuple[int, object]]
-Pgcls = dict[object, int]
-CASES: list[tuple[Issued, Pgcls]] = [
+IssuedRecords = list[tuple[int, object]]
+PgclByGroup = dict[object, int]
+VCL_CASES: list[tuple[IssuedRecords, PgclByGroup]] = [
     ([(101, 1), (102, 2), (103, 1), (104, 2), (105, 1), (106, 2)], {1: 103, 2: 104}),
     ([(7, "A"), (8, "A"), (9, "A")], {"A": 9, "B": 3}),
     ([(1, "A"), (2, "B"), (3, "A"), (4, "A")], {"A": 4, "B": 0}),
 ]
-CUTS = [([900, 1000, 1100], 1007), ([20, 30], 30), ([5], 4)]
+VDL_CASES = [([900, 1000, 1100], 1007), ([20, 30], 30), ([5], 4)]
 
-_VCL = """
+_DEFINE_VCL = """
 def vcl(issued, pgcls):
     for lsn, group in issued:
         if lsn > pgcls[group]:
             return lsn - 1
     return lsn
 """
-_VDL = """
+_DEFINE_VDL = """
 def vdl(cpls, complete):
     return max([cpl for cpl in cpls if cpl <= complete], default=0)
 """
-_APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in CUTS]\n"
+_RUN_CASES = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in CUTS]\n"
 
 
 @exercise(
@@ -44,31 +44,31 @@ _APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in
     ],
     wrong={
         "the-minimum": Wrong(
-            "def vcl(issued, pgcls):\n    return min(pgcls.values())\n" + _VDL + _APPLY,
+            "def vcl(issued, pgcls):\n    return min(pgcls.values())\n" + _DEFINE_VDL + _RUN_CASES,
             "That's the lowest PGCL, as your colleague has it. In the first case, record 104 is safe, and so is "
             "everything below it. In the second, a group with nothing to do holds back the whole volume.",
         ),
         "the-maximum": Wrong(
-            "def vcl(issued, pgcls):\n    return max(pgcls.values())\n" + _VDL + _APPLY,
+            "def vcl(issued, pgcls):\n    return max(pgcls.values())\n" + _DEFINE_VDL + _RUN_CASES,
             "In the third case, record 2 has no quorum, yet you say the log is complete up to 4. A gap is a gap, no "
             "matter how far another group has come.",
         ),
         "one-too-far": Wrong(
-            _VCL.replace("lsn - 1", "lsn") + _VDL + _APPLY,
+            _DEFINE_VCL.replace("lsn - 1", "lsn") + _DEFINE_VDL + _RUN_CASES,
             "That's the first record that *isn't* covered. The log is complete up to the LSN before it.",
         ),
         "at-the-pgcl": Wrong(
-            _VCL.replace("lsn > pgcls", "lsn >= pgcls") + _VDL + _APPLY,
+            _DEFINE_VCL.replace("lsn > pgcls", "lsn >= pgcls") + _DEFINE_VDL + _RUN_CASES,
             "A record exactly at its group's PGCL has four copies, like 103 in the table. Only one above it is a gap. "
             "Do you compare with `>`?",
         ),
         "above-the-vcl": Wrong(
-            _VCL + "def vdl(cpls, complete):\n    return max(cpls)\n" + _APPLY,
+            _DEFINE_VCL + "def vdl(cpls, complete):\n    return max(cpls)\n" + _RUN_CASES,
             "1100 is above 1007: the log in between isn't complete, and a commit there could still be lost. Use only "
             "consistency points up to the VCL.",
         ),
         "strictly-below": Wrong(
-            _VCL + _VDL.replace("<=", "<") + _APPLY,
+            _DEFINE_VCL + _DEFINE_VDL.replace("<=", "<") + _RUN_CASES,
             "The VCL is inclusive: a consistency point exactly at the VCL counts. Do you compare with `<=`?",
         ),
     },
@@ -82,41 +82,41 @@ _APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in
         ask="Have someone draw the two logs on the board, and mark where the first gap is.",
     ),
 )
-def check_rules(_region: RegionView, evidence: Evidence) -> Passed:
-    """Both functions applied to cases in which the usual mistakes give something else."""
-    vcls, vdls = results(evidence, "vcls"), results(evidence, "vdls")
-    seen, expected = f"VCL: {_plain(vcls)}.", "The VCL for each of the three cases."
+def check_vcl_and_vdl(_region: RegionView, evidence: Evidence) -> Passed:
+    """The learner's VCL and VDL functions are right for cases that expose the usual mistakes."""
+    vcls, vdls = read_case_results(evidence, "vcls"), read_case_results(evidence, "vdls")
+    seen, expected = f"VCL: {_format_numbers(vcls)}.", "The VCL for each of the three cases."
     for name, rule in {
         "the-minimum": lambda _, pgcls: min(pgcls.values()),
         "the-maximum": lambda _, pgcls: max(pgcls.values()),
-        "one-too-far": _first_uncovered,
-        "at-the-pgcl": lambda issued, pgcls: next(at - 1 for at, group in issued if at >= pgcls[group]),
+        "one-too-far": _first_uncovered_lsn,
+        "at-the-pgcl": lambda issued, pgcls: next(lsn - 1 for lsn, group in issued if lsn >= pgcls[group]),
     }.items():
-        if vcls == [rule(*case) for case in CASES]:
+        if vcls == [rule(*case) for case in VCL_CASES]:
             raise Mistake(name, seen, expected)
-    right = [lsn.volume_complete_lsn(*case) for case in CASES]  # type: ignore[arg-type]
-    if vcls != right:
+    expected_vcls = [lsn_module.volume_complete_lsn(*case) for case in VCL_CASES]  # type: ignore[arg-type]
+    if vcls != expected_vcls:
         raise Mistake(
             "other-vcl",
             seen,
             expected,
             "Go through the records in order, and stop at the first one that its own group doesn't cover.",
         )
-    seen, expected = f"VDL: {_plain(vdls)}.", "The VDL for each of the three cases."
-    if vdls == [max(cpls) for cpls, _ in CUTS]:
+    seen, expected = f"VDL: {_format_numbers(vdls)}.", "The VDL for each of the three cases."
+    if vdls == [max(cpls) for cpls, _ in VDL_CASES]:
         raise Mistake("above-the-vcl", seen, expected)
-    if vdls == [max((cpl for cpl in cpls if cpl < complete), default=0) for cpls, complete in CUTS]:
+    if vdls == [max((cpl for cpl in cpls if cpl < complete), default=0) for cpls, complete in VDL_CASES]:
         raise Mistake("strictly-below", seen, expected)
-    if vdls != [lsn.volume_durable_lsn(cpls, complete) for cpls, complete in CUTS]:
+    if vdls != [lsn_module.volume_durable_lsn(cpls, complete) for cpls, complete in VDL_CASES]:
         raise Mistake(
             "other-vdl", seen, expected, "The highest consistency point up to the VCL, or 0 if there is none."
         )
-    return Passed(f"VCL: {_plain(vcls)}; VDL: {_plain(vdls)}.")
+    return Passed(f"VCL: {_format_numbers(vcls)}; VDL: {_format_numbers(vdls)}.")
 
 
-def _first_uncovered(issued: Issued, pgcls: Pgcls) -> int:
-    return next((at for at, group in issued if at > pgcls[group]), issued[-1][0])
+def _first_uncovered_lsn(issued: IssuedRecords, pgcls: PgclByGroup) -> int:
+    return next((lsn for lsn, group in issued if lsn > pgcls[group]), issued[-1][0])
 
 
-def _plain(found: list[float]) -> str:
-    return ", ".join(f"{value:g}" for value in found) or "nothing"
+def _format_numbers(values: list[float]) -> str:
+    return ", ".join(f"{value:g}" for value in values) or "nothing"

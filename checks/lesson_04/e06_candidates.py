@@ -3,7 +3,7 @@ from collections.abc import Callable
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import meant
+from ..looks import decode_literal
 
 CANDIDATES = [
     (3, 2, 2),
@@ -17,8 +17,8 @@ CANDIDATES = [
     (9, 7, 3),
     (12, 6, 7),
 ]
-ADDED = (9, 7, 3)
-"""Notebooks of earlier releases don't have it."""
+NEWEST_CANDIDATE = (9, 7, 3)
+"""Notebooks of earlier releases don't have this candidate."""
 
 _Rule = Callable[[int, int, int], bool]
 _RULES: tuple[_Rule, ...] = (
@@ -27,13 +27,13 @@ _RULES: tuple[_Rule, ...] = (
     lambda v, vw, _: v - v // 3 >= vw,
     lambda v, _, vr: v - v // 3 - 1 >= vr,
 )
-_MORE: tuple[_Rule, ...] = (lambda v, vw, _: v - v // 3 > vw, lambda v, _, vr: v - v // 3 - 1 > vr)
-"""Rules 3 and 4, written with `>`."""
-_TWO: _Rule = lambda v, vw, _: v - 2 >= vw  # noqa: E731 - one more of them
-"""Rule 3, with two copies in each AZ whatever their number."""
+_STRICT_RULES: tuple[_Rule, ...] = (lambda v, vw, _: v - v // 3 > vw, lambda v, _, vr: v - v // 3 - 1 > vr)
+"""Rules 3 and 4, wrongly written with `>`."""
+_TWO_PER_AZ_RULE: _Rule = lambda v, vw, _: v - 2 >= vw  # noqa: E731 - a lambda like the other rules
+"""Rule 3, wrongly assuming two copies in each AZ whatever the total."""
 
 
-def _good(rule: str) -> str:
+def _filter_candidates_code(rule: str) -> str:
     return f"""
 CANDIDATES = [(3, 2, 2), (3, 3, 1), (6, 4, 2), (6, 4, 3), (6, 4, 4), (6, 5, 2), (9, 5, 5), (9, 6, 4)]
 CANDIDATES += [(9, 7, 3), (12, 6, 7)]
@@ -57,31 +57,31 @@ kept = [each for each in CANDIDATES if good(*each)]
     ],
     wrong={
         "reads-miss-writes": Wrong(
-            _good("vw > v / 2 and left >= vw and left - 1 >= vr"),
+            _filter_candidates_code("vw > v / 2 and left >= vw and left - 1 >= vr"),
             "If a write needs 4 of six copies and a read needs 2, the read could ask exactly the two that the write "
             "skipped. Rule 1 forbids that.",
         ),
         "writes-miss-writes": Wrong(
-            _good("vr + vw > v and left >= vw and left - 1 >= vr"),
+            _filter_candidates_code("vr + vw > v and left >= vw and left - 1 >= vr"),
             "If a write needs only 6 of 12 copies, two writes can go to two halves that know nothing about each other. "
             "Rule 2 forbids that.",
         ),
         "no-writes-without-an-az": Wrong(
-            _good("vr + vw > v and vw > v / 2 and left - 1 >= vr"),
+            _filter_candidates_code("vr + vw > v and vw > v / 2 and left - 1 >= vr"),
             "You kept candidates that can't write when an AZ is out. Compare `left` with `vw`: rule 3.",
         ),
         "no-reads-at-an-az-and-one": Wrong(
-            _good("vr + vw > v and vw > v / 2 and left >= vw"),
+            _filter_candidates_code("vr + vw > v and vw > v / 2 and left >= vw"),
             "You kept a candidate with three copies, where a read needs two. Without an AZ and one more copy, only one "
             "is left, and nobody can read. Compare `left - 1` with `vr`: rule 4.",
         ),
         "an-az-has-two": Wrong(
-            _good("vr + vw > v and vw > v / 2 and v - 2 >= vw and left - 1 >= vr"),
+            _filter_candidates_code("vr + vw > v and vw > v / 2 and v - 2 >= vw and left - 1 >= vr"),
             "(9, 7, 3) can't write with an AZ down. With six copies, an AZ has two of them, but with nine, it has "
             "three. Do you subtract a third?",
         ),
         "more-than-enough": Wrong(
-            _good("vr + vw > v and vw > v / 2 and left > vw and left - 1 >= vr"),
+            _filter_candidates_code("vr + vw > v and vw > v / 2 and left > vw and left - 1 >= vr"),
             "Exactly enough is enough: with four left, a write that needs four can go on. Do rules 3 and 4 "
             "use `>=`?",
         ),
@@ -99,11 +99,13 @@ kept = [each for each in CANDIDATES if good(*each)]
         "do?",
     ),
 )
-def check_candidates(_region: RegionView, evidence: Evidence) -> Passed:
-    """What the learner's rule keeps; each rule left out keeps something else."""
+def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:
+    """The answer lists the candidates that satisfy all four rules. Omitting any one rule gives a different set."""
     try:
-        found = (row.values() if isinstance(row, dict) else row for row in meant(need(evidence, "kept")))
-        kept = {(int(v), int(vw), int(vr)) for v, vw, vr in found}
+        rows = (
+            row.values() if isinstance(row, dict) else row for row in decode_literal(need(evidence, "kept"))
+        )
+        answer = {(int(v), int(vw), int(vr)) for v, vw, vr in rows}
     except (TypeError, ValueError, OverflowError):
         raise Mistake(
             "not-candidates",
@@ -111,38 +113,41 @@ def check_candidates(_region: RegionView, evidence: Evidence) -> Passed:
             "Some of CANDIDATES.",
             "Leave the last lines as they were: `kept = [each for each in CANDIDATES if good(*each)]`.",
         ) from None
-    seen = f"Kept: {', '.join(map(str, sorted(kept))) or 'none'}."
-    right = _kept()
-    if kept == right:
-        return Passed(f"{seen} The fewest copies: {min(kept)[0]}, of which a write needs {min(kept)[1]}.")
-    for name, left_out in {
+    seen = f"Kept: {', '.join(map(str, sorted(answer))) or 'none'}."
+    expected = _valid_candidates()
+    if answer == expected:
+        return Passed(f"{seen} The fewest copies: {min(answer)[0]}, of which a write needs {min(answer)[1]}.")
+    for name, omitted_index in {
         "reads-miss-writes": 0,
         "writes-miss-writes": 1,
         "no-writes-without-an-az": 2,
         "no-reads-at-an-az-and-one": 3,
     }.items():
-        if kept in (_kept(left_out), _kept(left_out) - {ADDED}):
+        if answer in (
+            _valid_candidates(omitted_index),
+            _valid_candidates(omitted_index) - {NEWEST_CANDIDATE},
+        ):
             raise Mistake(name, seen, "The candidates that follow all four rules.")
-    if kept == _kept(2, _TWO):
+    if answer == _valid_candidates(2, _TWO_PER_AZ_RULE):
         raise Mistake("an-az-has-two", seen, "The candidates that follow all four rules.")
-    if kept in (_kept(2, _MORE[0]), _kept(3, _MORE[1])):
+    if answer in (_valid_candidates(2, _STRICT_RULES[0]), _valid_candidates(3, _STRICT_RULES[1])):
         raise Mistake("more-than-enough", seen, "The candidates that follow all four rules.")
-    if not kept:
-        why = (
+    if not answer:
+        explanation = (
             "Does `good` have a `return`? And do rules 3 and 4 compare with `>=`? Just enough copies are enough. Try "
             "it by hand: `good(6, 4, 3)` follows all four rules."
         )
-    elif extra := sorted((kept - right) & set(CANDIDATES)):
-        broken = next(number for number, rule in enumerate(_RULES, 1) if not rule(*extra[0]))
-        why = f"{extra[0]} breaks rule {broken}. Why does `good{extra[0]}` let it through?"
-    elif dropped := sorted(right - kept):
-        why = f"{dropped[0]} follows all four rules. Which comparison in `good{dropped[0]}` is false?"
+    elif extra := sorted((answer - expected) & set(CANDIDATES)):
+        broken_rule = next(number for number, rule in enumerate(_RULES, 1) if not rule(*extra[0]))
+        explanation = f"{extra[0]} breaks rule {broken_rule}. Why does `good{extra[0]}` let it through?"
+    elif dropped := sorted(expected - answer):
+        explanation = f"{dropped[0]} follows all four rules. Which comparison in `good{dropped[0]}` is false?"
     else:
-        why = "Some of these aren't among the `CANDIDATES`. Leave that list as it was."
-    raise Mistake("other-candidates", seen, "The candidates that follow all four rules.", why)
+        explanation = "Some of these aren't among the `CANDIDATES`. Leave that list as it was."
+    raise Mistake("other-candidates", seen, "The candidates that follow all four rules.", explanation)
 
 
-def _kept(left_out: int | None = None, *instead: _Rule) -> set[tuple[int, int, int]]:
-    """The candidates that keep the rules, all but one of them, or another in its place."""
-    asked = [rule for at, rule in enumerate(_RULES) if at != left_out] + list(instead)
-    return {each for each in CANDIDATES if all(rule(*each) for rule in asked)}
+def _valid_candidates(omitted_index: int | None = None, *replacements: _Rule) -> set[tuple[int, int, int]]:
+    """Return the candidates that satisfy the rules, optionally with one rule omitted or replaced."""
+    rules = [rule for index, rule in enumerate(_RULES) if index != omitted_index] + list(replacements)
+    return {candidate for candidate in CANDIDATES if all(rule(*candidate) for rule in rules)}

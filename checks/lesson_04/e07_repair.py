@@ -3,16 +3,15 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..looks import IN_SECONDS, available, cluster_of, number
-from .looks import CLUSTER, told
+from ..looks import SECONDS_UNIT, read_number, require_available, require_cluster
+from .looks import CLUSTER, cluster_events
 
-SIZES = [1, 10, 100, 1000, 10000]
-"""Gigabytes of a segment."""
-LIMIT = 1e-8
-ROUNDED, LOOKED_LATE = 0.1, 2.0
-"""Seconds by which a time may be shorter than the event log's, and longer: a stopwatch runs until the next look."""
+SEGMENT_SIZES_GB = [1, 10, 100, 1000, 10000]
+MAX_RISK = 1e-8
+MAX_UNDER_SECONDS, MAX_OVER_SECONDS = 0.1, 2.0
+"""The answer may be below the logged time by rounding, and above it because a stopwatch runs until the next poll."""
 
-_DESTROY = """
+_DESTROY_AND_WAIT = """
 lab.fault("storage-node", "b1", "destroy")
 while (seconds := repair_time("b1")) is None:
     time.sleep(0.1)
@@ -42,7 +41,7 @@ while (seconds := repair_time("b1")) is None:
             "mend()\n",
         ),
         "other-time": Wrong(
-            _DESTROY + "seconds, segment = seconds + 10, 10\n",
+            _DESTROY_AND_WAIT + "seconds, segment = seconds + 10, 10\n",
             'Where does your number come from? Store what `repair_time("b1")` returns, just as it is. The paper\'s '
             "10 s are for 10 GB on AWS's disks, and a stopwatch of your own runs on until you look.",
         ),
@@ -68,19 +67,23 @@ while (seconds := repair_time("b1")) is None:
     ),
 )
 def check_repair(region: RegionView, evidence: Evidence) -> Passed:
-    """b1 was destroyed and rebuilt; its time as the event log has it; and the size that the model allows."""
-    available(cluster_of(region, CLUSTER))
-    events = [(at, text) for at, text in told(region) if text.startswith("Storage node b1 ")]
-    destroyed = [at for at, text in events if text.endswith("destroyed.")]
-    if not destroyed:
-        kind = "killed-only" if any(text.endswith("killed.") for _, text in events) else "not-destroyed"
+    """b1 was destroyed and rebuilt, `seconds` matches the event log, and `segment` is the largest safe size."""
+    require_available(require_cluster(region, CLUSTER))
+    events = [(at, text) for at, text in cluster_events(region) if text.startswith("Storage node b1 ")]
+    destroy_times = [at for at, text in events if text.endswith("destroyed.")]
+    if not destroy_times:
+        mistake_name = (
+            "killed-only" if any(text.endswith("killed.") for _, text in events) else "not-destroyed"
+        )
         raise Mistake(
-            kind,
+            mistake_name,
             "The event log doesn't show that `b1` was destroyed.",
             "`b1`, without its copy.",
             'The fault has three parts: `"storage-node", "b1", "destroy"`.',
         )
-    rebuilt = [(at, text) for at, text in events if "has been rebuilt from" in text and at > destroyed[-1]]
+    rebuilt = [
+        (at, text) for at, text in events if "has been rebuilt from" in text and at > destroy_times[-1]
+    ]
     if not rebuilt:
         raise Mistake(
             "not-rebuilt",
@@ -97,43 +100,54 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "Did your cell ask before the repair was done? Until then, `repair_time` returns `None`. Ask in a loop, "
             'until `seconds = repair_time("b1")` gives you a number.',
         )
-    seconds, segment = number(evidence, "seconds", IN_SECONDS), number(evidence, "segment")
-    # A second try destroys the copy again, and on a loaded machine a repair may be done twice: any of them counts.
-    repairs = [at for at, text in events if "has been rebuilt from" in text and at > destroyed[0]]
-    times = [(at - max(lost for lost in destroyed if lost < at)).total_seconds() for at in repairs]
-    fitting = [each for each in times if -ROUNDED <= seconds - each <= LOOKED_LATE]
-    if not fitting:
+    seconds, segment = read_number(evidence, "seconds", SECONDS_UNIT), read_number(evidence, "segment")
+    # Accept the duration of any repair: a second attempt destroys the copy again, and a busy machine may repair it
+    # twice.
+    repair_times = [at for at, text in events if "has been rebuilt from" in text and at > destroy_times[0]]
+    durations = [
+        (at - max(destroyed_at for destroyed_at in destroy_times if destroyed_at < at)).total_seconds()
+        for at in repair_times
+    ]
+    matching = [
+        duration for duration in durations if -MAX_UNDER_SECONDS <= seconds - duration <= MAX_OVER_SECONDS
+    ]
+    if not matching:
         raise Mistake(
             "other-time",
             f"`seconds` is {seconds:g}.",
-            f"According to the event log, it took {times[-1]:.1f} s.",
+            f"According to the event log, it took {durations[-1]:.1f} s.",
         )
-    took = min(fitting, key=lambda each: abs(each - seconds))
-    chances = {size: _risk(size) for size in SIZES}
+    repair_seconds = min(matching, key=lambda duration: abs(duration - seconds))
+    risks = {size: _quorum_loss_risk(size) for size in SEGMENT_SIZES_GB}
     seen, expected = f"`segment` is {segment:g} GB.", "The largest size whose risk is under 1 in 100 million."
-    if segment == max(SIZES):
+    if segment == max(SEGMENT_SIZES_GB):
         raise Mistake("the-largest", seen, expected)
-    if segment == min(SIZES):
+    if segment == min(SEGMENT_SIZES_GB):
         raise Mistake("the-smallest", seen, expected)
-    if segment not in SIZES:
+    if segment not in SEGMENT_SIZES_GB:
         raise Mistake(
             "no-size",
             f"`segment` is {segment:g}.",
             expected,
-            f"That isn't one of the five `sizes`, {SIZES}. Store the size itself, not its risk or its index.",
+            f"That isn't one of the five `sizes`, {SEGMENT_SIZES_GB}. Store the size itself, not its risk or "
+            "its index.",
         )
-    if (chance := chances[int(segment)]) >= LIMIT:
+    if (risk := risks[int(segment)]) >= MAX_RISK:
         raise Mistake(
-            "other-size", seen, expected, f"`risk({segment:g})` is {chance:.1e}, which is more than 1e-8."
+            "other-size", seen, expected, f"`risk({segment:g})` is {risk:.1e}, which is more than 1e-8."
         )
-    who = rebuilt[0][1].removesuffix(".").rpartition(" ")[2]
+    source_node = rebuilt[0][1].removesuffix(".").rpartition(" ")[2]
     return Passed(
-        f"{who} gave b1 its copy after {took:.1f} s. In the model, a segment of {segment:g} GB loses its read "
-        f"quorum in one case out of {1 / chances[int(segment)]:,.0f}."
+        f"{source_node} gave b1 its copy after {repair_seconds:.1f} s. In the model, a segment of {segment:g} "
+        "GB loses its read "
+        f"quorum in one case out of {1 / risks[int(segment)]:,.0f}."
     )
 
 
-def _risk(gigabytes: float) -> float:
-    """The chance that a group without one AZ loses its read quorum in 6 hours; 10 GB in 10 s (FACTS 2.3)."""
+def _quorum_loss_risk(gigabytes: float) -> float:
+    """Return the probability that a protection group with one AZ down loses its read quorum within 6 hours.
+
+    Repairs are assumed to take 10 s for 10 GB (FACTS 2.3).
+    """
     rates = Rates(copy_mttf=8766, copy_mttr=gigabytes / 3600, az_mttf=1e15, az_mttr=1)
     return lost_within(6, mean_time_to_loss(AURORA_QUORUM.read, Placement((2, 2)), rates))

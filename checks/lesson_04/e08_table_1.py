@@ -3,16 +3,18 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 from aurora_lab.models.write_path import PAPER_IOS, PAPER_SECONDS, PAPER_TRANSACTIONS, Comparison, LogOnly
 
-from ..looks import number
+from ..looks import read_number
 
-FIGURES = {
+RATIO_HINTS = {
     "faster": "It's Aurora's transactions, divided by MySQL's.",
     "at_database": "It's MySQL's I/Os per transaction, divided by Aurora's.",
     "at_a_node": "It's MySQL's I/Os per transaction, divided by a sixth of Aurora's.",
 }
 
 
-def _ratios(at_database: str = "7.4 / 0.95", at_a_node: str = "7.4 / (0.95 / 6)", most: str = "46") -> str:
+def _ratios_code(
+    at_database: str = "7.4 / 0.95", at_a_node: str = "7.4 / (0.95 / 6)", most: str = "46"
+) -> str:
     return f"faster = 27_378_000 / 780_000\nat_database = {at_database}\nat_a_node = {at_a_node}\nmost = {most}\n"
 
 
@@ -31,16 +33,16 @@ def _ratios(at_database: str = "7.4 / 0.95", at_a_node: str = "7.4 / (0.95 / 6)"
     ],
     wrong={
         "upside-down": Wrong(
-            _ratios(at_database="0.95 / 7.4"),
+            _ratios_code(at_database="0.95 / 7.4"),
             "That ratio is upside down. Divide the larger figure by the smaller one, so that the result is above 1.",
         ),
         "divided": Wrong(
-            _ratios(at_a_node="7.4 / 0.95 / 6"),
+            _ratios_code(at_a_node="7.4 / 0.95 / 6"),
             "One node gets a sixth of what leaves the database, so its share is smaller and the ratio is larger. "
             "Divide 0.95 by 6 first.",
         ),
         "one-too-many": Wrong(
-            _ratios(most="min(n for n in range(1, 100) if LogOnly(copies=n).ios(RATE).total >= 7.4)"),
+            _ratios_code(most="min(n for n in range(1, 100) if LogOnly(copies=n).ios(RATE).total >= 7.4)"),
             "With that many copies, Aurora already sends 7.4 I/Os or more. You want the number right before it.",
         ),
     },
@@ -54,48 +56,49 @@ def _ratios(at_database: str = "7.4 / 0.95", at_a_node: str = "7.4 / (0.95 / 6)"
         ask="What does a mirrored MySQL send over the network that Aurora doesn't?",
     ),
 )
-def check_table_1(_region: RegionView, evidence: Evidence) -> Passed:
-    """The paper's three ratios, and what the model says of more copies."""
+def check_paper_ratios(_region: RegionView, evidence: Evidence) -> Passed:
+    """The three ratios match Table 1 of the Aurora paper, and the number of copies matches the model."""
     paper = Comparison(PAPER_IOS["mirrored MySQL"], PAPER_IOS["Aurora"])
-    speed = PAPER_TRANSACTIONS["Aurora"] / PAPER_TRANSACTIONS["mirrored MySQL"]
-    given = {name: number(evidence, name) for name in ("faster", "at_database", "at_a_node", "most")}
-    wanted = {"faster": speed, "at_database": paper.at_the_database, "at_a_node": paper.at_a_storage_node}
-    for name, right in wanted.items():
-        value = given[name]
-        if abs(value - right) <= 0.02 * right:
+    speedup = PAPER_TRANSACTIONS["Aurora"] / PAPER_TRANSACTIONS["mirrored MySQL"]
+    answers = {name: read_number(evidence, name) for name in ("faster", "at_database", "at_a_node", "most")}
+    ratios = {"faster": speedup, "at_database": paper.at_the_database, "at_a_node": paper.at_a_storage_node}
+    for name, ratio in ratios.items():
+        value = answers[name]
+        if abs(value - ratio) <= 0.02 * ratio:
             continue
         expected = "The ratio, from the figures in the table."
-        if value and abs(1 / value - right) <= 0.02 * right:
+        if value and abs(1 / value - ratio) <= 0.02 * ratio:
             raise Mistake("upside-down", f"`{name}` is {value:.3g}.", expected)
         if name == "at_a_node" and abs(value - paper.at_the_database / AURORA_QUORUM.copies) < 0.1:
             raise Mistake("divided", f"`{name}` is {value:.3g}.", expected)
         raise Mistake(
-            "other-ratio", f"`{name}` is {value:.4g}.", expected, f"{FIGURES[name]} Keep one decimal."
+            "other-ratio", f"`{name}` is {value:.4g}.", expected, f"{RATIO_HINTS[name]} Keep one decimal."
         )
     rate = PAPER_TRANSACTIONS["Aurora"] / PAPER_SECONDS
-    sent = {copies: LogOnly(copies=copies).ios(rate).total for copies in range(1, 100)}
-    most = max(copies for copies, ios in sent.items() if ios < PAPER_IOS["mirrored MySQL"])
-    if given["most"] == most + 1:
+    ios_by_copies = {copies: LogOnly(copies=copies).ios(rate).total for copies in range(1, 100)}
+    max_copies = max(copies for copies, ios in ios_by_copies.items() if ios < PAPER_IOS["mirrored MySQL"])
+    if answers["most"] == max_copies + 1:
         raise Mistake(
             "one-too-many",
-            f"`most` is {most + 1}.",
+            f"`most` is {max_copies + 1}.",
             "The largest number of copies that stays under 7.4 I/Os.",
         )
-    if given["most"] != most:
-        why = "Try `LogOnly(copies=n).ios(RATE).total` with whole numbers for n; it grows with n."
-        if given["most"] in range(1, most):
-            more = int(given["most"]) + 1
-            why = (
-                f"With {more} copies, it's {sent[more]:.2f}: still under 7.4. Does your search go far enough?"
+    if answers["most"] != max_copies:
+        explanation = "Try `LogOnly(copies=n).ios(RATE).total` with whole numbers for n; it grows with n."
+        if answers["most"] in range(1, max_copies):
+            next_copies = int(answers["most"]) + 1
+            explanation = (
+                f"With {next_copies} copies, it's {ios_by_copies[next_copies]:.2f}: still under 7.4. Does your "
+                "search go far enough?"
             )
         raise Mistake(
             "other-most",
-            f"`most` is {given['most']:g}.",
+            f"`most` is {answers['most']:g}.",
             "The largest number of copies that stays under 7.4 I/Os.",
-            why,
+            explanation,
         )
     return Passed(
-        f"{given['faster']:.1f} times the transactions, {given['at_database']:.1f} times fewer I/Os at the "
-        f"database, {given['at_a_node']:.0f} times fewer at a node. Even with {most} copies, Aurora would send "
+        f"{answers['faster']:.1f} times the transactions, {answers['at_database']:.1f} times fewer I/Os at the "
+        f"database, {answers['at_a_node']:.0f} times fewer at a node. Even with {max_copies} copies, Aurora would send "
         "fewer I/Os than MySQL."
     )

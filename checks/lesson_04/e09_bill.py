@@ -2,17 +2,17 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView, SqlError
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..looks import cluster_of, number, writer_of
+from ..looks import read_number, require_cluster, require_writer
 from .looks import CLUSTER, DATABASE
 
-DOLLARS = 10.0
+MONTHLY_DOLLARS = 10.0
 """100 GB at $0.10 (FACTS 8.1)."""
-LOADED = """select pg_total_relation_size('history') / 1e6::float8
+LAST_LOAD_MB_QUERY = """select pg_total_relation_size('history') / 1e6::float8
   * count(*) filter (where at = (select max(at) from history)) / nullif(count(*), 0) from history"""
-"""MB of the last load: if you load again, you measure that load, not the table."""
+"""Only the latest load counts, not the whole table, because a learner who loads again measures only that load."""
 
 
-def _price(dollars: str) -> str:
+def _price_code(dollars: str) -> str:
     return f"before = after = used()\ndollars = {dollars}\n"
 
 
@@ -33,16 +33,16 @@ def _price(dollars: str) -> str:
     ],
     wrong={
         "six-times": Wrong(
-            _price("6 * 100 * 0.10"),
+            _price_code("6 * 100 * 0.10"),
             "That would be six copies, but you're billed for one. Even on the inside, only the log has six copies; "
             "the pages don't.",
         ),
         "three-times": Wrong(
-            _price("3 * 100 * 0.10"),
+            _price_code("3 * 100 * 0.10"),
             "Pages may be stored three times, but that's AWS's business. You pay for one copy.",
         ),
         "not-loaded": Wrong(
-            _price("100 * 0.10"),
+            _price_code("100 * 0.10"),
             "The price is right. But without the data, there's nothing to measure. Run `$LOAD` with psql, through "
             "`$WRITER`, and wait for the metric. If you did, what did psql say?",
         ),
@@ -56,48 +56,48 @@ def _price(dollars: str) -> str:
         ask="If you don't pay for the copies, what do you pay for?",
     ),
 )
-def check_bill(region: RegionView, evidence: Evidence) -> Passed:
-    """What was loaded is what the metric has grown by; and one copy is what is paid."""
-    dollars = number(evidence, "dollars")
-    for name, times in {"six-times": AURORA_QUORUM.copies, "three-times": 3}.items():
-        if abs(dollars - times * DOLLARS) <= 0.005:
+def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
+    """The metric grew by the size of the load, and `dollars` is the price of one copy."""
+    dollars = read_number(evidence, "dollars")
+    for name, copies in {"six-times": AURORA_QUORUM.copies, "three-times": 3}.items():
+        if abs(dollars - copies * MONTHLY_DOLLARS) <= 0.005:
             raise Mistake(name, f"`dollars` is {dollars:g}.", "What 100 GB costs per month.")
-    if abs(dollars - DOLLARS) > 0.005:
+    if abs(dollars - MONTHLY_DOLLARS) > 0.005:
         raise Mistake(
             "other-price",
             f"`dollars` is {dollars:g}.",
             "What 100 GB costs per month.",
             "100 GB at 0.10 dollars each.",
         )
-    writer = writer_of(cluster_of(region, CLUSTER))
+    writer = require_writer(require_cluster(region, CLUSTER))
     try:
-        ((size,),) = region.sql(writer, LOADED, database=DATABASE)
+        ((load_mb,),) = region.sql(writer, LAST_LOAD_MB_QUERY, database=DATABASE)
     except SqlError as error:
         if error.sqlstate != "42P01":
             raise
         raise Mistake(
             "not-loaded", "There's no table `history`.", "The table that `$LOAD` creates."
         ) from error
-    if size is None:
+    if load_mb is None:
         raise Mistake("not-loaded", "The table `history` is empty.", "The rows that `$LOAD` adds.")
-    before, after = number(evidence, "before"), number(evidence, "after")
-    if after - before < size / 2:
+    before, after = read_number(evidence, "before"), read_number(evidence, "after")
+    if after - before < load_mb / 2:
         raise Mistake(
             "too-early",
-            f"The metric says {before:g} MB before and {after:g} MB after. The last load took {size:.1f} MB.",
+            f"The metric says {before:g} MB before and {after:g} MB after. The last load took {load_mb:.1f} MB.",
             "It has grown.",
             "Did you run `$LOAD` after you stored this `before`? If not, run all three steps again. If you did, "
             "CloudWatch may not have it yet: wait, and ask again with `after = used()`.",
         )
-    if after - before > 2 * size:
+    if after - before > 2 * load_mb:
         raise Mistake(
             "more-than-that",
-            f"The metric grew by {after - before:.1f} MB, and the last load took {size:.1f} MB.",
+            f"The metric grew by {after - before:.1f} MB, and the last load took {load_mb:.1f} MB.",
             "It grows by as much as you load.",
             "Are both in MB, as `used()` returns them? Was `before` from an earlier try, or an earlier load still on "
             "its way? Wait a few seconds, and run the whole cell again.",
         )
     return Passed(
-        f"The data takes {size:.1f} MB, and the volume grew by {after - before:.1f} MB: once, not six times. 100 "
+        f"The data takes {load_mb:.1f} MB, and the volume grew by {after - before:.1f} MB: once, not six times. 100 "
         f"GB costs ${dollars:.2f} a month."
     )

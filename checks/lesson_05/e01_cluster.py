@@ -1,30 +1,29 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
-from .looks import CLUSTER, LOGIN, NOT_LIBRARY_1, instances, require_available
+from ..looks import require_cluster
+from .looks import CLUSTER, DELETE_FIRST_INSTANCE_CODE, LOGIN, create_instances_code, require_available_status
 
 ENGINE = "aurora-postgresql"
 
-_NO_CLUSTER = """
+_DELETE_CLUSTER = """
 rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)
 rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="library")
 """
 
+_CORRECT_ARGUMENTS = 'MasterUsername=os.environ["PGUSER"], DatabaseName="library",'
 
-def _cluster(more: str) -> str:
+
+def _create_cluster_code(arguments: str) -> str:
     return f"""
 rds.create_db_cluster(
     DBClusterIdentifier="library",
     Engine="aurora-postgresql",
     MasterUserPassword=os.environ["PGPASSWORD"],
-    {more}
+    {arguments}
 )
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")
 """
-
-
-_COMPLETE = 'MasterUsername=os.environ["PGUSER"], DatabaseName="library",'
 
 
 @exercise(
@@ -44,24 +43,24 @@ lab.cluster("library").create()
     ],
     wrong={
         "other-user": Wrong(
-            _cluster('MasterUsername="postgres", DatabaseName="library",'),
+            _create_cluster_code('MasterUsername="postgres", DatabaseName="library",'),
             "You choose the master user when you create a cluster, and it can't be changed later. Delete the cluster "
             "with `aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot` and create it "
             "again.",
-            _NO_CLUSTER,
+            _DELETE_CLUSTER,
         ),
         "no-database": Wrong(
-            _cluster('MasterUsername=os.environ["PGUSER"],'),
+            _create_cluster_code('MasterUsername=os.environ["PGUSER"],'),
             "The option is `--database-name`; the identifier names the cluster, not a database in it. Delete the "
             "cluster with `aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot` and "
             "create it again.",
-            _NO_CLUSTER,
+            _DELETE_CLUSTER,
         ),
         "instance-too": Wrong(
-            _cluster(_COMPLETE) + instances(("library-1", "us-west-2a")),
+            _create_cluster_code(_CORRECT_ARGUMENTS) + create_instances_code(("library-1", "us-west-2a")),
             "You're ahead of the lesson: an instance takes a second call, and that comes in 05.2. If you've already "
             "done 05.2, everything is fine. If not, delete the instance and look at an empty cluster first.",
-            NOT_LIBRARY_1 + _NO_CLUSTER,
+            DELETE_FIRST_INSTANCE_CODE + _DELETE_CLUSTER,
         ),
     },
     prediction=Prediction(
@@ -76,8 +75,8 @@ lab.cluster("library").create()
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
-    """An empty cluster with the right engine, user and database."""
-    cluster = cluster_of(
+    """The cluster has the right engine, master user and database, and no instances."""
+    cluster = require_cluster(
         region,
         CLUSTER,
         "You create it in the cell above this one. If it failed, its output says why: look for `error`.",
@@ -99,7 +98,7 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             else f"`{CLUSTER}` was created without a database.",
             f"A database named {LOGIN.database}.",
         )
-    require_available(cluster["Status"], f"cluster `{CLUSTER}`")
+    require_available_status(cluster["Status"], f"cluster `{CLUSTER}`")
     members = [member["DBInstanceIdentifier"] for member in cluster["DBClusterMembers"]]
     if members:
         raise Mistake(

@@ -1,8 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, writer_of
-from .looks import CLUSTER, NOT_LIBRARY_1, instances, require_available, without
+from ..looks import format_names, require_cluster, require_writer
+from .looks import (
+    CLUSTER,
+    DELETE_FIRST_INSTANCE_CODE,
+    create_instances_code,
+    delete_instances_code,
+    require_available_status,
+)
 
 
 @exercise(
@@ -18,23 +24,23 @@ from .looks import CLUSTER, NOT_LIBRARY_1, instances, require_available, without
     ],
     wrong={
         "other-name": Wrong(
-            instances(("library", "us-west-2a")),
+            create_instances_code(("library", "us-west-2a")),
             "A cluster and its instances each have their own names. Later cells expect this instance to be called "
             "library-1. Delete it with `rds.delete_db_instance`, and create it again. The cluster and its volume "
             "stay.",
-            without("library"),
+            delete_instances_code("library"),
         ),
         "other-class": Wrong(
-            instances(("library-1", "us-west-2a"), size="db.t4g.medium"),
+            create_instances_code(("library-1", "us-west-2a"), instance_class="db.t4g.medium"),
             "The class determines memory, processors, and price. Change it with `rds.modify_db_instance(..., "
             "ApplyImmediately=True)`, or delete the instance and create it again.",
-            NOT_LIBRARY_1,
+            DELETE_FIRST_INSTANCE_CODE,
         ),
         "other-az": Wrong(
-            instances(("library-1", "us-west-2b")),
+            create_instances_code(("library-1", "us-west-2b")),
             "One of the readers in 05.4 would end up in the same AZ. Set `AvailabilityZone` to us-west-2a. You can't "
             "move an instance, so delete it and create it again.",
-            NOT_LIBRARY_1,
+            DELETE_FIRST_INSTANCE_CODE,
         ),
     },
     prediction=Prediction(
@@ -47,16 +53,18 @@ from .looks import CLUSTER, NOT_LIBRARY_1, instances, require_available, without
     ),
 )
 def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
-    """One instance: library-1, of the class asked for, available, the writer."""
-    cluster = cluster_of(region, CLUSTER)
-    found = region.instances(CLUSTER)
-    if not found:
+    """library-1 is available in us-west-2a and has the required class, and the cluster has a writer."""
+    cluster = require_cluster(region, CLUSTER)
+    instances = region.instances(CLUSTER)
+    if not instances:
         raise Mistake("no-instance", f"`{CLUSTER}` has no DB instance.", "The instance `library-1` in it.")
-    if "library-1" not in found:
+    if "library-1" not in instances:
         raise Mistake(
-            "other-name", f"The instances of `{CLUSTER}`: {names(found)}.", "An instance named `library-1`."
+            "other-name",
+            f"The instances of `{CLUSTER}`: {format_names(instances)}.",
+            "An instance named `library-1`.",
         )
-    instance = found["library-1"]
+    instance = instances["library-1"]
     if instance["DBInstanceClass"] != "db.r6g.large":
         raise Mistake(
             "other-class",
@@ -65,6 +73,6 @@ def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if instance["AvailabilityZone"] != "us-west-2a":
         raise Mistake("other-az", f"`library-1` is in {instance['AvailabilityZone']}.", "It's in us-west-2a.")
-    require_available(instance["DBInstanceStatus"], "`library-1`")
-    writer = writer_of(cluster)
+    require_available_status(instance["DBInstanceStatus"], "`library-1`")
+    writer = require_writer(cluster)
     return Passed(f"`library-1` is available in us-west-2a, and the cluster says its writer is {writer}.")

@@ -1,20 +1,22 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, writer_of
-from .looks import CLUSTER, LOGIN, ask, psql
+from ..looks import format_names, require_cluster, require_writer
+from .looks import CLUSTER, LOGIN, psql_code, query_value
 
 MIN_BOOKS = 3
-NUMBERS = ("smallint", "integer", "bigint", "numeric")
-"""What a year can be."""
+NUMERIC_TYPES = ("smallint", "integer", "bigint", "numeric")
+"""The accepted types of the column `year`."""
 
-_CREATE = """create table books (
+_CREATE_BOOKS = """create table books (
   id integer generated always as identity primary key, title text not null, year integer,
   written_by text default aurora_db_instance_identifier());"""
-_THREE = "insert into books (title, year) values ('Momo', 1973), ('Dune', 1965), ('Ficciones', 1944);"
-_BY_HAND = """insert into books (title, year, written_by)
+_INSERT_THREE_BOOKS = (
+    "insert into books (title, year) values ('Momo', 1973), ('Dune', 1965), ('Ficciones', 1944);"
+)
+_INSERT_WITH_WRITTEN_BY = """insert into books (title, year, written_by)
   values ('Momo', 1973, 'me'), ('Dune', 1965, 'me'), ('Ficciones', 1944, 'me');"""
-_DROP = psql("drop table books;")
+_DROP_BOOKS = psql_code("drop table books;")
 
 
 @exercise(
@@ -31,49 +33,53 @@ _DROP = psql("drop table books;")
     ],
     wrong={
         "id-by-hand": Wrong(
-            psql(
-                _CREATE.replace(" generated always as identity", "")
+            psql_code(
+                _CREATE_BOOKS.replace(" generated always as identity", "")
                 + "\ninsert into books values (1, 'Momo', 1973), (2, 'Dune', 1965), (3, 'Ficciones', 1944);"
             ),
             "As it is, every `insert` has to supply a number that nobody has used yet, and the ones later in this "
             "lesson don't. Drop the table, and create it again with `id integer generated always as identity primary "
             "key`.",
-            _DROP,
+            _DROP_BOOKS,
         ),
         "other-database": Wrong(
-            psql(_CREATE + "\n" + _THREE, "-d postgres"),
+            psql_code(_CREATE_BOOKS + "\n" + _INSERT_THREE_BOOKS, "-d postgres"),
             "A cluster can have several databases, and a table is in one of them. psql uses the one in `$PGDATABASE` "
             "unless you name another with `-d`.",
-            psql("drop table books;", "-d postgres"),
+            psql_code("drop table books;", "-d postgres"),
         ),
         "no-default": Wrong(
-            psql(_CREATE.replace(" default aurora_db_instance_identifier()", "") + "\n" + _THREE),
+            psql_code(
+                _CREATE_BOOKS.replace(" default aurora_db_instance_identifier()", "")
+                + "\n"
+                + _INSERT_THREE_BOOKS
+            ),
             "Without the default, nobody can tell later which instance wrote a row. Add it: `alter table books alter "
             "column written_by set default aurora_db_instance_identifier()`, and fill in the rows you already have.",
-            _DROP,
+            _DROP_BOOKS,
         ),
         "no-primary-key": Wrong(
-            psql(_CREATE.replace(" primary key", "") + "\n" + _THREE),
+            psql_code(_CREATE_BOOKS.replace(" primary key", "") + "\n" + _INSERT_THREE_BOOKS),
             "The numbers fill themselves in, but nothing keeps two books from getting the same one, and nothing finds "
             "a book by its number quickly. `alter table books add primary key (id)` fixes both.",
-            _DROP,
+            _DROP_BOOKS,
         ),
         "year-as-text": Wrong(
-            psql(_CREATE.replace("year integer", "year text") + "\n" + _THREE),
+            psql_code(_CREATE_BOOKS.replace("year integer", "year text") + "\n" + _INSERT_THREE_BOOKS),
             "Text sorts 980 after 1973. `alter table books alter column year type integer using year::integer` turns "
             "the years into numbers.",
-            _DROP,
+            _DROP_BOOKS,
         ),
         "too-few-rows": Wrong(
-            psql(_CREATE + "\ninsert into books (title, year) values ('Momo', 1973);"),
+            psql_code(_CREATE_BOOKS + "\ninsert into books (title, year) values ('Momo', 1973);"),
             "One `insert` can add several rows: `values (...), (...), (...)`.",
-            _DROP,
+            _DROP_BOOKS,
         ),
         "written-by-hand": Wrong(
-            psql(_CREATE + "\n" + _BY_HAND),
+            psql_code(_CREATE_BOOKS + "\n" + _INSERT_WITH_WRITTEN_BY),
             "A default fills in a column only if the `insert` leaves it out, and only a default without quotes is a "
             "function. Fix whichever it was, delete these rows, and insert them again.",
-            _DROP,
+            _DROP_BOOKS,
         ),
     },
     prediction=Prediction(
@@ -87,12 +93,12 @@ _DROP = psql("drop table books;")
     ),
 )
 def check_table(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table, its columns, its rows, and that the lesson's login gets in with verify-full."""
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
-    columns = columns_of_books(region, writer, LOGIN.database)
+    """The table `books` has the required columns and rows, and the lesson's login can connect with verify-full."""
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    columns = books_column_defaults(region, writer, LOGIN.database)
     if not columns:
-        if columns_of_books(region, writer, "postgres"):
+        if books_column_defaults(region, writer, "postgres"):
             raise Mistake(
                 "other-database",
                 "The table `books` is in the database postgres.",
@@ -106,17 +112,19 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
         )
     missing = {"id", "title", "year", "written_by"} - set(columns)
     if missing:
-        raise Mistake("other-columns", f"`books` has {names(columns)}.", "id, title, year, written_by.")
+        raise Mistake(
+            "other-columns", f"`books` has {format_names(columns)}.", "id, title, year, written_by."
+        )
     if columns["id"] is None:
         raise Mistake(
             "id-by-hand",
             "Nothing generates the values of `id`.",
             "An `id` that fills itself in.",
         )
-    if key_of_books(region, writer) != ["id"]:
+    if books_primary_key(region, writer) != ["id"]:
         raise Mistake("no-primary-key", "`id` isn't the primary key of `books`.", "The primary key `id`.")
-    if (kind := types_of_books(region, writer)["year"]) not in NUMBERS:
-        raise Mistake("year-as-text", f"`year` has the type {kind}.", "An integer.")
+    if (year_type := books_column_types(region, writer)["year"]) not in NUMERIC_TYPES:
+        raise Mistake("year-as-text", f"`year` has the type {year_type}.", "An integer.")
     if "aurora_db_instance_identifier" not in (columns["written_by"] or ""):
         raise Mistake(
             "no-default",
@@ -126,21 +134,23 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
     rows = region.sql(writer, "select title, written_by from books", database=LOGIN.database)
     if len(rows) < MIN_BOOKS:
         raise Mistake("too-few-rows", f"Rows in `books`: {len(rows)}.", f"At least {MIN_BOOKS} books.")
-    strange = sorted({str(by) for _title, by in rows} - set(region.instances(CLUSTER)))
-    if strange:
+    unknown_writers = sorted(
+        {str(written_by) for _title, written_by in rows} - set(region.instances(CLUSTER))
+    )
+    if unknown_writers:
         raise Mistake(
             "written-by-hand",
-            f"`written_by` holds {', '.join(strange)}.",
+            f"`written_by` holds {', '.join(unknown_writers)}.",
             "The name of the instance that wrote the row, filled in by the default.",
         )
-    seen = ask(region, cluster["Endpoint"], "select count(*) from books")
+    book_count = query_value(region, cluster["Endpoint"], "select count(*) from books")
     return Passed(
-        f"Over a verify-full connection, the writer endpoint shows {seen} books, written by {writer}."
+        f"Over a verify-full connection, the writer endpoint shows {book_count} books, written by {writer}."
     )
 
 
-def columns_of_books(region: RegionView, instance: str, database: str) -> dict[str, str | None]:
-    """What fills in each column that an insert leaves out: an expression, or `ALWAYS` for an identity, or None."""
+def books_column_defaults(region: RegionView, instance: str, database: str) -> dict[str, str | None]:
+    """Return each column's default: an expression, `ALWAYS` for an identity column, or None."""
     query = (
         "select column_name, coalesce(column_default, identity_generation) from information_schema.columns "
         "where table_schema = 'public' and table_name = 'books'"
@@ -148,17 +158,17 @@ def columns_of_books(region: RegionView, instance: str, database: str) -> dict[s
     return {str(name): default for name, default in region.sql(instance, query, database=database)}
 
 
-def types_of_books(region: RegionView, instance: str) -> dict[str, str]:
-    """The type of each column, as PostgreSQL names it."""
+def books_column_types(region: RegionView, instance: str) -> dict[str, str]:
     query = (
         "select column_name, data_type from information_schema.columns "
         "where table_schema = 'public' and table_name = 'books'"
     )
-    return {str(name): str(kind) for name, kind in region.sql(instance, query, database=LOGIN.database)}
+    return {
+        str(name): str(data_type) for name, data_type in region.sql(instance, query, database=LOGIN.database)
+    }
 
 
-def key_of_books(region: RegionView, instance: str) -> list[str]:
-    """The columns of its primary key."""
+def books_primary_key(region: RegionView, instance: str) -> list[str]:
     query = (
         "select a.attname from pg_index i join pg_attribute a on a.attrelid = i.indrelid and a.attnum = any(i.indkey) "
         "where i.indisprimary and i.indrelid = 'public.books'::regclass"

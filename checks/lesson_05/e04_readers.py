@@ -3,8 +3,8 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import cluster_of, names, writer_of
-from .looks import CLUSTER, instances, require_available, without
+from ..looks import format_names, require_cluster, require_writer
+from .looks import CLUSTER, create_instances_code, delete_instances_code, require_available_status
 
 READERS = {"library-2", "library-3"}
 
@@ -27,20 +27,20 @@ for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
     ],
     wrong={
         "one-reader": Wrong(
-            instances(("library-2", "us-west-2b")),
+            create_instances_code(("library-2", "us-west-2b")),
             "That's one reader. With a second one, you'll see how the reader endpoint chooses between them.",
-            without("library-2"),
+            delete_instances_code("library-2"),
         ),
         "beside-the-writer": Wrong(
-            instances(("library-2", "us-west-2a"), ("library-3", "us-west-2b")),
+            create_instances_code(("library-2", "us-west-2a"), ("library-3", "us-west-2b")),
             "If that AZ fails, the writer and the reader next to it go down together, so the reader can't take over. "
             "Delete that reader and create it again in another AZ.",
-            without("library-2", "library-3"),
+            delete_instances_code("library-2", "library-3"),
         ),
         "in-one-az": Wrong(
-            instances(("library-2", "us-west-2b"), ("library-3", "us-west-2b")),
+            create_instances_code(("library-2", "us-west-2b"), ("library-3", "us-west-2b")),
             "Everything is in two AZs, and the third is empty. Delete one reader and create it again in us-west-2c.",
-            without("library-2", "library-3"),
+            delete_instances_code("library-2", "library-3"),
         ),
     },
     prediction=Prediction(
@@ -52,40 +52,44 @@ for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
     ),
 )
 def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
-    """Two readers, three AZs, and the writer's rows on both."""
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
-    found = region.instances(CLUSTER)
-    readers = set(found) - {writer}
+    """There are two readers, each instance has its own AZ, and both readers show the writer's rows."""
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    instances = region.instances(CLUSTER)
+    readers = set(instances) - {writer}
     if not readers:
         raise Mistake("no-reader", f"`{CLUSTER}` has no reader.", "Two readers: `library-2` and `library-3`.")
     if not readers >= READERS:
-        kind = "one-reader" if readers < READERS else "other-names"
-        raise Mistake(kind, f"The readers of `{CLUSTER}`: {names(readers)}.", "`library-2` and `library-3`.")
-    zones = {name: found[name]["AvailabilityZone"] for name in sorted({writer, *READERS})}
+        mistake_name = "one-reader" if readers < READERS else "other-names"
+        raise Mistake(
+            mistake_name,
+            f"The readers of `{CLUSTER}`: {format_names(readers)}.",
+            "`library-2` and `library-3`.",
+        )
+    zones = {name: instances[name]["AvailabilityZone"] for name in sorted({writer, *READERS})}
     seen = ", ".join(f"{name} in {zone}" for name, zone in zones.items())
     if any(zones[name] == zones[writer] for name in READERS):
         raise Mistake("beside-the-writer", seen + ".", "No reader in the writer's AZ.")
     if len(set(zones.values())) < len(zones):
         raise Mistake("in-one-az", seen + ".", "Each instance in its own AZ.")
-    classes = {item["DBInstanceClass"] for item in found.values()}
+    classes = {instance["DBInstanceClass"] for instance in instances.values()}
     if len(classes) > 1:
         raise Mistake(
-            "other-class", f"The classes are {names(classes)}.", "The writer's class for all of them."
+            "other-class", f"The classes are {format_names(classes)}.", "The writer's class for all of them."
         )
     for name in sorted(READERS):
-        require_available(found[name]["DBInstanceStatus"], f"`{name}`")
-    on_writer = books(region, writer)
+        require_available_status(instances[name]["DBInstanceStatus"], f"`{name}`")
+    writer_titles = count_book_titles(region, writer)
     for name in sorted(READERS):
-        if books(region, name) != on_writer:
+        if count_book_titles(region, name) != writer_titles:
             raise Pending(
                 "behind", f"`{name}` doesn't show all the books yet.", "The writer's rows on every reader."
             )
-    return Passed(f"{seen}. All three show the same {sum(on_writer.values())} books.")
+    return Passed(f"{seen}. All three show the same {sum(writer_titles.values())} books.")
 
 
-def books(region: RegionView, instance: str) -> Counter[str]:
-    """The titles as a multiset: order says nothing."""
+def count_book_titles(region: RegionView, instance: str) -> Counter[str]:
+    """Return the titles as a multiset, so that row order doesn't affect comparisons."""
     try:
         return Counter(
             str(row[0]) for row in region.sql(instance, "select title from books", database="library")

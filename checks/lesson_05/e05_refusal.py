@@ -3,13 +3,13 @@ import time
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, writer_of
-from .looks import CLUSTER, LOGIN, psql
+from ..looks import count_connections, require_cluster, require_writer
+from .looks import CLUSTER, LOGIN, psql_code
 
-COUNTED_SECONDS = 2.0
+STATS_TIMEOUT_SECONDS = 2.0
 
 _INSERT = "insert into books (title, year) values ('Ulysses', 1922)"
-_WHO = "select aurora_db_instance_identifier()"
+_INSTANCE_QUERY = "select aurora_db_instance_identifier()"
 
 
 @exercise(
@@ -30,12 +30,12 @@ _WHO = "select aurora_db_instance_identifier()"
             "Let psql ask.",
         ),
         "through-the-writer": Wrong(
-            f'refusal = !psql -h "$WRITER" -At -v VERBOSITY=verbose -c "{_WHO}" -c "{_INSERT}"',
+            f'refusal = !psql -h "$WRITER" -At -v VERBOSITY=verbose -c "{_INSTANCE_QUERY}" -c "{_INSERT}"',
             "That's the writer, and it accepts the row. Use `$READER`.",
-            psql("delete from books where title = 'Ulysses';"),
+            psql_code("delete from books where title = 'Ulysses';"),
         ),
         "no-code": Wrong(
-            f'refusal = !psql -h "$READER" -At -c "{_WHO}" -c "{_INSERT}"',
+            f'refusal = !psql -h "$READER" -At -c "{_INSTANCE_QUERY}" -c "{_INSERT}"',
             "The words of an error change with the server's language, but its code doesn't, so programs look at the "
             "code. `-v VERBOSITY=verbose` shows it.",
         ),
@@ -55,51 +55,55 @@ _WHO = "select aurora_db_instance_identifier()"
         ask="Would you want that? What would the next `SELECT` on this reader show?",
     ),
 )
-def check_refusal(region: RegionView, evidence: Evidence) -> Passed:
-    """Error 25006 from a reader that really rolled something back, and no new book."""
-    text = " ".join(need_lines(evidence, "refusal"))
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
-    if not text:
+def check_read_only_error(region: RegionView, evidence: Evidence) -> Passed:
+    """`refusal` holds error 25006 and the name of a reader that really rolled back a transaction."""
+    output = " ".join(need_lines(evidence, "refusal"))
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    if not output:
         raise Mistake(
             "no-answer", "`refusal` is empty.", "The lines that psql printed.", "Run your answer cell."
         )
-    if "25006" not in text:
-        if "read-only transaction" in text:
-            raise Mistake("no-code", f"psql printed: {text}", "The same output, with the error code.")
-        if writer in text.split() or "INSERT 0" in text:
-            raise Mistake("through-the-writer", f"psql printed: {text}", "An insert that a reader refuses.")
+    if "25006" not in output:
+        if "read-only transaction" in output:
+            raise Mistake("no-code", f"psql printed: {output}", "The same output, with the error code.")
+        if writer in output.split() or "INSERT 0" in output:
+            raise Mistake("through-the-writer", f"psql printed: {output}", "An insert that a reader refuses.")
         raise Mistake(
             "no-refusal",
-            f"psql printed: {text}",
+            f"psql printed: {output}",
             "The error for an insert on a reader.",
             "Something else went wrong before the reader could refuse the insert. Read the error, fix it, and try "
             "again.",
         )
-    named = [name for name in sorted(set(region.instances(CLUSTER)) - {writer}) if name in text.split()]
-    if len(named) != 1:
+    named_readers = [
+        name for name in sorted(set(region.instances(CLUSTER)) - {writer}) if name in output.split()
+    ]
+    if len(named_readers) != 1:
         raise Mistake(
-            "which-instance", f"psql printed: {text}", "The reader's name, from the same psql call."
+            "which-instance", f"psql printed: {output}", "The reader's name, from the same psql call."
         )
-    if not led_to(region, cluster["ReaderEndpoint"])[named[0]] or not has_refused(region, named[0]):
+    if not count_connections(region, cluster["ReaderEndpoint"])[named_readers[0]] or not has_rolled_back(
+        region, named_readers[0]
+    ):
         raise Mistake(
             "not-asked",
-            f"`refusal` names {named[0]}, but that instance hasn't refused an insert from a connection through "
+            f"`refusal` names {named_readers[0]}, but that instance hasn't refused an insert from a connection through "
             "the reader endpoint.",
             "An insert that really went through the reader endpoint.",
         )
-    return Passed(f"{named[0]} refused the insert with 25006.")
+    return Passed(f"{named_readers[0]} refused the insert with 25006.")
 
 
-def has_refused(region: RegionView, instance: str) -> bool:
-    """Whether an instance has rolled a transaction back.
+def has_rolled_back(region: RegionView, instance: str) -> bool:
+    """Return whether the instance has rolled back a transaction, waiting briefly for its statistics.
 
-    PostgreSQL counts what a session did when it ends, which on a busy machine is a moment after psql has.
+    PostgreSQL updates them when a session ends, which on a busy machine is shortly after psql exits.
     """
-    until = time.monotonic() + COUNTED_SECONDS
+    deadline = time.monotonic() + STATS_TIMEOUT_SECONDS
     query = "select xact_rollback > 0 from pg_stat_database where datname = %s"
     while not region.sql(instance, query, LOGIN.database)[0][0]:
-        if time.monotonic() > until:
+        if time.monotonic() > deadline:
             return False
         time.sleep(0.05)
     return True

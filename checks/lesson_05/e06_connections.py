@@ -3,25 +3,31 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, names, tally, words, writer_of
+from ..looks import (
+    count_connections,
+    format_counts,
+    format_names,
+    read_names,
+    require_cluster,
+    require_writer,
+)
 from .looks import CLUSTER
 
 MIN_CONNECTIONS = 10
 
+_INSTANCE_QUERY = "select aurora_db_instance_identifier()"
+_TEN_WRITER_CONNECTIONS = f'for i in $(seq 10); do psql -h "$WRITER" -Atc "{_INSTANCE_QUERY}"; done'
+_MANY_QUERIES_ONE_SESSION = "seq 60 | sed 's/.*/select aurora_db_instance_identifier();/' | psql -At -h"
 
-def _asked(writer: str, reader: str) -> str:
-    return f"from_writer = !{writer}\nfrom_reader = !{reader}"
 
-
-_ASK = "select aurora_db_instance_identifier()"
-_TEN = f'for i in $(seq 10); do psql -h "$WRITER" -Atc "{_ASK}"; done'
-_SESSION = "seq 60 | sed 's/.*/select aurora_db_instance_identifier();/' | psql -At -h"
+def _capture_answers_code(writer_command: str, reader_command: str) -> str:
+    return f"from_writer = !{writer_command}\nfrom_reader = !{reader_command}"
 
 
 @exercise(
     "05.6",
     "Count who answers",
-    cell_seconds=180,  # whoever waits as long as on AWS, 16 times for each endpoint, needs 160
+    cell_seconds=180,  # a learner who waits as long as on AWS, 16 times for each endpoint, needs 160 s
     hints=[
         "Each call of `who_answers` is one new connection. A loop can make sixteen.",
         "In the loop, `append` each answer to its list. For the reader endpoint, sleep before the next one.",
@@ -47,11 +53,13 @@ for _ in range(10):
             "`from_reader += answer`.",
         ),
         "not-the-reader-endpoint": Wrong(
-            _asked(_TEN, _TEN),
+            _capture_answers_code(_TEN_WRITER_CONNECTIONS, _TEN_WRITER_CONNECTIONS),
             "As long as there's a reader, the reader endpoint never leads to the writer. Did the loop use `$WRITER`?",
         ),
         "queries-not-connections": Wrong(
-            _asked(f'{_SESSION} "$WRITER"', f'{_SESSION} "$READER"'),
+            _capture_answers_code(
+                f'{_MANY_QUERIES_ONE_SESSION} "$WRITER"', f'{_MANY_QUERIES_ONE_SESSION} "$READER"'
+            ),
             "That was many queries in one session. A session stays where it is: the endpoint balances connections, "
             "not queries [3.9]. Start psql again for each answer.",
         ),
@@ -69,45 +77,49 @@ for _ in range(10):
     ),
 )
 def check_connections(region: RegionView, evidence: Evidence) -> Passed:
-    """Ten connections to each endpoint, as many as the router saw, and both readers among the answers."""
+    """Each endpoint gave at least ten answers, each over a new connection, and both readers answered."""
     for name in ("from_writer", "from_reader"):
-        found = need(evidence, name)
-        if isinstance(found, list) and any(isinstance(item, list) for item in found):
+        value = need(evidence, name)
+        if isinstance(value, list) and any(isinstance(item, list) for item in value):
             raise Mistake("lists-in-a-list", f"`{name}` is a list of lists.", "A list of instance names.")
-    from_writer, from_reader = (Counter(words(evidence, name)) for name in ("from_writer", "from_reader"))
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
+    from_writer, from_reader = (
+        Counter(read_names(evidence, name)) for name in ("from_writer", "from_reader")
+    )
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
     readers = set(region.instances(CLUSTER)) - {writer}
-    for name, count in (("from_writer", from_writer), ("from_reader", from_reader)):
-        if count.total() < MIN_CONNECTIONS:
+    for name, counts in (("from_writer", from_writer), ("from_reader", from_reader)):
+        if counts.total() < MIN_CONNECTIONS:
             raise Mistake(
                 "too-few",
-                f"Answers in `{name}`: {count.total()}.",
+                f"Answers in `{name}`: {counts.total()}.",
                 f"At least {MIN_CONNECTIONS} from each endpoint.",
             )
-        if strange := set(count) - {writer, *readers}:
-            raise Mistake("not-names", f"`{name}` holds {names(strange)}.", "Only instance names.")
+        if unknown_names := set(counts) - {writer, *readers}:
+            raise Mistake(
+                "not-names", f"`{name}` holds {format_names(unknown_names)}.", "Only instance names."
+            )
     if set(from_writer) != {writer}:
         raise Mistake(
             "not-the-writer-endpoint",
-            f"`from_writer` holds {tally(from_writer)}.",
+            f"`from_writer` holds {format_counts(from_writer)}.",
             f"Only {writer}: the writer endpoint leads nowhere else.",
         )
     if writer in from_reader:
         raise Mistake(
             "not-the-reader-endpoint",
-            f"`from_reader` holds {tally(from_reader)}.",
-            f"Only readers: {names(readers)}.",
+            f"`from_reader` holds {format_counts(from_reader)}.",
+            f"Only readers: {format_names(readers)}.",
         )
-    made = led_to(region, cluster["ReaderEndpoint"])
-    if any(from_reader[name] > made[name] for name in from_reader):
+    reader_connections = count_connections(region, cluster["ReaderEndpoint"])
+    if any(from_reader[name] > reader_connections[name] for name in from_reader):
         raise Mistake(
             "queries-not-connections",
-            f"`from_reader` holds {tally(from_reader)}, but only this many connections came through the reader "
-            f"endpoint: {tally(made)}.",
+            f"`from_reader` holds {format_counts(from_reader)}, but only this many connections came through the reader "
+            f"endpoint: {format_counts(reader_connections)}.",
             "A new connection for each answer.",
         )
-    if from_writer[writer] > led_to(region, cluster["Endpoint"])[writer]:
+    if from_writer[writer] > count_connections(region, cluster["Endpoint"])[writer]:
         raise Mistake(
             "queries-not-connections",
             "The writer endpoint had fewer connections than there are answers in `from_writer`.",
@@ -116,9 +128,11 @@ def check_connections(region: RegionView, evidence: Evidence) -> Passed:
     if set(from_reader) != readers:
         raise Mistake(
             "one-answer-of-dns",
-            f"`from_reader` holds {tally(from_reader)}.",
-            f"Both readers: {names(readers)}.",
+            f"`from_reader` holds {format_counts(from_reader)}.",
+            f"Both readers: {format_names(readers)}.",
             "Either all your connections used the same DNS answer, or all the answers came from one session. Open "
             "a new connection for each answer, and sleep for `DNS_TTL` seconds in between.",
         )
-    return Passed(f"Writer endpoint: {tally(from_writer)}. Reader endpoint: {tally(from_reader)}.")
+    return Passed(
+        f"Writer endpoint: {format_counts(from_writer)}. Reader endpoint: {format_counts(from_reader)}."
+    )

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names
-from .looks import CLUSTER, NO_ENDPOINT, ask, reports_endpoint
+from ..looks import format_names, require_cluster
+from .looks import CLUSTER, DELETE_ENDPOINT_CODE, create_endpoint_code, query_value
 
 
 @exercise(
@@ -17,29 +17,29 @@ from .looks import CLUSTER, NO_ENDPOINT, ask, reports_endpoint
     ],
     wrong={
         "other-type": Wrong(
-            reports_endpoint("ANY", 'StaticMembers=["library-3"]'),
+            create_endpoint_code("ANY", 'StaticMembers=["library-3"]'),
             "An endpoint with the type ANY keeps a member that becomes the writer; one with the type READER drops it "
             "[3.15]. Reports shouldn't end up on the writer. Use `rds.modify_db_cluster_endpoint`.",
-            NO_ENDPOINT,
+            DELETE_ENDPOINT_CODE,
         ),
         "list-of-exceptions": Wrong(
-            reports_endpoint("READER", 'ExcludedMembers=["library-2"]'),
+            create_endpoint_code("READER", 'ExcludedMembers=["library-2"]'),
             "Today, that's only library-3. But a list of exceptions lets in every reader you add later [3.15].",
-            NO_ENDPOINT,
+            DELETE_ENDPOINT_CODE,
         ),
         "other-members": Wrong(
-            reports_endpoint("READER", 'StaticMembers=["library-2", "library-3"]'),
+            create_endpoint_code("READER", 'StaticMembers=["library-2", "library-3"]'),
             "With both readers behind it, the report still slows library-2 down. Use "
             "`rds.modify_db_cluster_endpoint`.",
-            NO_ENDPOINT,
+            DELETE_ENDPOINT_CODE,
         ),
     },
 )
-def check_custom(region: RegionView, _evidence: Evidence) -> Passed:
-    """A READER endpoint whose list of members is library-3, and that leads there."""
-    cluster_of(region, CLUSTER)
-    found = {item.get("DBClusterEndpointIdentifier"): item for item in region.endpoints(CLUSTER)}
-    endpoint = found.get("library-reports")
+def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
+    """The custom endpoint has the type READER, lists only library-3, and resolves to it."""
+    require_cluster(region, CLUSTER)
+    endpoints = {item.get("DBClusterEndpointIdentifier"): item for item in region.endpoints(CLUSTER)}
+    endpoint = endpoints.get("library-reports")
     if endpoint is None:
         raise Mistake(
             "no-endpoint",
@@ -55,14 +55,14 @@ def check_custom(region: RegionView, _evidence: Evidence) -> Passed:
     if endpoint["ExcludedMembers"]:
         raise Mistake(
             "list-of-exceptions",
-            f"It leads to every reader except {names(endpoint['ExcludedMembers'])}.",
+            f"It leads to every reader except {format_names(endpoint['ExcludedMembers'])}.",
             "A list of members with `library-3` in it.",
         )
     if endpoint["StaticMembers"] != ["library-3"]:
-        listed = endpoint["StaticMembers"]
-        seen = f"holds {names(listed)}" if listed else "is empty, so every reader is behind it"
+        members = endpoint["StaticMembers"]
+        seen = f"holds {format_names(members)}" if members else "is empty, so every reader is behind it"
         raise Mistake("other-members", f"Its list of members {seen}.", "`library-3`, and nothing else.")
-    answered = ask(region, endpoint["Endpoint"], "select aurora_db_instance_identifier()")
-    if answered != "library-3":
-        raise Mistake("other-instance", f"The instance behind it is {answered}.", "It's `library-3`.")
-    return Passed(f"{endpoint['Endpoint']} leads to {answered}.")
+    instance = query_value(region, endpoint["Endpoint"], "select aurora_db_instance_identifier()")
+    if instance != "library-3":
+        raise Mistake("other-instance", f"The instance behind it is {instance}.", "It's `library-3`.")
+    return Passed(f"{endpoint['Endpoint']} leads to {instance}.")

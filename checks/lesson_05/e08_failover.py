@@ -1,29 +1,30 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, writer_of
-from .looks import CLUSTER, LOGIN, writers_of
+from ..looks import format_names, require_cluster, require_writer
+from .looks import CLUSTER, LOGIN, fetch_book_writers
+
+_WAIT_FOR_INSTANCES = """
+for name in ("library-1", "library-2", "library-3"):
+    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
+"""
+_INSERT_BOOK = (
+    '!sleep "$DNS_TTL"; psql -h "$WRITER" -qc '
+    "\"insert into books (title, year) values ('After the failover', 2026)\"\n"
+)
+_DELETE_BOOK = (
+    '!sleep "$DNS_TTL"; psql -h "$WRITER" -qc "delete from books where title = \'After the failover\'"\n'
+)
 
 
-def _failover(target: str) -> str:
+def _failover_code(target: str) -> str:
     return f"""
 rds.failover_db_cluster(DBClusterIdentifier="library", TargetDBInstanceIdentifier="{target}")
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")
 """
 
 
-_ALL_AVAILABLE = """
-for name in ("library-1", "library-2", "library-3"):
-    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-"""
-_WRITE = (
-    '!sleep "$DNS_TTL"; psql -h "$WRITER" -qc '
-    "\"insert into books (title, year) values ('After the failover', 2026)\"\n"
-)
-_UNWRITE = (
-    '!sleep "$DNS_TTL"; psql -h "$WRITER" -qc "delete from books where title = \'After the failover\'"\n'
-)
-_BACK = _ALL_AVAILABLE + _failover("library-1") + _ALL_AVAILABLE + _UNWRITE
+_FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("library-1") + _WAIT_FOR_INSTANCES + _DELETE_BOOK
 
 
 @exercise(
@@ -44,22 +45,22 @@ lab.cluster("library").fail_over("library-2")
     ],
     wrong={
         "no-failover": Wrong(
-            'rds.reboot_db_instance(DBInstanceIdentifier="library-1")\n' + _ALL_AVAILABLE + _WRITE,
+            'rds.reboot_db_instance(DBInstanceIdentifier="library-1")\n' + _WAIT_FOR_INSTANCES + _INSERT_BOOK,
             "After a reboot, an instance keeps its role. Only a failover turns a reader into the writer: `aws rds "
             "failover-db-cluster`.",
-            _UNWRITE,
+            _DELETE_BOOK,
         ),
         "other-target": Wrong(
-            _failover("library-3") + _WRITE,
+            _failover_code("library-3") + _INSERT_BOOK,
             "With no target, or a different one, another reader may be promoted. Name library-2 with "
             "`--target-db-instance-identifier`, and fail over again.",
-            _BACK,
+            _FAIL_BACK,
         ),
         "written-before": Wrong(
-            _WRITE + _failover("library-2"),
+            _INSERT_BOOK + _failover_code("library-2"),
             "The old writer wrote this row before the failover. It's still there: nothing was lost. Insert another "
             "book with this title now, and see who writes it.",
-            _BACK,
+            _FAIL_BACK,
         ),
     },
     prediction=Prediction(
@@ -72,10 +73,10 @@ lab.cluster("library").fail_over("library-2")
     ),
 )
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """library-2 is the writer by a failover, and wrote the new row."""
-    cluster = cluster_of(region, CLUSTER)
-    done = "Completed failover to DB instance: "
-    targets = [event["Message"].removeprefix(done).rstrip(".") for event in region.events(CLUSTER)]
+    """A failover made library-2 the writer, and it wrote the new row."""
+    cluster = require_cluster(region, CLUSTER)
+    prefix = "Completed failover to DB instance: "
+    targets = [event["Message"].removeprefix(prefix).rstrip(".") for event in region.events(CLUSTER)]
     if cluster["Status"] == "failing-over":
         raise Mistake(
             "not-available",
@@ -83,31 +84,31 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "It's available.",
             "Wait a moment, then check again.",
         )
-    writer = writer_of(cluster)
+    writer = require_writer(cluster)
     if writer == "library-1" or (writer == "library-2" and "library-2" not in targets):
         raise Mistake(
             "no-failover", f"The writer is {writer}, but there was no failover.", "A failover to `library-2`."
         )
     if writer != "library-2":
         raise Mistake("other-target", f"The writer is {writer}.", "The writer is `library-2`.")
-    by = writers_of(region, writer, "After the failover")
-    if not by:
+    written_by = fetch_book_writers(region, writer, "After the failover")
+    if not written_by:
         raise Mistake(
             "no-row",
             "There's no book titled `After the failover`.",
             "One more book, inserted through `$WRITER`.",
             "If it was refused, the name still led to the old writer, which is a reader now. Insert it again.",
         )
-    if "library-2" not in by:
+    if "library-2" not in written_by:
         raise Mistake(
             "written-before",
-            f"`After the failover` was written by {names(by)}.",
+            f"`After the failover` was written by {format_names(written_by)}.",
             "A row written by `library-2`.",
         )
-    before = region.sql(
+    old_writer_rows = region.sql(
         writer, "select count(*) from books where written_by = 'library-1'", database=LOGIN.database
     )
     return Passed(
-        f"library-2 is the writer, and it wrote the new row. The {before[0][0]} rows that library-1 wrote are "
+        f"library-2 is the writer, and it wrote the new row. The {old_writer_rows[0][0]} rows that library-1 wrote are "
         "still there."
     )

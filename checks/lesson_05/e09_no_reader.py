@@ -1,11 +1,11 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, deleted_at, led_to, names, writer_of
-from .looks import CLUSTER, instances, without, writers_of
+from ..looks import count_connections, format_names, last_deleted_at, require_cluster, require_writer
+from .looks import CLUSTER, create_instances_code, delete_instances_code, fetch_book_writers
 
-_THROUGH = "insert into books (title, year) values ('Through the reader endpoint', 2026)"
-_AGAIN = instances(("library-1", "us-west-2a"), ("library-3", "us-west-2c"))
+_INSERT_BOOK = "insert into books (title, year) values ('Through the reader endpoint', 2026)"
+_RECREATE_READERS = create_instances_code(("library-1", "us-west-2a"), ("library-3", "us-west-2c"))
 
 
 @exercise(
@@ -23,19 +23,19 @@ _AGAIN = instances(("library-1", "us-west-2a"), ("library-3", "us-west-2c"))
     ],
     wrong={
         "readers-left": Wrong(
-            f'!psql -h "$READER" -c "{_THROUGH}"',
+            f'!psql -h "$READER" -c "{_INSERT_BOOK}"',
             "As long as there's a reader, the reader endpoint leads to it, and the insert is refused. Delete the "
             "readers first.",
         ),
         "one-reader-left": Wrong(
-            without("library-1") + f'!sleep "$DNS_TTL"; psql -h "$READER" -c "{_THROUGH}"',
+            delete_instances_code("library-1") + f'!sleep "$DNS_TTL"; psql -h "$READER" -c "{_INSERT_BOOK}"',
             "As long as there's one reader, the reader endpoint stays away from the writer. Delete library-3 as well.",
-            instances(("library-1", "us-west-2a")),
+            create_instances_code(("library-1", "us-west-2a")),
         ),
         "through-the-writer": Wrong(
-            without("library-1", "library-3") + f'!psql -h "$WRITER" -c "{_THROUGH}"',
+            delete_instances_code("library-1", "library-3") + f'!psql -h "$WRITER" -c "{_INSERT_BOOK}"',
             "Of course the writer writes. The question is what the name with `-ro` in it does: use `$READER`.",
-            _AGAIN
+            _RECREATE_READERS
             + '!psql -h "$WRITER" -qc "delete from books where title = \'Through the reader endpoint\'"\n',
         ),
     },
@@ -47,33 +47,33 @@ _AGAIN = instances(("library-1", "us-west-2a"), ("library-3", "us-west-2c"))
         ask="Which safety net have you just lost, without any error to tell you?",
     ),
 )
-def check_no_reader(region: RegionView, _evidence: Evidence) -> Passed:
-    """Only the writer is left, and the row came over the reader endpoint after that."""
-    cluster = cluster_of(region, CLUSTER)
-    writer = writer_of(cluster)
-    found = region.instances(CLUSTER)
-    readers = set(found) - {writer}
-    if readers and {found[name]["DBInstanceStatus"] for name in readers} == {"deleting"}:
+def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
+    """The readers were deleted, and then a row was inserted through the reader endpoint."""
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    instances = region.instances(CLUSTER)
+    readers = set(instances) - {writer}
+    if readers and {instances[name]["DBInstanceStatus"] for name in readers} == {"deleting"}:
         raise Pending(
             "not-gone-yet",
-            f"{names(readers)}: being deleted.",
+            f"{format_names(readers)}: being deleted.",
             "Only the writer.",
             "Wait until they're gone, then insert the book. (If you already have, look at what psql said: as long as "
             "there's a reader, it refuses.)",
         )
     if readers:
-        kind = "readers-left" if readers >= {"library-1", "library-3"} else "one-reader-left"
-        raise Mistake(kind, f"Readers still there: {names(readers)}.", "Only the writer.")
-    by = writers_of(region, writer, "Through the reader endpoint")
-    if not by:
+        mistake_name = "readers-left" if readers >= {"library-1", "library-3"} else "one-reader-left"
+        raise Mistake(mistake_name, f"Readers still there: {format_names(readers)}.", "Only the writer.")
+    written_by = fetch_book_writers(region, writer, "Through the reader endpoint")
+    if not written_by:
         raise Mistake(
             "no-row",
             "There's no book titled `Through the reader endpoint`.",
             "One more book, inserted through `$READER`.",
             "If it was refused, the name still led to a reader. Now that they're gone, insert it again.",
         )
-    since = deleted_at(region, "library-1", "library-3")
-    if not led_to(region, cluster["ReaderEndpoint"], since)[writer]:
+    since = last_deleted_at(region, "library-1", "library-3")
+    if not count_connections(region, cluster["ReaderEndpoint"], since)[writer]:
         raise Mistake(
             "through-the-writer",
             "The row is there, but nobody has connected to the reader endpoint since the readers were deleted.",

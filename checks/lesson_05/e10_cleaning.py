@@ -1,10 +1,16 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import deleted_at, names
-from .looks import CLUSTER, NO_ENDPOINT, instances, reports_endpoint, without
+from ..looks import format_names, last_deleted_at
+from .looks import (
+    CLUSTER,
+    DELETE_ENDPOINT_CODE,
+    create_endpoint_code,
+    create_instances_code,
+    delete_instances_code,
+)
 
-_INSTANCE_AGAIN = instances(("library-2", "us-west-2b"))
+_RECREATE_INSTANCE = create_instances_code(("library-2", "us-west-2b"))
 
 
 @exercise(
@@ -32,25 +38,25 @@ except rds.exceptions.InvalidDBClusterStateFault as error:
             "The API refuses to delete a cluster that still has instances. Delete those first.",
         ),
         "endpoint-left": Wrong(
-            without("library-2"),
+            delete_instances_code("library-2"),
             "Without instances, nothing can run a query anymore. But the cluster is still there, and you still pay "
             "for its volume [8.1]. Delete the custom endpoint and the cluster, too.",
-            _INSTANCE_AGAIN,
+            _RECREATE_INSTANCE,
         ),
         "cluster-left": Wrong(
-            NO_ENDPOINT + "\n" + without("library-2"),
+            DELETE_ENDPOINT_CODE + "\n" + delete_instances_code("library-2"),
             "The volume belongs to the cluster and outlives the instances, and on AWS you keep paying for it [8.1]. "
             "Delete the cluster.",
-            _INSTANCE_AGAIN + reports_endpoint("READER", 'StaticMembers=["library-2"]'),
+            _RECREATE_INSTANCE + create_endpoint_code("READER", 'StaticMembers=["library-2"]'),
         ),
     },
 )
-def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster was there, and is not any more; nor is anything of it."""
+def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
+    """The cluster was created, and has been deleted with its instances and endpoints."""
     cluster = region.cluster(CLUSTER)
     messages = " ".join(event["Message"] for event in region.events(CLUSTER)).lower()
     if cluster is None:
-        if "deleted" not in messages or deleted_at(region, "library-2") is None:
+        if "deleted" not in messages or last_deleted_at(region, "library-2") is None:
             raise Mistake(
                 "no-cluster",
                 f"There's no cluster `{CLUSTER}`, and the event log doesn't show that a `library-2` was deleted.",
@@ -65,10 +71,12 @@ def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
             "It's gone.",
             "Wait a moment, then check again.",
         )
-    left = region.instances(CLUSTER)
-    if left:
-        raise Mistake("instances-left", f"`{CLUSTER}` still has {names(left)}.", "No instances.")
-    custom = [item for item in region.endpoints(CLUSTER) if item["EndpointType"] == "CUSTOM"]
-    if custom:
+    remaining = region.instances(CLUSTER)
+    if remaining:
+        raise Mistake("instances-left", f"`{CLUSTER}` still has {format_names(remaining)}.", "No instances.")
+    custom_endpoints = [
+        endpoint for endpoint in region.endpoints(CLUSTER) if endpoint["EndpointType"] == "CUSTOM"
+    ]
+    if custom_endpoints:
         raise Mistake("endpoint-left", "The cluster and `library-reports` are still there.", "Both are gone.")
     raise Mistake("cluster-left", f"`{CLUSTER}` is still there, with no instances.", "The cluster is gone.")

@@ -1,14 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of
-from .looks import CLUSTER, LARGEST, SMALLEST, the_range
+from ..looks import require_available, require_cluster
+from .looks import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range
 
-_GONE = """
+_DELETE_CLUSTER = """
 rds.delete_db_cluster(DBClusterIdentifier="ferry", SkipFinalSnapshot=True)
 rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="ferry")
 """
-_AGAIN = (
+_RETRY_ADVICE = (
     " If `try_range` says that the cluster already exists, it still has its old range: run "
     '`lab.cluster("ferry").delete()` first.'
 )
@@ -30,19 +30,19 @@ add("ferry-1")
         "may-pause": Wrong(
             'try_range("ferry", MinCapacity=0, MaxCapacity=16)\n',
             "A minimum of 0 means auto-pause: once it has paused, the next ticket waits about 15 seconds. The "
-            "smallest minimum that never pauses is one step higher." + _AGAIN,
-            _GONE,
+            "smallest minimum that never pauses is one step higher." + _RETRY_ADVICE,
+            _DELETE_CLUSTER,
         ),
         "gib-for-acus": Wrong(
             'try_range("ferry", MinCapacity=0.5, MaxCapacity=32)\n',
-            "32 ACUs are 64 GiB. The range is in ACUs, with about 2 GiB each." + _AGAIN,
-            _GONE,
+            "32 ACUs are 64 GiB. The range is in ACUs, with about 2 GiB each." + _RETRY_ADVICE,
+            _DELETE_CLUSTER,
         ),
         "not-the-smallest": Wrong(
             'try_range("ferry", MinCapacity=1, MaxCapacity=16)\n',
             "Capacity goes in steps of 0.5, and in quiet hours, you pay for the minimum. One step above 0 is enough."
-            + _AGAIN,
-            _GONE,
+            + _RETRY_ADVICE,
+            _DELETE_CLUSTER,
         ),
     },
     prediction=Prediction(
@@ -55,19 +55,21 @@ add("ferry-1")
         "SecondsUntilAutoPause=600`. What happens?",
     ),
 )
-def check_range(region: RegionView, _evidence: Evidence) -> Passed:
+def check_capacity_range(region: RegionView, _evidence: Evidence) -> Passed:
     """The cluster's range is 0.5 to 16 ACUs."""
-    cluster = available(
-        cluster_of(region, CLUSTER, "Create it with `try_range`. If that's refused, it prints why.")
+    cluster = require_available(
+        require_cluster(region, CLUSTER, "Create it with `try_range`. If that's refused, it prints why.")
     )
-    low, high = the_range(cluster)
-    seen = f"`ferry` has {low:g} to {high:g} ACUs."
-    if low == 0:
+    min_acus, max_acus = capacity_range(cluster)
+    seen = f"`ferry` has {min_acus:g} to {max_acus:g} ACUs."
+    if min_acus == 0:
         raise Mistake("may-pause", seen, "A cluster that never pauses.")
-    if high == 2 * LARGEST:
+    if max_acus == 2 * MAX_ACUS:
         raise Mistake("gib-for-acus", seen, "A maximum of 32 GiB.")
-    if low > SMALLEST:
+    if min_acus > MIN_ACUS:
         raise Mistake("not-the-smallest", seen, "As small as possible when nobody needs it.")
-    if high != LARGEST:
-        raise Mistake("other-maximum", seen, "A maximum of 32 GiB.", "An ACU is about 2 GiB [5.1]." + _AGAIN)
+    if max_acus != MAX_ACUS:
+        raise Mistake(
+            "other-maximum", seen, "A maximum of 32 GiB.", "An ACU is about 2 GiB [5.1]." + _RETRY_ADVICE
+        )
     return Passed(f"{seen} That is 1 to 32 GiB, and it never pauses.")

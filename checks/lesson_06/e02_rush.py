@@ -1,12 +1,22 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of, number
-from .looks import A_POINT, CLOSE, CLUSTER, SMALLEST, WRITER, highest, refuse_pair, the_range, the_rush
+from ..looks import read_number, require_available, require_cluster
+from .looks import (
+    CLUSTER,
+    MIN_ACUS,
+    POINT_EXPLANATION,
+    TOLERANCE,
+    WRITER,
+    capacity_range,
+    latest_rush,
+    peak_acus,
+    reject_curve_point,
+)
 
-_RUSH = 'began = rush(seconds=3)\ncalm("ferry-1")\n'
-_PEAK = 'peak = max(acus for _, acus in curve("ferry-1", began))\n'
-_NO_RUSH = 'with psycopg.connect(host=WRITER) as desk:\n    desk.execute("truncate rush")\n'
+_RUN_RUSH = 'began = rush(seconds=3)\ncalm("ferry-1")\n'
+_COMPUTE_PEAK = 'peak = max(acus for _, acus in curve("ferry-1", began))\n'
+_TRUNCATE_RUSHES = 'with psycopg.connect(host=WRITER) as desk:\n    desk.execute("truncate rush")\n'
 
 
 @exercise(
@@ -29,22 +39,22 @@ ferry.ask("create table rush (began timestamptz, ended timestamptz, asked text)"
             "peak, share = 12, 75\n",
             "There's nothing to measure yet. `began = rush()` sends in the passengers.",
         ),
-        "a-point": Wrong(_RUSH + 'peak, share = max(curve("ferry-1", began)), 9\n', A_POINT),
+        "a-point": Wrong(_RUN_RUSH + 'peak, share = max(curve("ferry-1", began)), 9\n', POINT_EXPLANATION),
         "not-the-highest": Wrong(
-            _RUSH + 'peak = min(acus for _, acus in curve("ferry-1", began))\nshare = 100 * peak / 16\n',
+            _RUN_RUSH + 'peak = min(acus for _, acus in curve("ferry-1", began))\nshare = 100 * peak / 16\n',
             "That's the instance's size when nobody needs it. Did you take `max` of whole points? That finds the "
             "latest one, so take out the ACUs first: `max(acus for _, acus in curve(...))`. And is `began` from this "
             "rush?",
         ),
         "share-of-itself": Wrong(
-            _PEAK + "share = 100\n",
+            _COMPUTE_PEAK + "share = 100\n",
             "The instance was busy, but that's not what the metric says. `ACUUtilization` compares what the instance "
             "has with the most it's allowed to have: the maximum of the range.",
         ),
         "not-percent": Wrong(
-            _PEAK + "share = peak / 16\n",
+            _COMPUTE_PEAK + "share = peak / 16\n",
             "The ratio is right, but the metric is in percent: multiply by a hundred.",
-            _NO_RUSH,
+            _TRUNCATE_RUSHES,
         ),
     },
     variables=("peak", "share"),
@@ -59,27 +69,29 @@ ferry.ask("create table rush (began timestamptz, ended timestamptz, asked text)"
         "as much. When does it get the capacity?",
     ),
 )
-def check_rush(region: RegionView, evidence: Evidence) -> Passed:
-    """The highest capacity since the newest rush, and its share of the maximum."""
-    _, maximum = the_range(available(cluster_of(region, CLUSTER)))
-    found = the_rush(region)
-    if found is None:
+def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:
+    """`peak` is the highest capacity since the latest rush, and `share` is its percentage of the maximum."""
+    _, max_acus = capacity_range(require_available(require_cluster(region, CLUSTER)))
+    rush = latest_rush(region)
+    if rush is None:
         raise Mistake(
             "nobody-came", "There hasn't been a rush.", "A rush, and what CloudWatch says about it."
         )
-    refuse_pair("peak", need(evidence, "peak"))
-    peak, share = number(evidence, "peak", "ACUs?"), number(evidence, "share", "%|percent")
-    top = highest(region, WRITER, found.began)
-    if top <= SMALLEST:
+    reject_curve_point("peak", need(evidence, "peak"))
+    peak, share = read_number(evidence, "peak", "ACUs?"), read_number(evidence, "share", "%|percent")
+    actual_peak = peak_acus(region, WRITER, rush.started_at)
+    if actual_peak <= MIN_ACUS:
         raise Mistake(
             "not-grown",
-            f"Since the rush, `{WRITER}` has never had more than {top:g} ACUs.",
+            f"Since the rush, `{WRITER}` has never had more than {actual_peak:g} ACUs.",
             "Capacity that follows the load.",
             "Did the rush print an error? Send another one, and let it finish: `began = rush()`.",
         )
-    if abs(peak - top) > CLOSE:
-        seen = f"`peak` is {peak:g}, but since the latest rush, `{WRITER}` has had up to {top:g} ACUs."
-        if peak == SMALLEST:
+    if abs(peak - actual_peak) > TOLERANCE:
+        seen = (
+            f"`peak` is {peak:g}, but since the latest rush, `{WRITER}` has had up to {actual_peak:g} ACUs."
+        )
+        if peak == MIN_ACUS:
             raise Mistake("not-the-highest", seen, "The highest point of the curve.")
         raise Mistake(
             "other-rush",
@@ -89,15 +101,15 @@ def check_rush(region: RegionView, evidence: Evidence) -> Passed:
             "each point, and the peak is the highest of those: `max(acus for _, acus in curve(...))`.",
         )
     seen = f"At a peak of {peak:g} ACUs, your `share` is {share:g} %."
-    if abs(share - 100) < 1 and peak < maximum:
+    if abs(share - 100) < 1 and peak < max_acus:
         raise Mistake("share-of-itself", seen, "The value that `ACUUtilization` shows.")
-    if abs(share - peak / maximum) < CLOSE:
+    if abs(share - peak / max_acus) < TOLERANCE:
         raise Mistake("not-percent", seen, "The value that `ACUUtilization` shows.")
-    if abs(share - 100 * peak / maximum) > 1:
+    if abs(share - 100 * peak / max_acus) > 1:
         raise Mistake(
             "other-share",
             seen,
             "The value that `ACUUtilization` shows.",
-            f"How does the peak compare with the maximum, {maximum:g}?",
+            f"How does the peak compare with the maximum, {max_acus:g}?",
         )
-    return Passed(f"`{WRITER}` grew to {top:g} ACUs, which is {share:.0f} % of the maximum.")
+    return Passed(f"`{WRITER}` grew to {actual_peak:g} ACUs, which is {share:.0f} % of the maximum.")

@@ -1,10 +1,10 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of
-from .looks import CLUSTER, LARGEST, SMALLEST, rows, the_range
+from ..looks import require_available, require_cluster
+from .looks import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range, query_writer
 
-CONNECTIONS = 4500
+REQUIRED_CONNECTIONS = 4500
 
 
 @exercise(
@@ -46,28 +46,32 @@ CONNECTIONS = 4500
         "of 0.5 to 32 ACUs, and reboot the instance. How many connections does it allow?",
     ),
 )
-def check_connections(region: RegionView, _evidence: Evidence) -> Passed:
-    """The smallest range that allows for 4,500 connections, and the server has been started with it."""
-    low, high = the_range(available(cluster_of(region, CLUSTER)))
-    (value,) = rows(region, "select setting::integer from pg_settings where name = 'max_connections'")[0]
-    seen = f"The range is {low:g} to {high:g} ACUs; `max_connections` is {value:,}."
-    if high < 2 * LARGEST:
+def check_max_connections(region: RegionView, _evidence: Evidence) -> Passed:
+    """The cluster has the smallest range that allows 4,500 connections, and the writer was rebooted with it."""
+    min_acus, max_acus = capacity_range(require_available(require_cluster(region, CLUSTER)))
+    (max_connections,) = query_writer(
+        region, "select setting::integer from pg_settings where name = 'max_connections'"
+    )[0]
+    seen = f"The range is {min_acus:g} to {max_acus:g} ACUs; `max_connections` is {max_connections:,}."
+    if max_acus < 2 * MAX_ACUS:
         raise Mistake(
-            "maximum-too-small", seen, f"A maximum from the table, for {CONNECTIONS:,} connections."
+            "maximum-too-small", seen, f"A maximum from the table, for {REQUIRED_CONNECTIONS:,} connections."
         )
-    if high > 2 * LARGEST:
+    if max_acus > 2 * MAX_ACUS:
         raise Mistake(
-            "maximum-too-large", seen, f"The smallest maximum in the table for {CONNECTIONS:,} connections."
+            "maximum-too-large",
+            seen,
+            f"The smallest maximum in the table for {REQUIRED_CONNECTIONS:,} connections.",
         )
-    if low <= SMALLEST:
-        raise Mistake("capped", seen, f"At least {CONNECTIONS:,} connections.")
-    if low > 1:
+    if min_acus <= MIN_ACUS:
+        raise Mistake("capped", seen, f"At least {REQUIRED_CONNECTIONS:,} connections.")
+    if min_acus > 1:
         raise Mistake(
             "minimum-too-large",
             seen,
             "The smallest minimum that works.",
             "Only 0 and 0.5 are capped [5.11]. The steps above them, half an ACU each, aren't.",
         )
-    if value < CONNECTIONS:
-        raise Mistake("not-rebooted", seen, f"At least {CONNECTIONS:,} connections.")
+    if max_connections < REQUIRED_CONNECTIONS:
+        raise Mistake("not-rebooted", seen, f"At least {REQUIRED_CONNECTIONS:,} connections.")
     return Passed(seen)

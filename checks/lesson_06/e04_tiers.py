@@ -3,24 +3,24 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import amounts, available, cluster_of, mapping
+from ..looks import read_dict, read_number_dict, require_available, require_cluster
 from .looks import (
-    ALONE,
-    CLOSE,
     CLUSTER,
-    FOLLOWER,
+    FOLLOWING_READER,
+    INDEPENDENT_READER,
+    TOLERANCE,
     WRITER,
-    highest,
-    instance,
-    points_of,
-    refuse_pair,
-    the_rush,
+    capacity_points,
+    latest_rush,
+    peak_acus,
+    reject_curve_point,
+    require_instance,
 )
 
-FLEET = (WRITER, FOLLOWER, ALONE)
+FLEET = (WRITER, FOLLOWING_READER, INDEPENDENT_READER)
 
-_ADDED = 'add("ferry-3", tier=15)\n'
-_GUESS = 'peaks = {"ferry-1": 6, "ferry-2": 6, "ferry-3": 0.5}\n'
+_ADD_TIER_15_READER = 'add("ferry-3", tier=15)\n'
+_GUESS_PEAKS = 'peaks = {"ferry-1": 6, "ferry-2": 6, "ferry-3": 0.5}\n'
 
 
 @exercise(
@@ -43,28 +43,28 @@ for name, tier in (("ferry-2", 1), ("ferry-3", 15)):
     ],
     wrong={
         "both-follow": Wrong(
-            'add("ferry-3")\n' + _GUESS,
+            'add("ferry-3")\n' + _GUESS_PEAKS,
             "In tier 0 or 1, the default, both readers follow the writer, and the bill is three times as high. "
             '`add("ferry-3", tier=15)` changes that.',
         ),
         "no-new-rush": Wrong(
-            _ADDED + _GUESS,
+            _ADD_TIER_15_READER + _GUESS_PEAKS,
             "The readers can only follow a rush that they were there for. Send in the passengers: `began = rush()`.",
         ),
         "nobody-follows": Wrong(
-            'add("ferry-2", tier=15)\nadd("ferry-3", tier=15)\n' + _GUESS,
+            'add("ferry-2", tier=15)\nadd("ferry-3", tier=15)\n' + _GUESS_PEAKS,
             "Now no reader follows the writer. That's cheap, but after a failover, the new writer starts small. Keep "
             "`ferry-2` at the default tier, 1.",
             'add("ferry-2", tier=1)',
         ),
         "asked-the-readers": Wrong(
-            _ADDED + "began = rush(READER, seconds=1)\n" + _GUESS,
+            _ADD_TIER_15_READER + "began = rush(READER, seconds=1)\n" + _GUESS_PEAKS,
             "These passengers went to a reader, so it grew because of its own load. Send them only to the writer: "
             "`rush()`.",
             "calm(*FLEET)",
         ),
         "rush-before-the-change": Wrong(
-            'add("ferry-3", tier=1)\nbegan = rush(seconds=1)\n' + _ADDED + _GUESS,
+            'add("ferry-3", tier=1)\nbegan = rush(seconds=1)\n' + _ADD_TIER_15_READER + _GUESS_PEAKS,
             "The tiers are right now, but the curves still show what the old ones did. Run `calm(*FLEET)`, then send "
             "a new rush: `began = rush()`.",
             "calm(*FLEET)",
@@ -83,66 +83,79 @@ for name, tier in (("ferry-2", 1), ("ferry-3", 15)):
         "load arrives at the **writer**, and nobody queries the readers. Which instances grow?",
     ),
 )
-def check_tiers(region: RegionView, evidence: Evidence) -> Passed:
-    """A rush to the writer, with one reader that follows and one that does not."""
-    cluster = available(cluster_of(region, CLUSTER))
-    made = {name: instance(region, name) for name in FLEET}
-    tiers = {name: int(found["PromotionTier"]) for name, found in made.items()}
-    seen = f"`{FOLLOWER}` has tier {tiers[FOLLOWER]}, and `{ALONE}` has tier {tiers[ALONE]}."
-    if tiers[ALONE] < 2 <= tiers[FOLLOWER]:
+def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
+    """During a rush to the writer, one reader scaled with it and the other didn't, and `peaks` is right."""
+    cluster = require_available(require_cluster(region, CLUSTER))
+    instances = {name: require_instance(region, name) for name in FLEET}
+    tiers = {name: int(document["PromotionTier"]) for name, document in instances.items()}
+    seen = (
+        f"`{FOLLOWING_READER}` has tier {tiers[FOLLOWING_READER]}, and `{INDEPENDENT_READER}` has tier "
+        f"{tiers[INDEPENDENT_READER]}."
+    )
+    if tiers[INDEPENDENT_READER] < 2 <= tiers[FOLLOWING_READER]:
         raise Mistake(
             "swapped",
             seen,
-            f"Tier 1 for `{FOLLOWER}`, and tier 15 for `{ALONE}`.",
-            f'Swap them: `add("{FOLLOWER}", tier=1)`, and `add("{ALONE}", tier=15)`.',
+            f"Tier 1 for `{FOLLOWING_READER}`, and tier 15 for `{INDEPENDENT_READER}`.",
+            f'Swap them: `add("{FOLLOWING_READER}", tier=1)`, and `add("{INDEPENDENT_READER}", tier=15)`.',
         )
-    if tiers[ALONE] < 2:
-        raise Mistake("both-follow", seen, f"Tier 15 for `{ALONE}`.")
-    if tiers[FOLLOWER] > 1:
-        raise Mistake("nobody-follows", seen, f"The default tier for `{FOLLOWER}`.")
-    found, there = the_rush(region), max(item["InstanceCreateTime"] for item in made.values()).timestamp()
-    if found is None or found.began < there:
+    if tiers[INDEPENDENT_READER] < 2:
+        raise Mistake("both-follow", seen, f"Tier 15 for `{INDEPENDENT_READER}`.")
+    if tiers[FOLLOWING_READER] > 1:
+        raise Mistake("nobody-follows", seen, f"The default tier for `{FOLLOWING_READER}`.")
+    rush, last_created_at = (
+        latest_rush(region),
+        max(document["InstanceCreateTime"] for document in instances.values()).timestamp(),
+    )
+    if rush is None or rush.started_at < last_created_at:
         raise Mistake(
             "no-new-rush", "There hasn't been a rush since the readers were added.", "A rush to the writer."
         )
-    if found.asked not in (cluster["Endpoint"], made[WRITER]["Endpoint"]["Address"]):
-        readers = (cluster["ReaderEndpoint"], *(made[name]["Endpoint"]["Address"] for name in FLEET[1:]))
+    if rush.host not in (cluster["Endpoint"], instances[WRITER]["Endpoint"]["Address"]):
+        reader_hosts = (
+            cluster["ReaderEndpoint"],
+            *(instances[name]["Endpoint"]["Address"] for name in FLEET[1:]),
+        )
         raise Mistake(
-            "asked-the-readers" if found.asked in readers else "other-host",
-            f"The latest rush went to {found.asked}.",
+            "asked-the-readers" if rush.host in reader_hosts else "other-host",
+            f"The latest rush went to {rush.host}.",
             "A rush to the writer.",
             "`rush` takes a host name. Without one, it uses the writer endpoint: `began = rush()`.",
         )
-    tops = {name: highest(region, name, found.began) for name in FLEET}
-    seen = ", ".join(f"{name} {top:g}" for name, top in tops.items())
-    if not tops[ALONE] < tops[WRITER] <= tops[FOLLOWER]:
-        raise _shows_nothing(region, found.began, f"Since the latest rush: {seen}.")
-    for name, peak in mapping(evidence, "peaks", *FLEET).items():
-        refuse_pair(f'peaks["{name}"]', peak)
-    peaks = amounts(evidence, "peaks", *FLEET)
-    off = [name for name in FLEET if abs(peaks[name] - tops[name]) > CLOSE]
-    if off:
+    actual_peaks = {name: peak_acus(region, name, rush.started_at) for name in FLEET}
+    seen = ", ".join(f"{name} {actual_peak:g}" for name, actual_peak in actual_peaks.items())
+    if not actual_peaks[INDEPENDENT_READER] < actual_peaks[WRITER] <= actual_peaks[FOLLOWING_READER]:
+        raise _inconclusive_rush_mistake(region, rush.started_at, f"Since the latest rush: {seen}.")
+    for name, peak in read_dict(evidence, "peaks", *FLEET).items():
+        reject_curve_point(f'peaks["{name}"]', peak)
+    peaks = read_number_dict(evidence, "peaks", *FLEET)
+    mismatched = [name for name in FLEET if abs(peaks[name] - actual_peaks[name]) > TOLERANCE]
+    if mismatched:
         raise Mistake(
             "other-peaks",
-            f"`peaks` has {peaks[off[0]]:g} for `{off[0]}`. Since the latest rush: {seen}.",
+            f"`peaks` has {peaks[mismatched[0]]:g} for `{mismatched[0]}`. Since the latest rush: {seen}.",
             "The highest ACU value of each since the rush began.",
             "Did you take `max` of whole points? That finds the latest one, so take out the ACUs first: "
             "`max(acus for _, acus in curve(name, began))`. If you did that: is `began` from the latest rush, and "
             "did `calm(*FLEET)` run before you read the curves?",
         )
-    spent = {name: acu_seconds(region, name, found.began, found.ended + 5) for name in FLEET}
-    billed = ", ".join(f"{name} {value / 3600:.2f}" for name, value in spent.items())
+    usage = {name: billed_acu_seconds(region, name, rush.started_at, rush.ended_at + 5) for name in FLEET}
+    billed = ", ".join(f"{name} {value / 3600:.2f}" for name, value in usage.items())
     return Passed(f"Peaks: {seen} ACUs. Billed: {billed} ACU-hours.")
 
 
-def _shows_nothing(region: RegionView, began: float, seen: str) -> Mistake:
-    """The card for a rush in which the readers didn't do what their tiers say."""
-    expected = f"`{FOLLOWER}` follows the writer, and `{ALONE}` doesn't."
-    (cluster,) = (each for each in region.status()["clusters"] if each["id"] == CLUSTER)
-    for each in cluster["instances"]:
-        at = each["tier_changed_at"]
-        if each["id"] in (FOLLOWER, ALONE) and at and datetime.fromisoformat(at).timestamp() > began:
-            seen = f"{seen} `{each['id']}` only got its tier after that rush began."
+def _inconclusive_rush_mistake(region: RegionView, rush_started_at: float, seen: str) -> Mistake:
+    """Return the Mistake for a rush in which the readers didn't scale as their tiers imply."""
+    expected = f"`{FOLLOWING_READER}` follows the writer, and `{INDEPENDENT_READER}` doesn't."
+    (cluster,) = (entry for entry in region.status()["clusters"] if entry["id"] == CLUSTER)
+    for entry in cluster["instances"]:
+        changed_at = entry["tier_changed_at"]
+        if (
+            entry["id"] in (FOLLOWING_READER, INDEPENDENT_READER)
+            and changed_at
+            and datetime.fromisoformat(changed_at).timestamp() > rush_started_at
+        ):
+            seen = f"{seen} `{entry['id']}` only got its tier after that rush began."
             return Mistake("rush-before-the-change", seen, expected)
     return Mistake(
         "not-calm-before",
@@ -153,9 +166,9 @@ def _shows_nothing(region: RegionView, began: float, seen: str) -> Mistake:
     )
 
 
-def acu_seconds(region: RegionView, name: str, since: float, until: float) -> float:
-    """What an instance is billed for from one moment to another, in ACUs times seconds of AWS."""
-    points = points_of(region, name)
+def billed_acu_seconds(region: RegionView, name: str, since: float, until: float) -> float:
+    """Return an instance's billed usage between two times, in ACUs times seconds of the lab clock."""
+    points = capacity_points(region, name)
     ends = [at for at, _, _ in points[1:]] + [until]
     return sum(
         acus * scale * max(0.0, min(end, until) - max(at, since))

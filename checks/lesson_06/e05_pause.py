@@ -3,8 +3,18 @@ from datetime import datetime, timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import available, cluster_of, mapping
-from .looks import CLUSTER, PAUSING, WRITER, Resume, instance, resumes, sleeps, the_range, told
+from ..looks import read_dict, require_available, require_cluster
+from .looks import (
+    CLUSTER,
+    PAUSING_EVENT,
+    WRITER,
+    Resume,
+    capacity_range,
+    completed_resumes,
+    instance_events,
+    is_paused,
+    require_instance,
+)
 
 
 @exercise(
@@ -67,17 +77,17 @@ give(0, 16)
         "happens?",
     ),
 )
-def check_pause(region: RegionView, evidence: Evidence) -> Passed:
-    """The writer was paused, and a client with a wrong password has woken it."""
-    cluster = available(cluster_of(region, CLUSTER))
-    low, _ = the_range(cluster)
-    instance(region, WRITER)
-    if low > 0:
-        raise Mistake("never-pauses", f"The minimum is {low:g} ACUs.", "A cluster that can pause.")
-    found = resumes(region, WRITER)
-    if not found:
+def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
+    """The writer paused, a snapshot was taken meanwhile, and a client with a wrong password resumed it."""
+    cluster = require_available(require_cluster(region, CLUSTER))
+    min_acus, _ = capacity_range(cluster)
+    require_instance(region, WRITER)
+    if min_acus > 0:
+        raise Mistake("never-pauses", f"The minimum is {min_acus:g} ACUs.", "A cluster that can pause.")
+    resumes = completed_resumes(region, WRITER)
+    if not resumes:
         expected = "It pauses, and then someone wakes it."
-        if sleeps(region, WRITER):
+        if is_paused(region, WRITER):
             raise Mistake("nobody-knocked", f"`{WRITER}` is paused.", expected)
         raise Mistake(
             "not-asleep-yet",
@@ -85,7 +95,7 @@ def check_pause(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "Wait with `until_asleep(*FLEET)` before you knock: any connection starts the five minutes over.",
         )
-    if not any(knocked(region, cluster, item) for item in found):
+    if not any(was_resumed_by_client(region, cluster, item) for item in resumes):
         raise Mistake(
             "woken-by-a-change",
             f"`{WRITER}` has resumed, but nobody had tried to connect to the writer endpoint.",
@@ -93,59 +103,65 @@ def check_pause(region: RegionView, evidence: Evidence) -> Passed:
             "Did you connect to another endpoint, or change the cluster? Many changes wake it, too, and then it stays "
             "up for at least 20 minutes [5.17]. Wait until everything is asleep again, and use `knock`.",
         )
-    said = str(need(evidence, "said"))
-    if "password authentication failed" not in said:
+    reply = str(need(evidence, "said"))
+    if "password authentication failed" not in reply:
         raise Mistake(
-            "let-in" if said == "welcome" else "other-answer",
-            f"`said` holds: {said[:200]}",
+            "let-in" if reply == "welcome" else "other-answer",
+            f"`said` holds: {reply[:200]}",
             "The answer you get for a wrong password.",
             'Wait until everything is asleep, and keep what `knock` returns: `said = knock("wrong")`.',
         )
-    woken = _woken_by(said, evidence, found)
-    # An earlier cluster of the same name may have left one.
-    taken = [
+    resume = _find_triggered_resume(reply, evidence, resumes)
+    # Ignore snapshots of an earlier cluster with the same name.
+    snapshot_times = [
         item["SnapshotCreateTime"]
         for item in region.snapshots().values()
         if item["ClusterCreateTime"] == cluster["ClusterCreateTime"]
     ]
-    if not taken:
+    if not snapshot_times:
         raise Mistake("no-snapshot", "There's no snapshot of this cluster.", "One taken while it was asleep.")
-    pauses = [(item.pausing, item.asked) for item in found]
-    if sleeps(region, WRITER):
-        pauses.append((max(at for at, text in told(region, WRITER) if text == PAUSING), max(taken)))
-    if not any(since <= at <= until for since, until in pauses for at in taken):
+    pauses = [(item.pause_started_at, item.started_at) for item in resumes]
+    if is_paused(region, WRITER):
+        pauses.append(
+            (
+                max(at for at, text in instance_events(region, WRITER) if text == PAUSING_EVENT),
+                max(snapshot_times),
+            )
+        )
+    if not any(since <= at <= until for since, until in pauses for at in snapshot_times):
         raise Mistake(
             "snapshot-awake",
             f"`{WRITER}` was awake when you took the snapshot.",
             "One taken while it was asleep.",
         )
-    if woken is None:
+    if resume is None:
         return Passed(
-            f"`{WRITER}` was asleep, and a client woke it. A wrong password got the answer: {said}."
+            f"`{WRITER}` was asleep, and a client woke it. A wrong password got the answer: {reply}."
         )
-    took = (woken.awake - woken.asked).total_seconds()
-    return Passed(f"`{WRITER}` was asleep, and took {took:.1f} s to resume, just to say: {said}.")
+    resume_seconds = (resume.completed_at - resume.started_at).total_seconds()
+    return Passed(f"`{WRITER}` was asleep, and took {resume_seconds:.1f} s to resume, just to say: {reply}.")
 
 
-def _woken_by(said: str, evidence: Evidence, found: list[Resume]) -> Resume | None:
-    """The latest resume for a knock that got this answer. Raises Mistake `already-awake`.
+def _find_triggered_resume(reply: str, evidence: Evidence, resumes: list[Resume]) -> Resume | None:
+    """Return the latest resume triggered by a `knock` that got this reply. Raise Mistake `already-awake`.
 
-    None if `knock` has no note of the answer: it came from another client, or from an earlier release's notebook.
+    Return None if `knock` didn't record the reply, because it came from another client or from a notebook of an
+    earlier release.
     """
-    knocks = mapping(evidence, "knocks") if evidence.get("knocks") else {}
-    moments = [datetime.fromisoformat(at) for at, answer in knocks.items() if answer == said]
-    woken = [item for item in found if any(map(item.follows, moments))]
-    if moments and not woken:
+    knocks = read_dict(evidence, "knocks") if evidence.get("knocks") else {}
+    attempt_times = [datetime.fromisoformat(at) for at, answer in knocks.items() if answer == reply]
+    triggered = [resume for resume in resumes if any(map(resume.was_triggered_at, attempt_times))]
+    if attempt_times and not triggered:
         raise Mistake(
             "already-awake",
             f"`{WRITER}` wasn't asleep when you knocked with a wrong password.",
             "A wrong password that finds it asleep.",
         )
-    return woken[-1] if woken else None
+    return triggered[-1] if triggered else None
 
 
-def knocked(region: RegionView, cluster: Document, resume: Resume) -> bool:
-    """Whether a client connected to the writer endpoint when a resume was asked for."""
-    soon = timedelta(seconds=1)
-    moments = [item.at for item in region.connections(cluster["Endpoint"])]
-    return any(resume.pausing <= at <= resume.asked + soon for at in moments)
+def was_resumed_by_client(region: RegionView, cluster: Document, resume: Resume) -> bool:
+    """Return whether a client connected to the writer endpoint between the pause and the start of the resume."""
+    slack = timedelta(seconds=1)
+    connection_times = [connection.at for connection in region.connections(cluster["Endpoint"])]
+    return any(resume.pause_started_at <= at <= resume.started_at + slack for at in connection_times)

@@ -1,11 +1,11 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of
-from .looks import CLUSTER, PAUSING, WRITER, rows, sleeps, told
+from ..looks import require_available, require_cluster
+from .looks import CLUSTER, PAUSING_EVENT, WRITER, instance_events, is_paused, query_writer
 
-DEFAULT_PAUSE = 300
-"""Seconds (FACTS 5.14)."""
+DEFAULT_AUTO_PAUSE_SECONDS = 300
+"""See FACTS 5.14."""
 CULPRIT = "tills"
 PROGRAMS = ("website", CULPRIT, "report")
 
@@ -57,45 +57,47 @@ settle()
         "query for today, but one of them, the tills, still has an idle connection to it. When does `ferry-1` pause?",
     ),
 )
-def check_awake(region: RegionView, evidence: Evidence) -> Passed:
-    """The connection that kept the writer awake is gone, and it is paused."""
-    cluster = available(cluster_of(region, CLUSTER))
-    wait = cluster.get("ServerlessV2ScalingConfiguration", {}).get("SecondsUntilAutoPause")
-    if wait is None:
+def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Passed:
+    """The connection that kept the writer from pausing is closed, and the writer has paused."""
+    cluster = require_available(require_cluster(region, CLUSTER))
+    auto_pause_seconds = cluster.get("ServerlessV2ScalingConfiguration", {}).get("SecondsUntilAutoPause")
+    if auto_pause_seconds is None:
         raise Mistake(
             "minimum-above-0",
             "The minimum is above 0, so it never pauses.",
             "A minimum of 0.",
             "Set it back: `give(0, 16)`.",
         )
-    if wait != DEFAULT_PAUSE:
+    if auto_pause_seconds != DEFAULT_AUTO_PAUSE_SECONDS:
         raise Mistake(
-            "other-wait", f"It pauses after {wait} seconds.", f"A pause after {DEFAULT_PAUSE} seconds."
+            "other-wait",
+            f"It pauses after {auto_pause_seconds} seconds.",
+            f"A pause after {DEFAULT_AUTO_PAUSE_SECONDS} seconds.",
         )
     culprit = str(need(evidence, "culprit")).strip()
-    named = [name for name in PROGRAMS if name.removesuffix("s") in culprit.lower()]
-    if named != [CULPRIT]:
+    named_programs = [name for name in PROGRAMS if name.removesuffix("s") in culprit.lower()]
+    if named_programs != [CULPRIT]:
         raise Mistake(
-            "other-program" if len(named) == 1 else "no-program",
+            "other-program" if len(named_programs) == 1 else "no-program",
             f"`culprit` is {culprit[:100]}.",
             "The program that kept it awake.",
             f"Name one of the three: {', '.join(PROGRAMS)}.",
         )
-    if not sleeps(region, WRITER):
-        if [text for _, text in told(region, WRITER)[-1:]] == [PAUSING]:
+    if not is_paused(region, WRITER):
+        if [text for _, text in instance_events(region, WRITER)[-1:]] == [PAUSING_EVENT]:
             raise Pending(
                 "pausing", f"`{WRITER}` has begun to pause.", "It's paused.", "Check again in a moment."
             )
-        found = rows(
+        clients = query_writer(
             region,
             "select coalesce(nullif(application_name, ''), 'a client without a name') from pg_stat_activity"
             " where backend_type = 'client backend' and usename = 'purser' order by 1",
         )
-        names = ", ".join(str(name) for (name,) in found)
-        if names:
+        client_names = ", ".join(str(name) for (name,) in clients)
+        if client_names:
             raise Mistake(
-                "still-open" if (CULPRIT,) in found else "other-connection",
-                f"`{WRITER}` is awake. Connected: {names}.",
+                "still-open" if (CULPRIT,) in clients else "other-connection",
+                f"`{WRITER}` is awake. Connected: {client_names}.",
                 "It's paused.",
                 "The tills are gone, but any connection keeps it awake. Is this one of yours, in a cell or a terminal? "
                 "Close it, then wait.",

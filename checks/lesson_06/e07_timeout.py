@@ -3,18 +3,18 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import IN_SECONDS, available, cluster_of, number, word
-from .looks import CLUSTER, WRITER, resumes
+from ..looks import SECONDS_UNIT, read_number, read_string, require_available, require_cluster
+from .looks import CLUSTER, WRITER, completed_resumes
 
-SETTINGS = (5, 10, 20, 60)
-RESUME, DEEP_RESUME = 15, 30
-"""Seconds (FACTS 5.15)."""
+TIMEOUT_CHOICES = (5, 10, 20, 60)
+RESUME_SECONDS, DEEP_RESUME_SECONDS = 15, 30
+"""How long a resume takes normally, and after a pause of more than a day (FACTS 5.15)."""
 
 
 @exercise(
     "06.7",
     "How patient must a client be?",
-    cell_seconds=180,  # whoever waits two real minutes needs 120
+    cell_seconds=180,  # a learner who waits two real minutes needs 120 s
     leaves="",
     hints=[
         "You need two numbers from the text: how long it takes to resume, and how long after a weekend.",
@@ -56,39 +56,40 @@ RESUME, DEEP_RESUME = 15, 30
         "else knocks. Is the cluster awake two minutes later?",
     ),
 )
-def check_timeout(region: RegionView, evidence: Evidence) -> Passed:
-    """The writer resumed for somebody who did not wait; and a timeout for a pause of more than a day."""
-    available(cluster_of(region, CLUSTER))
-    timeout = number(evidence, "timeout", IN_SECONDS)
+def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
+    """The writer resumed for a client that gave up, and `timeout` is enough after a pause of more than a day."""
+    require_available(require_cluster(region, CLUSTER))
+    timeout = read_number(evidence, "timeout", SECONDS_UNIT)
     seen = f"`timeout` is {timeout:g} seconds."
-    if timeout not in SETTINGS:
+    if timeout not in TIMEOUT_CHOICES:
         raise Mistake(
             "no-setting",
             seen,
             "One of `SETTINGS`.",
-            f"Which of {', '.join(map(str, SETTINGS))} is the smallest that's long enough?",
+            f"Which of {', '.join(map(str, TIMEOUT_CHOICES))} is the smallest that's long enough?",
         )
-    if timeout < RESUME:
+    if timeout < RESUME_SECONDS:
         raise Mistake("less-than-a-resume", seen, "A first attempt that gets through on Monday.")
-    if timeout <= DEEP_RESUME:
+    if timeout <= DEEP_RESUME_SECONDS:
         raise Mistake("not-on-monday", seen, "A first attempt that gets through on Monday.")
-    moment = _moment(evidence)
-    since = [item for item in resumes(region, WRITER) if item.follows(moment)]
-    if not since:
+    attempt_at = _read_attempt_time(evidence)
+    resumes = [resume for resume in completed_resumes(region, WRITER) if resume.was_triggered_at(attempt_at)]
+    if not resumes:
         raise Mistake(
             "nobody-hung-up",
             f"`{WRITER}` hasn't resumed for a knock at `moment`.",
             "It resumes, even though the client has left.",
         )
-    took = (since[0].awake - since[0].asked).total_seconds()
+    resume_seconds = (resumes[0].completed_at - resumes[0].started_at).total_seconds()
     return Passed(
-        f"`{WRITER}` was asleep when you knocked, and resumed in {took:.1f} s. Of the four settings, only {timeout:g} "
-        f"seconds allows for the {DEEP_RESUME} or more that it takes after a day."
+        f"`{WRITER}` was asleep when you knocked, and resumed in {resume_seconds:.1f} s. Of the four settings, "
+        f"only {timeout:g} "
+        f"seconds allows for the {DEEP_RESUME_SECONDS} or more that it takes after a day."
     )
 
 
-def _moment(evidence: Evidence) -> datetime:
-    value = word(evidence, "moment")
+def _read_attempt_time(evidence: Evidence) -> datetime:
+    value = read_string(evidence, "moment")
     try:
         return datetime.fromisoformat(str(value)).astimezone(UTC)
     except ValueError:

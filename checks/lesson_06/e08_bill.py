@@ -5,10 +5,10 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
 
-from ..looks import alone, amounts, meant, names
-from .looks import CLOSE
+from ..looks import decode_literal, format_names, read_number_dict, unwrap_singleton
+from .looks import TOLERANCE
 
-DAYS: dict[str, tuple[tuple[float, float], ...]] = {
+DAILY_PROFILES: dict[str, tuple[tuple[float, float], ...]] = {
     "office": ((0, 0.5), (8, 8), (17, 0.5)),
     "night batch": ((0, 0.5), (2, 8), (4, 0.5)),
     "always 2": ((0, 2),),
@@ -18,7 +18,7 @@ DAYS: dict[str, tuple[tuple[float, float], ...]] = {
 }
 
 
-def _days(condition: str) -> str:
+def _select_days_code(condition: str) -> str:
     return f"cheaper = [name for name in DAYS if {condition}]\n"
 
 
@@ -32,16 +32,16 @@ def _days(condition: str) -> str:
     ],
     wrong={
         "the-peak": Wrong(
-            _days("0.12 * 24 * max(acus for _, acus in DAYS[name]) < 0.26 * 24"),
+            _select_days_code("0.12 * 24 * max(acus for _, acus in DAYS[name]) < 0.26 * 24"),
             "Did you price each day's peak, around the clock? With serverless, each second costs only what the "
             "instance has at that moment. Use the area, `hours`.",
         ),
         "the-other-way": Wrong(
-            _days("0.12 * hours[name] > 0.26 * 24"),
+            _select_days_code("0.12 * hours[name] > 0.26 * 24"),
             "Those are the days on which serverless costs more. Is your comparison backwards?",
         ),
         "less-than-8-acus": Wrong(
-            _days("hours[name] / 24 < 8"),
+            _select_days_code("hours[name] / 24 < 8"),
             "That's all of them. Did you compare with the instance's size? 8 ACUs cost 3.7 times as much as that "
             "instance. Compare dollars, for one day on both sides: the ACU-hours times 0.12, and 24 times 0.26.",
         ),
@@ -58,54 +58,66 @@ def _days(condition: str) -> str:
         "`db.r6g.large` has as much memory as 8 ACUs. Which is cheaper?",
     ),
 )
-def check_bill(_region: RegionView, evidence: Evidence) -> Passed:
-    """Which days are cheaper than a db.r6g.large."""
-    areas = {name: float(Curve.steps(steps).integral(0, 24)) for name, steps in DAYS.items()}
-    # In notebooks of earlier releases, the learner computes them. A single number is some other `hours`, such as 24.
+def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
+    """`cheaper` names the days on which serverless costs less than a db.r6g.large."""
+    areas = {name: float(Curve.steps(steps).integral(0, 24)) for name, steps in DAILY_PROFILES.items()}
+    # In notebooks of earlier releases, the learner computes `hours`. A single number, such as 24, is an unrelated
+    # variable.
     hours = (
-        areas if isinstance(evidence.get("hours"), int | float | None) else amounts(evidence, "hours", *DAYS)
+        areas
+        if isinstance(evidence.get("hours"), int | float | None)
+        else read_number_dict(evidence, "hours", *DAILY_PROFILES)
     )
     for name, area in areas.items():
-        if abs(hours[name] - area) > CLOSE:
+        if abs(hours[name] - area) > TOLERANCE:
             raise Mistake(
                 "other-area",
                 f"For `{name}`, `hours` has {hours[name]:g} ACU-hours.",
                 "The area under the steps.",
                 "Each step counts with its height times its width: until the next step, or until hour 24.",
             )
-    book = price_book()
-    fixed = 24 * float(book.get("instance.db.r6g.large").price)
-    acu = float(book.get("acu.standard").price)
-    chosen, right = _chosen(evidence), {name for name in DAYS if acu * areas[name] < fixed}
-    if chosen != right:
-        slips = {
-            "the-peak": {name for name in DAYS if acu * 24 * max(acus for _, acus in DAYS[name]) < fixed},
-            "the-other-way": set(DAYS) - right,
-            "less-than-8-acus": set(DAYS),
+    prices = price_book()
+    provisioned_cost = 24 * float(prices.get("instance.db.r6g.large").price)
+    acu_price = float(prices.get("acu.standard").price)
+    chosen, expected = (
+        _read_chosen_days(evidence),
+        {name for name in DAILY_PROFILES if acu_price * areas[name] < provisioned_cost},
+    )
+    if chosen != expected:
+        wrong_answers = {
+            "the-peak": {
+                name
+                for name in DAILY_PROFILES
+                if acu_price * 24 * max(acus for _, acus in DAILY_PROFILES[name]) < provisioned_cost
+            },
+            "the-other-way": set(DAILY_PROFILES) - expected,
+            "less-than-8-acus": set(DAILY_PROFILES),
         }
         raise Mistake(
-            next((name for name, days in slips.items() if days == chosen), "other-days"),
-            f"You chose {names(chosen)}.",
-            f"The days that cost less than {fixed:.2f} dollars.",
+            next((name for name, days in wrong_answers.items() if days == chosen), "other-days"),
+            f"You chose {format_names(chosen)}.",
+            f"The days that cost less than {provisioned_cost:.2f} dollars.",
             "Multiply each day's ACU-hours by 0.12, and compare the result with 24 times 0.26.",
         )
-    costs = ", ".join(f"{name} {acu * area:.2f}" for name, area in areas.items())
-    return Passed(f"In dollars: {costs}; a `db.r6g.large`: {fixed:.2f}.")
+    costs = ", ".join(f"{name} {acu_price * area:.2f}" for name, area in areas.items())
+    return Passed(f"In dollars: {costs}; a `db.r6g.large`: {provisioned_cost:.2f}.")
 
 
-def _chosen(evidence: Evidence) -> set[str]:
-    """The days in `cheaper`: a list, or all in one string. Their names have blanks. Raises Mistake `no-day`."""
-    given = meant(need(evidence, "cheaper"))
-    items = [alone(item) for item in given] if isinstance(given, list) else [given]
+def _read_chosen_days(evidence: Evidence) -> set[str]:
+    """Read the days in `cheaper`, a list or one string. Their names contain spaces. Raise Mistake `no-day`."""
+    answer = decode_literal(need(evidence, "cheaper"))
+    items = [unwrap_singleton(item) for item in answer] if isinstance(answer, list) else [answer]
     text = " ".join(map(str, items)).lower()
-    day = "|".join(rf"\b{re.escape(name)}\b" for name in sorted(DAYS, key=len, reverse=True))
+    day_pattern = "|".join(
+        rf"\b{re.escape(name)}\b" for name in sorted(DAILY_PROFILES, key=len, reverse=True)
+    )
     if not all(isinstance(item, str) for item in items) or re.search(
-        r"\w", re.sub(rf"{day}|\band\b", "", text)
+        r"\w", re.sub(rf"{day_pattern}|\band\b", "", text)
     ):
         raise Mistake(
             "no-day",
-            f"`cheaper` holds {str(given)[:100]}.",
+            f"`cheaper` holds {str(answer)[:100]}.",
             "A list of names, as they're spelled in `DAYS`.",
-            f"The names are {', '.join(map(repr, DAYS))}.",
+            f"The names are {', '.join(map(repr, DAILY_PROFILES))}.",
         )
-    return set(re.findall(day, text))
+    return set(re.findall(day_pattern, text))

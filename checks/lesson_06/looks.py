@@ -1,3 +1,5 @@
+"""Shared by the checks of lesson 06: serverless capacity, rushes, pauses and resumes."""
+
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
@@ -6,24 +8,24 @@ from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView, SqlError
 
 CLUSTER = DATABASE = "ferry"
-WRITER, FOLLOWER, ALONE = "ferry-1", "ferry-2", "ferry-3"
-PAUSING, PAUSED, RESUMING, RESUMED = (
+WRITER, FOLLOWING_READER, INDEPENDENT_READER = "ferry-1", "ferry-2", "ferry-3"
+PAUSING_EVENT, PAUSED_EVENT, RESUMING_EVENT, RESUMED_EVENT = (
     "Initiated pause for the DB instance.",
     "Successfully paused the DB instance.",
     "Initiated resume for the DB instance.",
     "Successfully resumed the DB instance.",
 )
-SMALLEST, LARGEST = 0.5, 16.0
-"""The range of the lesson, in ACUs; 16 ACUs is 32 GiB (FACTS 5.1)."""
-CLOSE = 0.01
-A_POINT = (
+MIN_ACUS, MAX_ACUS = 0.5, 16.0
+"""The lesson's capacity range. 16 ACUs are 32 GiB (FACTS 5.1)."""
+TOLERANCE = 0.01
+POINT_EXPLANATION = (
     "`curve` returns points, each a time and a number of ACUs, and `max` of those is the latest one, not the highest. "
     "Take out the ACUs first: `max(acus for _, acus in curve(...))`."
 )
 
 
-def the_range(cluster: Document) -> tuple[float, float]:
-    """The smallest and the largest capacity, in ACUs. Raises Mistake where there is none."""
+def capacity_range(cluster: Document) -> tuple[float, float]:
+    """Return the cluster's minimum and maximum capacity in ACUs. Raise Mistake if it has no range."""
     scaling = cluster.get("ServerlessV2ScalingConfiguration")
     if not scaling:
         raise Mistake(
@@ -35,29 +37,29 @@ def the_range(cluster: Document) -> tuple[float, float]:
     return float(scaling["MinCapacity"]), float(scaling["MaxCapacity"])
 
 
-def instance(region: RegionView, name: str) -> Document:
-    """One of the lesson's instances, available. Raises Mistake."""
-    found = region.instance(name)
-    if found is None:
+def require_instance(region: RegionView, name: str) -> Document:
+    """Return the instance. Raise Mistake unless it exists and is available."""
+    instance = region.instance(name)
+    if instance is None:
         raise Mistake(
             "no-instance",
             f"There is no DB instance `{name}`.",
             f"The instance `{name}`, available.",
             f'`add("{name}")` creates it, and waits.',
         )
-    if found["DBInstanceStatus"] != "available":
+    if instance["DBInstanceStatus"] != "available":
         raise Mistake(
             "not-available",
-            f"The DB instance `{name}` is {found['DBInstanceStatus']}.",
+            f"The DB instance `{name}` is {instance['DBInstanceStatus']}.",
             f"The instance `{name}`, available.",
             "`settle()` waits for that. Then check again.",
         )
-    return found
+    return instance
 
 
-def rows(region: RegionView, query: str) -> list[tuple[Any, ...]]:
-    """Rows of a query on the writer. Raises Mistake where it does not answer."""
-    instance(region, WRITER)
+def query_writer(region: RegionView, query: str) -> list[tuple[Any, ...]]:
+    """Run a query on the writer and return its rows. Raise Mistake if the query fails."""
+    require_instance(region, WRITER)
     try:
         return region.sql(WRITER, query, database=DATABASE)
     except SqlError as error:
@@ -71,83 +73,87 @@ def rows(region: RegionView, query: str) -> list[tuple[Any, ...]]:
 
 @dataclass(frozen=True, slots=True)
 class Rush:
-    """One run of `rush`, as its row shows it."""
+    """One burst of load from the notebook's `rush`, as recorded in its table. Times are seconds since the epoch."""
 
-    began: float
-    ended: float
-    """Seconds since the epoch."""
-    asked: str
-    """The host name."""
+    started_at: float
+    ended_at: float
+    host: str
 
 
-def the_rush(region: RegionView) -> Rush | None:
-    """The newest rush, or None."""
-    found = rows(
+def latest_rush(region: RegionView) -> Rush | None:
+    rows = query_writer(
         region,
         "select extract(epoch from began)::float8, extract(epoch from ended)::float8, asked"
         " from rush order by ended desc limit 1",
     )
-    return Rush(*found[0]) if found else None
+    return Rush(*rows[0]) if rows else None
 
 
-def highest(region: RegionView, name: str, since: float) -> float:
-    """The most ACUs that an instance has had since a moment (seconds since the epoch)."""
-    points = points_of(region, name)
+def peak_acus(region: RegionView, name: str, since: float) -> float:
+    """Return an instance's highest capacity in ACUs after the Unix time `since`."""
+    points = capacity_points(region, name)
     ends = [at for at, _, _ in points[1:]] + [float("inf")]
     return max((acus for (_, acus, _), end in zip(points, ends, strict=True) if end > since), default=0.0)
 
 
-def points_of(region: RegionView, name: str) -> list[tuple[float, float, float]]:
-    # Of several instances that had this name, the newest.
-    found = [item for item in region.capacity(CLUSTER) if item["instance"] == name]
-    newest = max(found, key=lambda item: float(item["until"]), default=None)
+def capacity_points(region: RegionView, name: str) -> list[tuple[float, float, float]]:
+    """Return (time, ACUs, clock scale) for each point of the newest instance that had this name."""
+    histories = [history for history in region.capacity(CLUSTER) if history["instance"] == name]
+    newest = max(histories, key=lambda history: float(history["until"]), default=None)
     return [(point["at"], point["acus"], point["scale"]) for point in newest["points"]] if newest else []
 
 
-def told(region: RegionView, name: str) -> list[tuple[datetime, str]]:
-    """What the event log says of an instance, oldest first, without those of its name before."""
-    found = [(event["Date"], str(event["Message"])) for event in region.events(name, "db-instance")]
-    made = max(
-        (number for number, (_, text) in enumerate(found) if text == "DB instance created."), default=0
+def instance_events(region: RegionView, name: str) -> list[tuple[datetime, str]]:
+    """Return (time, message) for an instance's events since its latest creation, oldest first."""
+    events = [(event["Date"], str(event["Message"])) for event in region.events(name, "db-instance")]
+    created_index = max(
+        (index for index, (_, text) in enumerate(events) if text == "DB instance created."), default=0
     )
-    return found[made:]
+    return events[created_index:]
 
 
-def sleeps(region: RegionView, name: str) -> bool:
-    """Whether an instance is paused now."""
-    pauses = [text for _, text in told(region, name) if text in (PAUSED, RESUMING, RESUMED)]
-    return pauses[-1:] == [PAUSED]
+def is_paused(region: RegionView, name: str) -> bool:
+    messages = [
+        text
+        for _, text in instance_events(region, name)
+        if text in (PAUSED_EVENT, RESUMING_EVENT, RESUMED_EVENT)
+    ]
+    return messages[-1:] == [PAUSED_EVENT]
 
 
 @dataclass(frozen=True, slots=True)
 class Resume:
-    """One resume that came to its end."""
+    """A completed resume of a paused instance."""
 
-    pausing: datetime
-    """When the preceding pause began: somebody may knock before it's complete."""
-    asked: datetime
-    awake: datetime
+    pause_started_at: datetime
+    """When the preceding pause began. A client may connect before the pause is complete."""
+    started_at: datetime
+    completed_at: datetime
 
-    def follows(self, knock: datetime) -> bool:
-        """Whether a client that set out at this moment found the instance asleep, and nobody else waking it."""
-        # A client takes a moment to arrive, and the event log cuts its times off after the millisecond.
-        return self.pausing - timedelta(seconds=1) <= knock <= self.asked + timedelta(milliseconds=1)
-
-
-def resumes(region: RegionView, name: str) -> list[Resume]:
-    """All resumes of an instance, oldest first."""
-    found, pausing, asked = list[Resume](), None, None
-    for at, text in told(region, name):
-        if text == PAUSING:
-            pausing, asked = at, None
-        elif text == RESUMING:
-            asked = at
-        elif text == RESUMED and pausing and asked:
-            found.append(Resume(pausing, asked, at))
-    return found
+    def was_triggered_at(self, attempt_at: datetime) -> bool:
+        """Return whether a connection attempt at this time found the instance paused, and not yet resuming."""
+        # A client takes a moment to arrive, and the event log truncates its times to milliseconds.
+        return (
+            self.pause_started_at - timedelta(seconds=1)
+            <= attempt_at
+            <= self.started_at + timedelta(milliseconds=1)
+        )
 
 
-def refuse_pair(name: str, value: Any) -> None:
-    """Raise Mistake where a point of a curve stands for its number of ACUs."""
+def completed_resumes(region: RegionView, name: str) -> list[Resume]:
+    """Return an instance's completed resumes, oldest first."""
+    resumes, pause_started_at, started_at = list[Resume](), None, None
+    for at, text in instance_events(region, name):
+        if text == PAUSING_EVENT:
+            pause_started_at, started_at = at, None
+        elif text == RESUMING_EVENT:
+            started_at = at
+        elif text == RESUMED_EVENT and pause_started_at and started_at:
+            resumes.append(Resume(pause_started_at, started_at, at))
+    return resumes
+
+
+def reject_curve_point(name: str, value: Any) -> None:
+    """Raise Mistake if the value is a (time, ACUs) point instead of a number of ACUs."""
     if isinstance(value, list | tuple) and len(value) > 1:
-        raise Mistake("a-point", f"`{name}` is {str(value)[:100]}.", "One number of ACUs.", A_POINT)
+        raise Mistake("a-point", f"`{name}` is {str(value)[:100]}.", "One number of ACUs.", POINT_EXPLANATION)

@@ -1,31 +1,33 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names, word
+from ..looks import format_names, read_string
 from .looks import (
     CLUSTER,
-    CONNECTIONS,
-    LARGEST,
-    LOAD,
-    NO_READERS,
-    TARGET,
-    UNREGISTERED,
+    CONNECTIONS_METRIC,
+    DELETE_READERS_CODE,
+    DEREGISTER_CODE,
+    MAX_READERS,
+    PASSENGERS,
+    TARGET_CONNECTIONS,
     WRITER,
-    the_readers,
-    the_target,
-    the_tracking,
+    fetch_readers,
+    require_scalable_target,
+    require_tracking_config,
 )
 
 
-def _begin(minimum: int = 0, value: float = 2, metric: str = "DatabaseConnections") -> str:
+def _register_with_policy_code(
+    min_capacity: int = 0, target_value: float = 2, metric: str = "DatabaseConnections"
+) -> str:
     return f"""
-scaling.register_scalable_target(**TARGET, MinCapacity={minimum}, MaxCapacity=6)
+scaling.register_scalable_target(**TARGET, MinCapacity={min_capacity}, MaxCapacity=6)
 scaling.put_scaling_policy(
     **TARGET,
     PolicyName="connections",
     PolicyType="TargetTrackingScaling",
     TargetTrackingScalingPolicyConfiguration={{
-        "TargetValue": {value},
+        "TargetValue": {target_value},
         "PredefinedMetricSpecification": {{"PredefinedMetricType": "RDSReaderAverage{metric}"}},
     }},
 )
@@ -50,28 +52,28 @@ scaling.put_scaling_policy(
     ],
     wrong={
         "minimum-of-one": Wrong(
-            _begin(minimum=1) + "while not readers():\n    time.sleep(0.2)\n",
+            _register_with_policy_code(min_capacity=1) + "while not readers():\n    time.sleep(0.2)\n",
             "With a minimum of 1, a reader is created whether anyone comes or not. This part shows what a minimum of "
             "0 does, so remove the reader, and register with MinCapacity=0.",
-            UNREGISTERED + NO_READERS,
+            DEREGISTER_CODE + DELETE_READERS_CODE,
         ),
         "other-metric": Wrong(
-            _begin(metric="CPUUtilization"),
+            _register_with_policy_code(metric="CPUUtilization"),
             "That policy watches the readers' CPU, so it doesn't notice passengers who are connected and do nothing. "
             "Track the connections.",
-            UNREGISTERED,
+            DEREGISTER_CODE,
         ),
         "other-target": Wrong(
-            _begin(value=8),
+            _register_with_policy_code(target_value=8),
             "The target applies to each reader, not to all of them together: 2 connections per reader, and as many "
             "readers as that takes.",
-            UNREGISTERED,
+            DEREGISTER_CODE,
         ),
         "other-state": Wrong(
-            _begin() + 'state = "OK"\n',
+            _register_with_policy_code() + 'state = "OK"\n',
             "OK and ALARM both mean that there's an average to compare with the target. Here, nothing is being "
             "measured at all. Get the state from CloudWatch, as in the last step.",
-            UNREGISTERED,
+            DEREGISTER_CODE,
         ),
     },
     variables=("state",),
@@ -86,44 +88,50 @@ scaling.put_scaling_policy(
         "be?",
     ),
 )
-def check_dead(region: RegionView, evidence: Evidence) -> Passed:
-    """Range and policy are right, the passengers came to the writer, nobody was made, the alarm has no data."""
-    readers = the_readers(region)
-    target = the_target(region)
+def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> Passed:
+    """With the right range and policy, the load reached the writer, no reader was added, and the alarm has no data."""
+    readers = fetch_readers(region)
+    target = require_scalable_target(region)
     limits = (target["MinCapacity"], target["MaxCapacity"])
     if readers and target["MinCapacity"]:
         raise Mistake(
             "minimum-of-one",
-            f"The range is {limits[0]} to {limits[1]}, and there are readers: {names(readers)}.",
+            f"The range is {limits[0]} to {limits[1]}, and there are readers: {format_names(readers)}.",
             "No readers.",
         )
     if readers:
         raise Mistake(
             "a-reader",
-            f"There are readers: {names(readers)}.",
+            f"There are readers: {format_names(readers)}.",
             "A writer and no readers: this part shows what happens then.",
             "Remove them with `rds.delete_db_instance(DBInstanceIdentifier=...)`, and start this part over.",
         )
-    if limits != (0, LARGEST):
+    if limits != (0, MAX_READERS):
         raise Mistake(
             "other-range",
             f"The range is {limits[0]} to {limits[1]}.",
-            f"0 to {LARGEST}.",
+            f"0 to {MAX_READERS}.",
             "Register the target again, with MinCapacity and MaxCapacity from the exercise.",
         )
-    tracking = the_tracking(region, CONNECTIONS, "other-metric")
-    if tracking["TargetValue"] != TARGET:
-        raise Mistake("other-target", f"The target is {tracking['TargetValue']:g}.", f"{TARGET:g}.")
+    tracking = require_tracking_config(region, CONNECTIONS_METRIC, "other-metric")
+    if tracking["TargetValue"] != TARGET_CONNECTIONS:
+        raise Mistake(
+            "other-target", f"The target is {tracking['TargetValue']:g}.", f"{TARGET_CONNECTIONS:g}."
+        )
     cluster = region.cluster(CLUSTER) or {}
-    came = [item for item in region.connections(cluster["ReaderEndpoint"]) if item.instance == WRITER]
-    if len(came) < LOAD:
+    connections = [
+        connection
+        for connection in region.connections(cluster["ReaderEndpoint"])
+        if connection.instance == WRITER
+    ]
+    if len(connections) < PASSENGERS:
         raise Mistake(
             "no-load",
-            f"There were {len(came)} connections to the reader endpoint.",
-            f"{LOAD} passengers.",
+            f"There were {len(connections)} connections to the reader endpoint.",
+            f"{PASSENGERS} passengers.",
             "Call `board(8)`, then `watch(4, minutes=6)`.",
         )
-    state = word(evidence, "state")
+    state = read_string(evidence, "state")
     if state != "INSUFFICIENT_DATA":
         raise Mistake(
             "other-state" if state in ("OK", "ALARM") else "no-state",
@@ -132,6 +140,6 @@ def check_dead(region: RegionView, evidence: Evidence) -> Passed:
             "An alarm's state is the text in its field `StateValue`.",
         )
     return Passed(
-        f"{len(came)} connections to the reader endpoint, all of them on {WRITER}. No readers. The alarm: "
+        f"{len(connections)} connections to the reader endpoint, all of them on {WRITER}. No readers. The alarm: "
         f"{state}."
     )

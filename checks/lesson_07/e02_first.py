@@ -1,10 +1,17 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names, number
-from .looks import BY_HAND, LOAD, NO_READERS, added_by_policy, own, the_readers
+from ..looks import format_names, read_number
+from .looks import (
+    DELETE_READERS_CODE,
+    MANUAL_READERS,
+    PASSENGERS,
+    auto_scaled_readers,
+    fetch_readers,
+    scale_out_times,
+)
 
-_BY_HAND = 'add("rail-2", size="db.t4g.medium")\nadd("rail-3", size="db.t4g.medium")\n'
+_ADD_MANUAL_READERS = 'add("rail-2", size="db.t4g.medium")\nadd("rail-3", size="db.t4g.medium")\n'
 
 
 @exercise(
@@ -31,23 +38,23 @@ watch(4)
     ],
     wrong={
         "still-at-the-writer": Wrong(
-            _BY_HAND + "made = len(readers()) - 2\n",
+            _ADD_MANUAL_READERS + "made = len(readers()) - 2\n",
             "The readers are there, but they're idle. The passengers arrived before them and are still on the "
             "writer, where nobody counts them. Send them home, have them come back, and then watch.",
-            NO_READERS,
+            DELETE_READERS_CODE,
         ),
         "by-the-minimum": Wrong(
-            _BY_HAND
+            _ADD_MANUAL_READERS
             + "scaling.register_scalable_target(**TARGET, MinCapacity=4, MaxCapacity=6)\nwatch(4)\nmade = 2\n",
             "A minimum creates readers, too, with or without a load, day and night. Set it back to 0, delete those "
             "two, and leave it to the policy.",
-            "scaling.register_scalable_target(**TARGET, MinCapacity=0)\n" + NO_READERS,
+            "scaling.register_scalable_target(**TARGET, MinCapacity=0)\n" + DELETE_READERS_CODE,
         ),
         "other-number": Wrong(
-            _BY_HAND + "board(0)\nboard(8)\nwatch(4)\nmade = 4\n",
+            _ADD_MANUAL_READERS + "board(0)\nboard(8)\nwatch(4)\nmade = 4\n",
             "Four is how many there are. Two of them are yours, and they count toward the average. Auto scaling "
             "added the rest.",
-            NO_READERS,
+            DELETE_READERS_CODE,
         ),
     },
     variables=("made",),
@@ -62,37 +69,38 @@ watch(4)
         "auto scaling starts, with a target of 2 connections per reader. How many readers does it **add**?",
     ),
 )
-def check_first(region: RegionView, evidence: Evidence) -> Passed:
-    """The two by hand are there, a high alarm has led to two more, and the learner has counted them."""
-    readers = the_readers(region)
-    found = own(readers)
-    if not readers.keys() >= BY_HAND:
+def check_first_scale_out(region: RegionView, evidence: Evidence) -> Passed:
+    """The two manual readers exist, a high alarm added more, and `made` is their number."""
+    readers = fetch_readers(region)
+    auto_scaled = auto_scaled_readers(readers)
+    if not readers.keys() >= MANUAL_READERS:
         raise Mistake(
             "not-by-hand",
-            f"The cluster's readers: {names(readers)}.",
-            f"{names(BY_HAND)} among them, added by you.",
+            f"The cluster's readers: {format_names(readers)}.",
+            f"{format_names(MANUAL_READERS)} among them, added by you.",
             'Run `add("rail-2", size="db.t4g.medium")`, and the same for rail-3.',
         )
-    if not found:
+    if not auto_scaled:
         raise Pending(
             "still-at-the-writer",
-            f"The cluster's readers: {names(readers)}. Auto scaling hasn't added any.",
+            f"The cluster's readers: {format_names(readers)}. Auto scaling hasn't added any.",
             "Passengers on the readers, so that auto scaling adds more.",
         )
-    if not added_by_policy(region):
+    if not scale_out_times(region):
         raise Mistake(
             "by-the-minimum",
-            f"{len(found)} readers were added, but not because of an alarm.",
+            f"{len(auto_scaled)} readers were added, but not because of an alarm.",
             "Readers that the policy added.",
         )
-    told = number(evidence, "made")
-    if told != len(found):
+    answer = read_number(evidence, "made")
+    if answer != len(auto_scaled):
         raise Mistake(
-            "other-number" if told == len(readers) else "miscounted",
-            f"`made` is {told:g}. There are {len(readers)} readers, {len(BY_HAND)} of them added by hand.",
+            "other-number" if answer == len(readers) else "miscounted",
+            f"`made` is {answer:g}. There are {len(readers)} readers, {len(MANUAL_READERS)} of them added by hand.",
             "The number that auto scaling added.",
         )
     return Passed(
-        f"{len(BY_HAND)} by hand plus {len(found)} from auto scaling: {len(readers)} readers for {LOAD} "
+        f"{len(MANUAL_READERS)} by hand plus {len(auto_scaled)} from auto scaling: {len(readers)} readers for "
+        f"{PASSENGERS} "
         "passengers."
     )

@@ -1,14 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import alone, mapping, names, words
-from .looks import BY_HAND, own, the_readers
+from ..looks import format_names, read_dict, read_names, unwrap_singleton
+from .looks import MANUAL_READERS, auto_scaled_readers, fetch_readers
 
-_PORTRAIT = """
+_DESCRIBE_READER = """
 one = readers()[max(readers(), key=lambda name: readers()[name]["PromotionTier"])]
 portrait = {"class": one["DBInstanceClass"], "tier": one["PromotionTier"], "tag": one["TagList"][0]["Key"]}
 """
-_OWN = 'own = [name for name in readers() if name.startswith("application-autoscaling-")]\n'
+_LIST_AUTO_SCALED = 'own = [name for name in readers() if name.startswith("application-autoscaling-")]\n'
 
 
 @exercise(
@@ -26,21 +26,21 @@ _OWN = 'own = [name for name in readers() if name.startswith("application-autosc
     ],
     wrong={
         "all-readers": Wrong(
-            "own = list(readers())\n" + _PORTRAIT,
+            "own = list(readers())\n" + _DESCRIBE_READER,
             "Those are all the readers. You added two of them by hand, and they have neither the prefix nor the tag.",
         ),
         "by-hand": Wrong(
-            'own = ["rail-2", "rail-3"]\n' + _PORTRAIT,
+            'own = ["rail-2", "rail-3"]\n' + _DESCRIBE_READER,
             "Those are the two that you added. The others have names that nobody would choose.",
         ),
         "other-portrait": Wrong(
-            _OWN
+            _LIST_AUTO_SCALED
             + 'portrait = {"class": "db.t4g.medium", "tier": 1, "tag": "application-autoscaling:resourceId"}\n',
             "That describes your own readers, with the class you gave them and the default tier. Look at one that "
             "auto scaling added: it's like the writer, and its tier is the last one.",
         ),
         "other-tag": Wrong(
-            _OWN + _PORTRAIT.replace('["TagList"][0]["Key"]', '["TagList"]'),
+            _LIST_AUTO_SCALED + _DESCRIBE_READER.replace('["TagList"][0]["Key"]', '["TagList"]'),
             "The class and tier are right. `TagList` is a list of items with a `Key` and a `Value`: take the `Key` "
             "of the only one, unchanged.",
         ),
@@ -56,46 +56,47 @@ _OWN = 'own = [name for name in readers() if name.startswith("application-autosc
         "are the ones that auto scaling adds?",
     ),
 )
-def check_portrait(region: RegionView, evidence: Evidence) -> Passed:
-    """The names of the readers that were made, and their class, tier and tag."""
-    readers = the_readers(region)
-    found = own(readers)
-    told = set(words(evidence, "own"))
-    if not found:
+def check_auto_scaled_readers(region: RegionView, evidence: Evidence) -> Passed:
+    """The learner has named the readers that auto scaling added, and their class, promotion tier and tag."""
+    readers = fetch_readers(region)
+    auto_scaled = auto_scaled_readers(readers)
+    answer = set(read_names(evidence, "own"))
+    if not auto_scaled:
         raise Mistake(
             "none-made",
-            f"The cluster's readers: {names(readers)}.",
+            f"The cluster's readers: {format_names(readers)}.",
             "Readers that auto scaling added.",
             "Solve 07.2 first.",
         )
-    if told == set(readers):
+    if answer == set(readers):
         raise Mistake(
-            "all-readers", f"`own` names all {len(told)} readers.", "Only the ones that auto scaling added."
+            "all-readers", f"`own` names all {len(answer)} readers.", "Only the ones that auto scaling added."
         )
-    if told == BY_HAND:
-        raise Mistake("by-hand", f"`own` is {names(told)}.", "The ones that auto scaling added.")
-    if told != set(found):
+    if answer == MANUAL_READERS:
+        raise Mistake("by-hand", f"`own` is {format_names(answer)}.", "The ones that auto scaling added.")
+    if answer != set(auto_scaled):
         raise Mistake(
             "other-names",
-            f"`own` is {names(told)}.",
-            f"{len(found)} names, exactly as in `readers()`.",
+            f"`own` is {format_names(answer)}.",
+            f"{len(auto_scaled)} names, exactly as in `readers()`.",
             "Use the keys of `readers()`, unchanged.",
         )
-    one = readers[found[0]]
-    wanted = {
-        "class": one["DBInstanceClass"],
-        "tier": one["PromotionTier"],
-        "tag": one["TagList"][0]["Key"],
+    reader = readers[auto_scaled[0]]
+    attributes = {
+        "class": reader["DBInstanceClass"],
+        "tier": reader["PromotionTier"],
+        "tag": reader["TagList"][0]["Key"],
     }
-    portrait = mapping(evidence, "portrait")
+    portrait = read_dict(evidence, "portrait")
     expected = "The class, the tier, and the key of the tag of a reader that auto scaling added."
     seen = f"`portrait` is {str(portrait)[:120]}."
-    if set(portrait) != set(wanted):
+    if set(portrait) != set(attributes):
         raise Mistake("no-portrait", seen, expected, 'Write it as `{"class": ..., "tier": ..., "tag": ...}`.')
-    if any(str(alone(portrait[key])) != str(wanted[key]) for key in ("class", "tier")):
+    if any(str(unwrap_singleton(portrait[key])) != str(attributes[key]) for key in ("class", "tier")):
         raise Mistake("other-portrait", seen, expected)
-    if alone(portrait["tag"]) != wanted["tag"]:
+    if unwrap_singleton(portrait["tag"]) != attributes["tag"]:
         raise Mistake("other-tag", seen, expected)
     return Passed(
-        f"{len(found)} readers with class {wanted['class']}, tier {wanted['tier']}, and the tag {wanted['tag']}."
+        f"{len(auto_scaled)} readers with class {attributes['class']}, tier {attributes['tier']}, and the tag "
+        f"{attributes['tag']}."
     )

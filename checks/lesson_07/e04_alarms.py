@@ -4,8 +4,8 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.target_tracking import HIGH_ALARM_POINTS, LOW_ALARM_POINTS, LOW_THRESHOLD_RATIO
 
-from ..looks import number, numbers
-from .looks import CONNECTIONS, the_tracking
+from ..looks import read_number, read_numbers
+from .looks import CONNECTIONS_METRIC, require_tracking_config
 
 CPU_TARGET = 70.0
 
@@ -51,44 +51,44 @@ CPU_TARGET = 70.0
     ),
 )
 def check_alarms(region: RegionView, evidence: Evidence) -> Passed:
-    """Threshold and minutes of both alarms, and the low threshold of another target."""
-    target = the_tracking(region, CONNECTIONS)["TargetValue"]
-    wanted = {"high": (target, HIGH_ALARM_POINTS), "low": (target * LOW_THRESHOLD_RATIO, LOW_ALARM_POINTS)}
-    told = {name: _pair(evidence, name) for name in wanted}
-    seen = "; ".join(f"`{name}` is {pair[0]:g}, {pair[1]:g}" for name, pair in told.items()) + "."
-    if _close(told["high"], wanted["low"]) and _close(told["low"], wanted["high"]):
+    """The threshold and minutes of both alarms are right, and so is the low threshold for a target of 70."""
+    target = require_tracking_config(region, CONNECTIONS_METRIC)["TargetValue"]
+    expected = {"high": (target, HIGH_ALARM_POINTS), "low": (target * LOW_THRESHOLD_RATIO, LOW_ALARM_POINTS)}
+    answers = {name: _read_threshold_and_minutes(evidence, name) for name in expected}
+    seen = "; ".join(f"`{name}` is {pair[0]:g}, {pair[1]:g}" for name, pair in answers.items()) + "."
+    if _is_close(answers["high"], expected["low"]) and _is_close(answers["low"], expected["high"]):
         raise Mistake("swapped", seen, "The high alarm in `high`, the low one in `low`.")
-    if any(_close(told[name], (pair[1], pair[0])) for name, pair in wanted.items()):
+    if any(_is_close(answers[name], (pair[1], pair[0])) for name, pair in expected.items()):
         raise Mistake(
             "minutes-first",
             seen,
             "The threshold, then the minutes.",
             "The numbers are right. Swap them within each pair.",
         )
-    if any(_close(told[name], (pair[0], pair[1] * 60)) for name, pair in wanted.items()):
+    if any(_is_close(answers[name], (pair[0], pair[1] * 60)) for name, pair in expected.items()):
         raise Mistake("in-seconds", seen, "Minutes.")
-    other = [name for name, pair in wanted.items() if not _close(told[name], pair)]
-    if other:
+    mismatched = [name for name, pair in expected.items() if not _is_close(answers[name], pair)]
+    if mismatched:
         raise Mistake(
             "other-pair",
             seen,
-            f"The threshold, then the minutes, of the {other[0]} alarm.",
+            f"The threshold, then the minutes, of the {mismatched[0]} alarm.",
             "The alarm looks at `EvaluationPeriods` periods of `Period` seconds each.",
         )
-    share = number(evidence, "low_of_70")
-    if not math.isclose(share, CPU_TARGET * LOW_THRESHOLD_RATIO, rel_tol=1e-3):
+    low_threshold = read_number(evidence, "low_of_70")
+    if not math.isclose(low_threshold, CPU_TARGET * LOW_THRESHOLD_RATIO, rel_tol=1e-3):
         raise Mistake(
             "other-share",
-            f"`low_of_70` is {share:g}.",
+            f"`low_of_70` is {low_threshold:g}.",
             "The low threshold's share of the target here, applied to 70.",
         )
-    return Passed(f"{seen} With a target of 70, the low alarm's threshold is {share:g}.")
+    return Passed(f"{seen} With a target of 70, the low alarm's threshold is {low_threshold:g}.")
 
 
-def _pair(evidence: Evidence, name: str) -> tuple[float, float]:
-    threshold, minutes = numbers(evidence, name, 2)
+def _read_threshold_and_minutes(evidence: Evidence, name: str) -> tuple[float, float]:
+    threshold, minutes = read_numbers(evidence, name, 2)
     return threshold, minutes
 
 
-def _close(told: tuple[float, float], wanted: tuple[float, float]) -> bool:
-    return all(math.isclose(one, other, rel_tol=1e-3) for one, other in zip(told, wanted, strict=True))
+def _is_close(answer: tuple[float, float], expected: tuple[float, float]) -> bool:
+    return all(math.isclose(a, b, rel_tol=1e-3) for a, b in zip(answer, expected, strict=True))

@@ -1,12 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import names
-from .looks import LOAD, USER, WRITER, own, the_readers
+from ..looks import format_names
+from .looks import PASSENGERS, USER, WRITER, auto_scaled_readers, fetch_readers
 
-RIDERS = "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"
+SESSION_COUNT_QUERY = (
+    "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"
+)
 
-_MOVED = """
+_MOVE_PASSENGER = """
 leaving = next(rider for rider in passengers if rider[1].startswith({source!r}))
 passengers.remove(leaving)
 leaving[0].close()
@@ -14,7 +16,7 @@ name = max(name for name in readers() if name.startswith({target!r}))
 session = psycopg.connect(host=readers()[name]["Endpoint"]["Address"], autocommit=True)
 passengers.append((session, name))
 """
-_MADE, _BY_YOU = "application-autoscaling-", "rail-"
+_AUTO_SCALED_PREFIX, _MANUAL_PREFIX = "application-autoscaling-", "rail-"
 
 
 @exercise(
@@ -36,12 +38,13 @@ _MADE, _BY_YOU = "application-autoscaling-", "rail-"
             "print(seats())\n",
             "Waiting doesn't help: a connection never moves on its own. You have to close each one and connect again.",
         ),
-        # Before those whose way back goes through the reader endpoint: it may lead to any reader.
+        # This must precede the wrong answers whose undo connects to the reader endpoint, which may resolve to any
+        # reader.
         "one-is-empty": Wrong(
-            _MOVED.format(source=_BY_YOU, target=_MADE),
+            _MOVE_PASSENGER.format(source=_MANUAL_PREFIX, target=_AUTO_SCALED_PREFIX),
             "One passenger has moved, but there are two new readers, and each needs at least one passenger. Keep "
             "going until no reader has 0.",
-            _MOVED.format(source=_MADE, target=_BY_YOU),
+            _MOVE_PASSENGER.format(source=_AUTO_SCALED_PREFIX, target=_MANUAL_PREFIX),
         ),
         "fewer": Wrong(
             "for _ in range(4):\n    passengers.pop(0)[0].close()\n",
@@ -70,41 +73,42 @@ passengers.append((session, "rail-1"))
         "readers. Where are the 8 passengers now?",
     ),
 )
-def check_renewal(region: RegionView, _evidence: Evidence) -> Passed:
-    """Each reader has a connection, also the new ones; as many as before, and none on the writer."""
-    readers = the_readers(region)
-    if not own(readers):
+def check_rebalanced_connections(region: RegionView, _evidence: Evidence) -> Passed:
+    """Every reader has a connection, including the new ones. The total is unchanged, and the writer has none."""
+    readers = fetch_readers(region)
+    if not auto_scaled_readers(readers):
         raise Mistake(
             "none-made",
-            f"The cluster's readers: {names(readers)}.",
+            f"The cluster's readers: {format_names(readers)}.",
             "Readers that auto scaling added.",
             "Solve 07.2 first.",
         )
-    count = {name: riders(region, name) for name in sorted(readers)}
-    at_writer = riders(region, WRITER)
+    sessions = {name: count_sessions(region, name) for name in sorted(readers)}
+    writer_sessions = count_sessions(region, WRITER)
     seen = (
-        ", ".join(f"{name[:28]}: {number}" for name, number in count.items()) + f"; the writer: {at_writer}."
+        ", ".join(f"{name[:28]}: {session_count}" for name, session_count in sessions.items())
+        + f"; the writer: {writer_sessions}."
     )
-    if at_writer:
+    if writer_sessions:
         raise Mistake("at-the-writer", seen, "Passengers only on readers.")
-    if sum(count.values()) < LOAD:
-        raise Mistake("fewer", seen, f"{LOAD} passengers.")
-    if not all(count.values()) and any(count[name] for name in own(readers)):
+    if sum(sessions.values()) < PASSENGERS:
+        raise Mistake("fewer", seen, f"{PASSENGERS} passengers.")
+    if not all(sessions.values()) and any(sessions[name] for name in auto_scaled_readers(readers)):
         raise Mistake(
             "one-is-empty",
             seen,
             "A passenger on each reader.",
             "Some passengers have reached a new reader. Keep renewing until no reader has 0.",
         )
-    if not all(count.values()):
+    if not all(sessions.values()):
         raise Mistake("still-there", seen, "A passenger on every reader, including the new ones.")
     return Passed(seen)
 
 
-def riders(region: RegionView, instance: str) -> int:
-    """How many connections the lesson's user has to an instance. Raises Mistake where it does not answer."""
+def count_sessions(region: RegionView, instance: str) -> int:
+    """Count the sessions of the lesson's user on an instance. Raise Mistake if it doesn't respond."""
     try:
-        ((count,),) = region.sql(instance, RIDERS, USER)
+        ((count,),) = region.sql(instance, SESSION_COUNT_QUERY, USER)
     except SqlError as error:
         raise Mistake(
             "no-answer-from-it",

@@ -1,18 +1,24 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import IN_MINUTES, number
-from .looks import CLUSTER, CONNECTIONS, added_by_policy, scale_outs, the_readers, the_tracking
+from ..looks import MINUTES_UNIT, read_number
+from .looks import (
+    CLUSTER,
+    CONNECTIONS_METRIC,
+    fetch_readers,
+    require_tracking_config,
+    scale_out_activities,
+    scale_out_times,
+)
 
-TEN_HOURS = 36_000
-"""The cooldown of 07.6, in seconds."""
-WELL_WITHIN_SECONDS = 300
-"""Real seconds between two scale-outs that are definitely within that cooldown, on a clock up to 100 times as fast."""
-AT_RUSH = 6
+COOLDOWN_SECONDS = 36_000
+"""Ten hours."""
+MAX_GAP_SECONDS = 300
+"""Two scale-outs this many real seconds apart are within the cooldown, on a lab clock up to 100 times as fast."""
+RUSH_READERS = 6
 
-# By hand: until the low alarm removes readers, a busy machine takes longer than a cell may.
 
-_FIVE_AGAIN = """
+_RESET_TO_FIVE_READERS = """
 board(0)
 scaling.deregister_scalable_target(**TARGET)
 for name in [name for name in readers() if name.startswith("application-")][2:]:
@@ -23,12 +29,13 @@ policy()
 board(10)
 watch(5)
 """
+"""This deletes readers directly: on a busy machine, waiting for the low alarm would exceed the cell's time limit."""
 
 
 @exercise(
     "07.6",
     "More demand",
-    # Without the wait, night can fall before the rush has added a reader, and then there's none to remove.
+    # Without the wait, the next exercise may start before the rush has added a reader, and have none to remove.
     leaves="board(12)\nwatch(6)",
     hints=[
         "You need two rushes, one soon after the other, so that the second falls within the cooldown of the first.",
@@ -53,7 +60,7 @@ watch(5)
             "The sixth reader came first, and the long cooldown second, so it never held anything up. Go back to four "
             "readers with `policy()`, `board(8)` and `watch(4)`. Let the fifth one come: `board(10)`, `watch(5)`. Then "
             "set the cooldown, and only then bring in twelve.",
-            _FIVE_AGAIN,
+            _RESET_TO_FIVE_READERS,
         ),
         "nobody-came": Wrong(
             "policy(ScaleOutCooldown=36000)\nminutes = watch(5)\n",
@@ -75,51 +82,52 @@ watch(5)
     ),
 )
 def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
-    """The cooldown was ten hours, and a second scale-out came well before its end."""
-    readers = the_readers(region)
-    tracking = the_tracking(region, CONNECTIONS)
+    """The scale-out cooldown was ten hours, and a second scale-out happened well before it ended."""
+    readers = fetch_readers(region)
+    tracking = require_tracking_config(region, CONNECTIONS_METRIC)
     cooldown = tracking.get("ScaleOutCooldown")
-    if cooldown != TEN_HOURS and tracking.get("ScaleInCooldown") != TEN_HOURS:
+    if cooldown != COOLDOWN_SECONDS and tracking.get("ScaleInCooldown") != COOLDOWN_SECONDS:
         raise Mistake(
             "no-cooldown",
             f"The policy's ScaleOutCooldown is {cooldown or 'not set'}.",
-            f"{TEN_HOURS} seconds, after a scale-out.",
-            f"Set it with `policy(ScaleOutCooldown={TEN_HOURS})`, before the next passengers come.",
+            f"{COOLDOWN_SECONDS} seconds, after a scale-out.",
+            f"Set it with `policy(ScaleOutCooldown={COOLDOWN_SECONDS})`, before the next passengers come.",
         )
-    if cooldown != TEN_HOURS:
+    if cooldown != COOLDOWN_SECONDS:
         raise Mistake(
             "other-cooldown",
             f"The policy's ScaleOutCooldown is {cooldown or 'not set'}.",
-            f"{TEN_HOURS} seconds, after a scale-out.",
+            f"{COOLDOWN_SECONDS} seconds, after a scale-out.",
         )
-    minutes = number(evidence, "minutes", IN_MINUTES)
-    if not 0 <= minutes < TEN_HOURS / 60:
+    minutes = read_number(evidence, "minutes", MINUTES_UNIT)
+    if not 0 <= minutes < COOLDOWN_SECONDS / 60:
         raise Mistake("not-measured", f"`minutes` is {minutes:g}.", "The value that `watch(6)` returned.")
-    if len(readers) < AT_RUSH:
-        raise Mistake("nobody-came", f"{len(readers)} readers.", f"{AT_RUSH} readers.")
-    added = added_by_policy(region)
-    between = (added[-1][0] - added[-2][1]).total_seconds() if len(added) > 1 else None
-    if between is None or between > WELL_WITHIN_SECONDS:
+    if len(readers) < RUSH_READERS:
+        raise Mistake("nobody-came", f"{len(readers)} readers.", f"{RUSH_READERS} readers.")
+    scale_outs = scale_out_times(region)
+    gap_seconds = (scale_outs[-1][0] - scale_outs[-2][1]).total_seconds() if len(scale_outs) > 1 else None
+    if gap_seconds is None or gap_seconds > MAX_GAP_SECONDS:
         raise Mistake(
             "too-far-apart",
-            f"Scale-outs: {len(added)}; seconds between the last two: {between}.",
+            f"Scale-outs: {len(scale_outs)}; seconds between the last two: {gap_seconds}.",
             "Two scale-outs, the second during the cooldown of the first.",
             "Run all the lines of the exercise together. If there are already too many readers, run `board(8)` "
             "and `watch(4)`, then start over.",
         )
-    newest = cooldown_of_newest(region)
-    if newest not in (None, TEN_HOURS):
+    last_cooldown = last_scale_out_cooldown(region)
+    if last_cooldown not in (None, COOLDOWN_SECONDS):
         raise Mistake(
             "set-afterwards",
-            f"When the last reader was requested, ScaleOutCooldown was {newest:g} seconds. It's {TEN_HOURS} now.",
+            f"When the last reader was requested, ScaleOutCooldown was {last_cooldown:g} seconds. It's "
+            f"{COOLDOWN_SECONDS} now.",
             "A cooldown of ten hours first, and then more demand.",
         )
     return Passed(
-        f"One scale-out, and another {between:.0f} s after it ended, during a cooldown of ten hours. Now there "
+        f"One scale-out, and another {gap_seconds:.0f} s after it ended, during a cooldown of ten hours. Now there "
         f"are {len(readers)} readers."
     )
 
 
-def cooldown_of_newest(region: RegionView) -> float | None:
-    """The ScaleOutCooldown that the newest scale-out met; None where an older version of the lab made it."""
-    return region.cooldowns(CLUSTER).get(scale_outs(region)[-1]["ActivityId"])
+def last_scale_out_cooldown(region: RegionView) -> float | None:
+    """Return the ScaleOutCooldown in effect at the latest scale-out, or None if an older release didn't record it."""
+    return region.cooldowns(CLUSTER).get(scale_out_activities(region)[-1]["ActivityId"])

@@ -1,12 +1,19 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import alone, names, words
-from .looks import BY_HAND, CLUSTER, UNREGISTERED, own, the_readers, the_target
+from ..looks import format_names, read_names, unwrap_singleton
+from .looks import (
+    CLUSTER,
+    DEREGISTER_CODE,
+    MANUAL_READERS,
+    auto_scaled_readers,
+    fetch_readers,
+    require_scalable_target,
+)
 
-REASON = "AlreadyAtMinCapacity"
+NOT_SCALED_REASON = "AlreadyAtMinCapacity"
 
-_HELD_AGAIN = """
+_RESTORE_MINIMUM = """
 scaling.register_scalable_target(**TARGET, MinCapacity=4, MaxCapacity=6)
 policy()
 begun = time.monotonic()
@@ -47,11 +54,11 @@ while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24
             "It contains the code, but also more. Take the first item of the list, and from that, the `Code`.",
         ),
         "deregistered": Wrong(
-            'reason = "AlreadyAtMinCapacity"\n' + UNREGISTERED + "left = sorted(readers())\n",
+            'reason = "AlreadyAtMinCapacity"\n' + DEREGISTER_CODE + "left = sorted(readers())\n",
             "In the lab, when you deregister, the readers that auto scaling added stay, and you pay for them: nobody "
             "is left to remove them. Register again, with MinCapacity=0 and MaxCapacity=6, set the policy again, and "
             "wait for the low alarm.",
-            _HELD_AGAIN,
+            _RESTORE_MINIMUM,
         ),
     },
     variables=("reason", "left"),
@@ -65,16 +72,16 @@ while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24
         "0. Nobody is connected. How many readers are left in the end?",
     ),
 )
-def check_night(region: RegionView, evidence: Evidence) -> Passed:
-    """The minimum is 0, the target is still registered, and only the hand-made readers are left."""
-    readers = the_readers(region)
+def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
+    """The target is still registered, its minimum is 0, and only the manual readers are left."""
+    readers = fetch_readers(region)
     if region.scalable_target(CLUSTER) is None:
         raise Mistake(
             "deregistered", "The cluster isn't registered anymore.", "A target with a minimum of 0."
         )
-    target = the_target(region)
-    reason = str(alone(need(evidence, "reason")))
-    if REASON in reason and reason != REASON:
+    target = require_scalable_target(region)
+    reason = str(unwrap_singleton(need(evidence, "reason")))
+    if NOT_SCALED_REASON in reason and reason != NOT_SCALED_REASON:
         raise Mistake(
             "more-than-the-code",
             f"`reason` is {reason[:80]}.",
@@ -82,33 +89,33 @@ def check_night(region: RegionView, evidence: Evidence) -> Passed:
             "It contains the code. `NotScaledReasons` is a list of dictionaries: take the `Code` of the first "
             "one.",
         )
-    if reason != REASON:
+    if reason != NOT_SCALED_REASON:
         raise Mistake("other-reason", f"`reason` is {reason[:80]}.", "The code from the newest activity.")
     if target["MinCapacity"] != 0:
         raise Mistake("still-held", f"The minimum is {target['MinCapacity']}.", "0.")
-    if own(readers):
+    if auto_scaled_readers(readers):
         raise Pending(
             "not-yet",
-            f"There are {len(readers)} readers, {len(own(readers))} of them added by auto scaling.",
+            f"There are {len(readers)} readers, {len(auto_scaled_readers(readers))} of them added by auto scaling.",
             "Only yours.",
             "The cooldown after the last removal may not be over yet. Keep watching: `watch(2)`.",
         )
-    if set(readers) != BY_HAND:
+    if set(readers) != MANUAL_READERS:
         raise Mistake(
             "yours-are-gone",
-            f"The cluster's readers: {names(readers)}.",
-            f"{names(BY_HAND)}.",
+            f"The cluster's readers: {format_names(readers)}.",
+            f"{format_names(MANUAL_READERS)}.",
             'Auto scaling doesn\'t remove yours. Add the missing ones again, for example with `add("rail-2", '
             'size="db.t4g.medium")`.',
         )
-    left = words(evidence, "left")
-    if set(left) != set(readers):
+    remaining = read_names(evidence, "left")
+    if set(remaining) != set(readers):
         raise Mistake(
             "other-names",
-            f"`left` is {names(left)}, but the readers are {names(readers)}.",
+            f"`left` is {format_names(remaining)}, but the readers are {format_names(readers)}.",
             "The readers that are still there.",
             "Run `sorted(readers())` after the last removal.",
         )
     return Passed(
-        f"{reason} was what held it back. With a minimum of 0, only your own readers are left: {names(readers)}."
+        f"{reason} was what held it back. With a minimum of 0, only your own readers are left: {format_names(readers)}."
     )

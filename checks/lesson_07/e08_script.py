@@ -1,13 +1,20 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import CPU, the_target, the_tracking
+from ..looks import format_names
+from .looks import CPU_METRIC, require_scalable_target, require_tracking_config
 
 CPU_RANGE, CPU_TARGET = (0, 3), 60.0
 
+_DELETE_CPU_POLICY = """
+scaling.delete_scaling_policy(**TARGET, PolicyName="cpu")
+scaling.register_scalable_target(
+    **TARGET, MaxCapacity=6, SuspendedState={"DynamicScalingOutSuspended": False}
+)
+"""
 
-def _script(value: float = 60, *, suspended: bool = False, never_in: bool = False) -> str:
+
+def _script_code(target_value: float = 60, *, suspended: bool = False, disable_scale_in: bool = False) -> str:
     return f"""
 scaling.register_scalable_target(
     **TARGET, MinCapacity=0, MaxCapacity=3, SuspendedState={{"DynamicScalingOutSuspended": {suspended}}}
@@ -17,18 +24,10 @@ scaling.put_scaling_policy(
     PolicyName="cpu",
     PolicyType="TargetTrackingScaling",
     TargetTrackingScalingPolicyConfiguration={{
-        "TargetValue": {value},
+        "TargetValue": {target_value},
         "PredefinedMetricSpecification": {{"PredefinedMetricType": "RDSReaderAverageCPUUtilization"}},
-        "DisableScaleIn": {never_in},
+        "DisableScaleIn": {disable_scale_in},
     }},
-)
-"""
-
-
-_NO_CPU_POLICY = """
-scaling.delete_scaling_policy(**TARGET, PolicyName="cpu")
-scaling.register_scalable_target(
-    **TARGET, MaxCapacity=6, SuspendedState={"DynamicScalingOutSuspended": False}
 )
 """
 
@@ -48,22 +47,22 @@ scaling.register_scalable_target(
     ],
     wrong={
         "suspended": Wrong(
-            _script(suspended=True),
+            _script_code(suspended=True),
             "The alarm can go off as often as it likes: while scaling out is suspended, no reader is added, and no "
             "error tells you. Set it to False; just leaving it out changes nothing.",
-            _NO_CPU_POLICY,
+            _DELETE_CPU_POLICY,
         ),
         "a-fraction": Wrong(
-            _script(0.6),
+            _script_code(0.6),
             "CPU is measured in percent, so this asks for readers that are 99.4 % idle, and that means the maximum, "
             "forever. Sixty percent is 60.",
-            _NO_CPU_POLICY,
+            _DELETE_CPU_POLICY,
         ),
         "never-in": Wrong(
-            _script(never_in=True),
+            _script_code(disable_scale_in=True),
             "With DisableScaleIn, the number of readers only ever goes up: after every rush, the new ones stay, and "
             "you pay for them. Set it to False.",
-            _NO_CPU_POLICY,
+            _DELETE_CPU_POLICY,
         ),
     },
     prediction=Prediction(
@@ -77,17 +76,17 @@ scaling.register_scalable_target(
         "percent instead of 60. How many of them will the API refuse?",
     ),
 )
-def check_script(region: RegionView, _evidence: Evidence) -> Passed:
-    """Target and CPU policy are as wanted."""
-    target = the_target(region)
-    tracking = the_tracking(
+def check_cpu_policy(region: RegionView, _evidence: Evidence) -> Passed:
+    """The scalable target and the CPU policy have the required settings, and nothing is suspended or disabled."""
+    target = require_scalable_target(region)
+    tracking = require_tracking_config(
         region,
-        CPU,
+        CPU_METRIC,
         "no-cpu-policy",
         "The script still has an error. Run it, and fix what the error says, until both calls are accepted.",
     )
     limits = (target["MinCapacity"], target["MaxCapacity"])
-    held = [name for name, value in target["SuspendedState"].items() if value]
+    suspended = [name for name, value in target["SuspendedState"].items() if value]
     value = tracking["TargetValue"]
     if limits != CPU_RANGE:
         raise Mistake(
@@ -96,9 +95,11 @@ def check_script(region: RegionView, _evidence: Evidence) -> Passed:
             f"{CPU_RANGE[0]} to {CPU_RANGE[1]}.",
             "The script sets the range with MinCapacity and MaxCapacity.",
         )
-    if held:
+    if suspended:
         raise Mistake(
-            "suspended", f"Suspended: {names(held)}.", "Readers are added and removed automatically."
+            "suspended",
+            f"Suspended: {format_names(suspended)}.",
+            "Readers are added and removed automatically.",
         )
     if value < 1:
         raise Mistake("a-fraction", f"The target is {value:g}.", f"{CPU_TARGET:g} %.")

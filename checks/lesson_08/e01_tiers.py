@@ -3,25 +3,25 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, writer_of
-from .looks import CLUSTER, failovers
+from ..looks import require_cluster, require_writer
+from .looks import CLUSTER, completed_failovers
 
-SMALL, LARGE = "toll-3", "toll-2"
+SMALL_READER, LARGE_READER = "toll-3", "toll-2"
 
 _FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")\nsettle()\n'
 
 
-def _tier(name: str, tier: int) -> str:
+def _set_tier_code(name: str, tier: int) -> str:
     return f"""
 rds.modify_db_instance(DBInstanceIdentifier="{name}", PromotionTier={tier}, ApplyImmediately=True)
 settle()
 """
 
 
-_AS_AT_FIRST = f"""
+_RESET_TIERS = f"""
 settle()
-{_tier("toll-2", 1)}
-{_tier("toll-3", 0)}
+{_set_tier_code("toll-2", 1)}
+{_set_tier_code("toll-3", 0)}
 if writer() != "toll-3":
     rds.failover_db_cluster(DBClusterIdentifier="toll", TargetDBInstanceIdentifier="toll-3")
     settle()
@@ -45,19 +45,19 @@ if writer() != "toll-3":
             _FAIL_OVER,
             "`toll-3` is still in tier 0, so the next failover without a target would promote it again. Give it a "
             "higher tier number.",
-            _AS_AT_FIRST,
+            _RESET_TIERS,
         ),
         "small-one-writes": Wrong(
-            _tier("toll-3", 15),
+            _set_tier_code("toll-3", 15),
             "The tier is right, but changing it doesn't move the writer: it takes effect at the next failover [4.11]. "
             "Fail over once more.",
-            _AS_AT_FIRST,
+            _RESET_TIERS,
         ),
         "not-the-last": Wrong(
-            _tier("toll-2", 0) + _FAIL_OVER,
+            _set_tier_code("toll-2", 0) + _FAIL_OVER,
             "The larger one is first in line now. But if toll-2 fails, toll-3 in tier 0 comes before toll-1. Put "
             "toll-3 in the last tier, and toll-2 back in tier 1.",
-            _AS_AT_FIRST,
+            _RESET_TIERS,
         ),
     },
     prediction=Prediction(
@@ -68,53 +68,60 @@ if writer() != "toll-3":
         ask="What would happen if your smallest reader had to take all the writes?",
     ),
 )
-def check_tiers(region: RegionView, _evidence: Evidence) -> Passed:
-    """toll-3 was promoted by its tier, has the last one now, and the larger of the other two writes."""
-    writer = writer_of(cluster_of(region, CLUSTER))
-    promoted = [item.to for item in failovers(region)]
+def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
+    """toll-3 was promoted because of its tier and is now last in line. The larger of the other two is the writer."""
+    writer = require_writer(require_cluster(region, CLUSTER))
+    promoted = [item.new_writer for item in completed_failovers(region)]
     tiers = {name: int(item["PromotionTier"]) for name, item in region.instances(CLUSTER).items()}
-    shown = ", ".join(f"{name} {tier}" for name, tier in sorted(tiers.items()))
-    if SMALL not in promoted:
+    tier_list = ", ".join(f"{name} {tier}" for name, tier in sorted(tiers.items()))
+    if SMALL_READER not in promoted:
         raise Mistake(
             "no-failover",
-            f"`{SMALL}` has never been promoted. The writer is {writer}.",
+            f"`{SMALL_READER}` has never been promoted. The writer is {writer}.",
             "A failover with the original tiers.",
             "Run the cell above that kills the writer, and see who gets promoted.",
         )
-    if tiers.get(SMALL) == 0 and all(tier > 0 for name, tier in tiers.items() if name != SMALL):
-        raise Mistake("tier-unchanged", f"The tiers: {shown}.", f"`{SMALL}` is last in line.")
-    if any(tiers.get(SMALL, 0) <= tier for name, tier in tiers.items() if name != SMALL):
+    if tiers.get(SMALL_READER) == 0 and all(tier > 0 for name, tier in tiers.items() if name != SMALL_READER):
+        raise Mistake("tier-unchanged", f"The tiers: {tier_list}.", f"`{SMALL_READER}` is last in line.")
+    if any(tiers.get(SMALL_READER, 0) <= tier for name, tier in tiers.items() if name != SMALL_READER):
         raise Mistake(
-            "not-the-last", f"The tiers: {shown}.", f"`{SMALL}` has a higher tier number than all the others."
+            "not-the-last",
+            f"The tiers: {tier_list}.",
+            f"`{SMALL_READER}` has a higher tier number than all the others.",
         )
-    if writer == SMALL:
+    if writer == SMALL_READER:
         raise Mistake(
-            "small-one-writes", f"The tiers: {shown}. The writer is {SMALL}.", "Another instance writes."
+            "small-one-writes",
+            f"The tiers: {tier_list}. The writer is {SMALL_READER}.",
+            "Another instance writes.",
         )
-    changed = _changed_at(region)
-    if changed and failovers(region)[-1].started < changed:
+    changed_at = _tier_changed_at(region)
+    if changed_at and completed_failovers(region)[-1].started_at < changed_at:
         raise Mistake(
             "earlier-failover",
-            f"{writer} has been the writer since before you changed the tier of `{SMALL}`.",
+            f"{writer} has been the writer since before you changed the tier of `{SMALL_READER}`.",
             "A failover with the new tiers.",
             "You can't tell yet whether the new tiers work. Fail over once more.",
         )
-    if promoted[-2:] == [LARGE, writer] and tiers[LARGE] == tiers[writer]:
+    if promoted[-2:] == [LARGE_READER, writer] and tiers[LARGE_READER] == tiers[writer]:
         return Passed(
-            f"The tiers: {shown}. {LARGE} was promoted, then {writer} at the next failover: {SMALL} comes last."
+            f"The tiers: {tier_list}. {LARGE_READER} was promoted, then {writer} at the next failover: "
+            f"{SMALL_READER} comes last."
         )
-    if writer != LARGE:
+    if writer != LARGE_READER:
         raise Mistake(
             "other-writer",
-            f"The tiers: {shown}. The writer is {writer}.",
-            f"The larger one is the writer: {LARGE}.",
+            f"The tiers: {tier_list}. The writer is {writer}.",
+            f"The larger one is the writer: {LARGE_READER}.",
             "Leave toll-1 and toll-2 in the same tier, so that size decides. Then fail over without a target.",
         )
-    return Passed(f"The tiers: {shown}. {SMALL} was promoted first, and now {LARGE} is the writer.")
+    return Passed(
+        f"The tiers: {tier_list}. {SMALL_READER} was promoted first, and now {LARGE_READER} is the writer."
+    )
 
 
-def _changed_at(region: RegionView) -> datetime | None:
-    """When toll-3 got another tier."""
-    (cluster,) = (each for each in region.status()["clusters"] if each["id"] == CLUSTER)
-    found = [each["tier_changed_at"] for each in cluster["instances"] if each["id"] == SMALL]
-    return datetime.fromisoformat(found[0]) if found and found[0] else None
+def _tier_changed_at(region: RegionView) -> datetime | None:
+    """Return when the promotion tier of toll-3 last changed, or None."""
+    (cluster,) = (entry for entry in region.status()["clusters"] if entry["id"] == CLUSTER)
+    timestamps = [entry["tier_changed_at"] for entry in cluster["instances"] if entry["id"] == SMALL_READER]
+    return datetime.fromisoformat(timestamps[0]) if timestamps and timestamps[0] else None

@@ -1,18 +1,20 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import amounts, mapping
-from .looks import failed_over, the_gate
+from ..looks import read_dict, read_number_dict
+from .looks import fetch_gate_payments, require_failover
 
-CLOSE_SECONDS = 0.5
+TOLERANCE_SECONDS = 0.5
 
-_PLANNED = 'planned = watch("planned", plain, lambda: rds.failover_db_cluster(DBClusterIdentifier="toll"))\n'
-_KILLED = 'killed = watch("killed", plain, kill)\n'
-_LONGEST = 'longest = {"planned": planned.gap, "killed": killed.gap}\n'
-KILLED, PLANNED = ("fault: instance",), ("administrator command", "is shutting down")
-"""What a watch only tells if the writer was killed, or only if it was told to stop."""
+_WATCH_PLANNED = (
+    'planned = watch("planned", plain, lambda: rds.failover_db_cluster(DBClusterIdentifier="toll"))\n'
+)
+_WATCH_KILLED = 'killed = watch("killed", plain, kill)\n'
+_STORE_GAPS = 'longest = {"planned": planned.gap, "killed": killed.gap}\n'
+KILLED_MARKERS, PLANNED_MARKERS = ("fault: instance",), ("administrator command", "is shutting down")
+"""Phrases that appear in the output of `watch` only if the writer was killed, or only if it was shut down."""
 
-_CLOSED = """settle()
+_DELETE_PAYMENTS = """settle()
 ask("delete from payment where gate in ('planned', 'killed')")
 """
 
@@ -37,33 +39,35 @@ ask("create table payment (gate text, at timestamptz default clock_timestamp(), 
     wrong={
         "no-payments": Wrong(
             'planned = watch("planned", plain, rds.failover_db_cluster(DBClusterIdentifier="toll"))\n'
-            "settle()\n" + _KILLED + _LONGEST,
+            "settle()\n" + _WATCH_KILLED + _STORE_GAPS,
             "Did you give `watch` this gate's name? It also needs a function for the incident: without `lambda:`, the "
             "call runs right away, before anyone is watching.",
-            _CLOSED,
+            _DELETE_PAYMENTS,
         ),
         "one-instance": Wrong(
-            _PLANNED
+            _WATCH_PLANNED
             + """
 reader = next(name for name in members() if name != writer())
 killed = watch("killed", plain, lambda: lab.fault("instance", reader))
 """
-            + _LONGEST,
+            + _STORE_GAPS,
             "There was no failover during the watch. Either a reader died, or nobody did: `kill` is a function, and "
             "so is `lambda: kill()`, but `lambda: kill` never calls it.",
-            _CLOSED,
+            _DELETE_PAYMENTS,
         ),
         "other-number": Wrong(
-            _PLANNED + _KILLED + 'longest = {"planned": planned[-1][0] + 5, "killed": killed[-1][0] + 5}\n',
+            _WATCH_PLANNED
+            + _WATCH_KILLED
+            + 'longest = {"planned": planned[-1][0] + 5, "killed": killed[-1][0] + 5}\n',
             "The gap is the longest time between two payments, not the number of tries or how long the gate was "
             "watched. `planned.gap` has it.",
-            _CLOSED,
+            _DELETE_PAYMENTS,
         ),
         "same-incident": Wrong(
-            'planned = watch("planned", plain, kill)\n' + _KILLED + _LONGEST,
+            'planned = watch("planned", plain, kill)\n' + _WATCH_KILLED + _STORE_GAPS,
             "At the gate `planned`, call `rds.failover_db_cluster`, so that the writer is told to stop. At the gate "
             "`killed`, use `kill`, which doesn't ask.",
-            _CLOSED,
+            _DELETE_PAYMENTS,
         ),
     },
     variables=("longest", "stories"),
@@ -77,35 +81,39 @@ killed = watch("killed", plain, lambda: lab.fault("instance", reader))
         "writer gets **killed**. In which of the two does the client see errors?",
     ),
 )
-def check_gap(region: RegionView, evidence: Evidence) -> Passed:
-    """At both gates cars paid through a failover, and the longest gaps are those that the table shows."""
-    gates = {name: failed_over(the_gate(region, name)) for name in ("planned", "killed")}
-    _was(evidence, "planned", KILLED, "killed")
-    _was(evidence, "killed", PLANNED, "told to stop")
-    told = amounts(evidence, "longest", *gates)
+def check_downtime(region: RegionView, evidence: Evidence) -> Passed:
+    """Both gates took payments across a failover, and `longest` matches the gaps in the table."""
+    gates = {name: require_failover(fetch_gate_payments(region, name)) for name in ("planned", "killed")}
+    _reject_wrong_incident(evidence, "planned", KILLED_MARKERS, "killed")
+    _reject_wrong_incident(evidence, "killed", PLANNED_MARKERS, "told to stop")
+    answers = read_number_dict(evidence, "longest", *gates)
     for name, gate in gates.items():
-        least = gate.gap - max(CLOSE_SECONDS, 0.3 * gate.gap)
-        if not least <= told[name] <= gate.most + CLOSE_SECONDS:
+        min_gap = gate.longest_gap - max(TOLERANCE_SECONDS, 0.3 * gate.longest_gap)
+        if not min_gap <= answers[name] <= gate.max_client_gap + TOLERANCE_SECONDS:
             raise Mistake(
                 "other-number",
-                f"`longest` says {told[name]:g} s for `{name}`. In the table, the longest gap is {gate.gap:.2f} s.",
+                f"`longest` says {answers[name]:g} s for `{name}`. In the table, the longest gap is "
+                f"{gate.longest_gap:.2f} s.",
                 "The longest time without a payment.",
             )
     return Passed(
         "; ".join(
-            f"{name}: from {gate.instances[0]} to {gate.instances[-1]}, {told[name]:.2f} s without a payment"
+            f"{name}: from {gate.instances[0]} to {gate.instances[-1]}, {answers[name]:.2f} s without a payment"
             for name, gate in gates.items()
         )
         + "."
     )
 
 
-def _was(evidence: Evidence, gate: str, signs: tuple[str, ...], how: str) -> None:
-    """Raises Mistake if the writer of a gate ended this way, by what `watch` told. Earlier notebooks don't keep it."""
-    story = str(mapping(evidence, "stories").get(gate, "")) if evidence.get("stories") else ""
-    if any(sign in story for sign in signs):
+def _reject_wrong_incident(evidence: Evidence, gate: str, markers: tuple[str, ...], description: str) -> None:
+    """Raise Mistake if the output of `watch` for this gate contains one of `markers`.
+
+    Notebooks of earlier releases don't keep that output, and pass.
+    """
+    output = str(read_dict(evidence, "stories").get(gate, "")) if evidence.get("stories") else ""
+    if any(marker in output for marker in markers):
         raise Mistake(
             "same-incident",
-            f"At the gate `{gate}`, the writer was {how}.",
+            f"At the gate `{gate}`, the writer was {description}.",
             "A planned failover at one gate, and a writer that's killed at the other.",
         )

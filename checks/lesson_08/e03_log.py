@@ -3,17 +3,17 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import meant
-from .looks import failovers
+from ..looks import decode_literal
+from .looks import completed_failovers
 
-MULTI_AZ = frozenset({"0013", "0049", "0050", "0051", "0065"})
+MULTI_AZ_EVENT_IDS = frozenset({"0013", "0049", "0050", "0051", "0065"})
 
 
-def _story(line: str) -> str:
+def _scan_events_code(loop_body: str) -> str:
     return f"""
 story = []
 for _, message in log("toll", "db-cluster"):
-    {line}
+    {loop_body}
 """
 
 
@@ -32,27 +32,27 @@ for _, message in log("toll", "db-cluster"):
     ],
     wrong={
         "end-not-start": Wrong(
-            _story(
+            _scan_events_code(
                 'if message.startswith("Completed"):\n        story.append(("0071", message.split()[-1].rstrip(".")))'
             ),
             "0071 is how every failover ends. It doesn't say whether the failover crossed AZs. The ID of its start "
             "does.",
         ),
         "other-az": Wrong(
-            _story(
+            _scan_events_code(
                 'if message.startswith("Started"):\n        story.append(("0073", message.split()[-1].rstrip(".")))'
             ),
             "Not all of them went to another AZ: toll-1 and toll-3 are in the same one. Read the word before `AZ`.",
         ),
         "of-multi-az": Wrong(
-            _story(
+            _scan_events_code(
                 'if message.startswith("Completed"):\n        story.append(("0049", message.split()[-1].rstrip(".")))'
             ),
             "IDs like 0049 belong to RDS Multi-AZ, and Aurora never sends them [4.19] [7.2]. Use the IDs in the table "
             "above.",
         ),
         "restarts": Wrong(
-            _story("pass")
+            _scan_events_code("pass")
             + """
 for name in members():
     for _, message in log(name, "db-instance"):
@@ -76,50 +76,56 @@ for name in members():
         "Aurora failover is **done**. Which one do you watch for?",
     ),
 )
-def check_log(region: RegionView, evidence: Evidence) -> Passed:
-    """Each failover of the log, with the id of its start and the new writer."""
-    told = _pairs(meant(need(evidence, "story")))
-    found = failovers(region)
-    wanted = [("0072" if item.same_az else "0073", item.to) for item in found]
-    ids = {number for number, _ in told}
-    seen = f"`story` has {len(told)} pairs; the log has {len(wanted)} failovers."
-    if not told:
+def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
+    """`story` lists each failover in the event log, with the ID of its start event and its new writer."""
+    answer = _parse_event_pairs(decode_literal(need(evidence, "story")))
+    failovers = completed_failovers(region)
+    expected = [("0072" if item.same_az else "0073", item.new_writer) for item in failovers]
+    ids = {event_id for event_id, _ in answer}
+    seen = f"`story` has {len(answer)} pairs; the log has {len(expected)} failovers."
+    if not answer:
         raise Mistake(
-            "no-story", "`story` is empty.", f"{len(wanted)} pairs.", "Add a pair for each failover."
+            "no-story", "`story` is empty.", f"{len(expected)} pairs.", "Add a pair for each failover."
         )
-    if ids & MULTI_AZ:
+    if ids & MULTI_AZ_EVENT_IDS:
         raise Mistake("of-multi-az", f"IDs in `story`: {', '.join(sorted(ids))}.", "Aurora's IDs.")
     if ids & {"0006", "0004", "0385"}:
         raise Mistake("restarts", f"IDs in `story`: {', '.join(sorted(ids))}.", "Only failovers.")
     if "0071" in ids:
         raise Mistake("end-not-start", seen, "The ID of the event that started each failover.")
-    if told != wanted and [to for _, to in told] == [to for _, to in wanted]:
-        wrong_one = next(item for item, right in zip(told, wanted, strict=True) if item != right)
+    if answer != expected and [new_writer for _, new_writer in answer] == [
+        new_writer for _, new_writer in expected
+    ]:
+        mismatch = next(
+            item for item, expected_pair in zip(answer, expected, strict=True) if item != expected_pair
+        )
         raise Mistake(
             "other-az",
-            f"The new writers are right, but {wrong_one} isn't.",
+            f"The new writers are right, but {mismatch} isn't.",
             "The same AZ or another one, as the log says.",
         )
-    if told != wanted and told == wanted[: len(told)]:
+    if answer != expected and answer == expected[: len(answer)]:
         raise Mistake(
             "not-all",
             seen,
             "All failovers until now.",
             "Yours are right, but more came after them. Run your answer cell again, then check right away.",
         )
-    if told != wanted:
+    if answer != expected:
         raise Mistake(
             "other-story",
-            f"{seen} Yours starts with {told[0]}.",
-            f"All failovers, oldest first. The first is {wanted[0]}." if wanted else "A failover in the log.",
+            f"{seen} Yours starts with {answer[0]}.",
+            f"All failovers, oldest first. The first is {expected[0]}."
+            if expected
+            else "A failover in the log.",
             "Take every line that starts with `Started`, in order. Names have no period at the end.",
         )
-    same = sum(item.same_az for item in found)
-    return Passed(f"{len(found)} failovers, {same} of them within an AZ.")
+    same_az_count = sum(item.same_az for item in failovers)
+    return Passed(f"{len(failovers)} failovers, {same_az_count} of them within an AZ.")
 
 
-def _pairs(story: Any) -> list[tuple[str, str]]:
-    """The learner's pairs, ids without the words around them. Raises Mistake."""
+def _parse_event_pairs(story: Any) -> list[tuple[str, str]]:
+    """Return the learner's (event ID, new writer) pairs, with each ID as four digits. Raise Mistake."""
     if isinstance(story, list):
         story = [list(item.values()) if isinstance(item, dict) else item for item in story]
     if not isinstance(story, list) or not all(isinstance(item, list) and len(item) == 2 for item in story):
@@ -129,4 +135,6 @@ def _pairs(story: Any) -> list[tuple[str, str]]:
             'A list of pairs, like ("0073", "toll-2").',
             "One pair for each failover: the ID, then the new writer.",
         )
-    return [(str(number).removeprefix("RDS-EVENT-").zfill(4), str(to)) for number, to in story]
+    return [
+        (str(event_id).removeprefix("RDS-EVENT-").zfill(4), str(new_writer)) for event_id, new_writer in story
+    ]

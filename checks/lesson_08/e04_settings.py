@@ -3,23 +3,22 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import mapping
-from .looks import failed_over, failovers, the_gate
+from ..looks import read_dict
+from .looks import completed_failovers, fetch_gate_payments, require_failover
 
 SLACK_SECONDS = 4.0
-"""What a client may need beyond Aurora's own part of a failover, even on a busy machine."""
+"""How much longer than Aurora's failover a client's downtime may be, even on a busy machine."""
+
+_DELETE_PAYMENTS = "settle()\nask(\"delete from payment where gate = 'after'\")\n"
 
 
-def _settings(more: str) -> str:
+def _watch_with_settings_code(entries: str) -> str:
     return f"""
 memory.clear()
-settings = {{"hosts": [WRITER, READER], {more}}}
+settings = {{"hosts": [WRITER, READER], {entries}}}
 after = watch("after", lambda: connect(**settings), kill)
 print("before", before.gap, "after", after.gap)
 """
-
-
-_NO_AFTER = "settle()\nask(\"delete from payment where gate = 'after'\")\n"
 
 
 @exercise(
@@ -35,30 +34,32 @@ _NO_AFTER = "settle()\nask(\"delete from payment where gate = 'after'\")\n"
     ],
     wrong={
         "still-remembers": Wrong(
-            _settings('"remember": 8, "target_session_attrs": "read-write", "connect_timeout": 2'),
+            _watch_with_settings_code(
+                '"remember": 8, "target_session_attrs": "read-write", "connect_timeout": 2'
+            ),
             "The client is looking for a session that can write, but at an outdated address. No session setting helps "
             "with that: `remember` must be 0.",
-            _NO_AFTER,
+            _DELETE_PAYMENTS,
         ),
         "any-session": Wrong(
-            _settings('"remember": 0, "connect_timeout": 2'),
+            _watch_with_settings_code('"remember": 0, "connect_timeout": 2'),
             "The first host to answer may be a reader, and then the payment is refused as read-only. Set "
             '`target_session_attrs` to `"read-write"`.',
-            _NO_AFTER,
+            _DELETE_PAYMENTS,
         ),
         "no-time-limit": Wrong(
-            _settings('"remember": 0, "target_session_attrs": "read-write"'),
+            _watch_with_settings_code('"remember": 0, "target_session_attrs": "read-write"'),
             "Here, every host answers right away. A machine that has vanished doesn't, and the client would wait a "
             "long time before trying the next name. Set `connect_timeout`.",
-            _NO_AFTER,
+            _DELETE_PAYMENTS,
         ),
         "one-name": Wrong(
-            _settings('"remember": 0, "target_session_attrs": "read-write", "connect_timeout": 2').replace(
-                "[WRITER, READER]", "[WRITER]"
-            ),
+            _watch_with_settings_code(
+                '"remember": 0, "target_session_attrs": "read-write", "connect_timeout": 2'
+            ).replace("[WRITER, READER]", "[WRITER]"),
             "For a few seconds after a failover, the writer endpoint can still lead to the old writer. The reader "
             "endpoint may lead to the new one by then [3.12], so put both into `hosts`.",
-            _NO_AFTER,
+            _DELETE_PAYMENTS,
         ),
     },
     variables=("settings",),
@@ -72,23 +73,25 @@ _NO_AFTER = "settle()\nask(\"delete from payment where gate = 'after'\")\n"
         "to the writer endpoint went on getting the old one for much longer. What made the gap so long?",
     ),
 )
-def check_settings(region: RegionView, evidence: Evidence) -> Passed:
-    """After the kill the gate was not long behind Aurora's own part; the settings are those that do it."""
-    after = failed_over(the_gate(region, "after"))
-    settings = mapping(evidence, "settings")
-    own = [item for item in failovers(region) if after.held(item.started)]
-    if not own:
+def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
+    """The client's downtime wasn't much longer than the failover, and `settings` has the four required settings."""
+    gate = require_failover(fetch_gate_payments(region, "after"))
+    settings = read_dict(evidence, "settings")
+    failovers = [
+        failover for failover in completed_failovers(region) if gate.was_open_at(failover.started_at)
+    ]
+    if not failovers:
         raise Mistake(
             "other-failover",
             "No failover started while cars were paying at the gate `after`.",
             "The writer is killed while cars are paying.",
             "Run your answer cell again.",
         )
-    part = (own[-1].completed - own[-1].started).total_seconds()
-    if after.gap > part + SLACK_SECONDS or _number(settings.get("remember")) > 1:
+    failover_seconds = (failovers[-1].completed_at - failovers[-1].started_at).total_seconds()
+    if gate.longest_gap > failover_seconds + SLACK_SECONDS or _float_or_zero(settings.get("remember")) > 1:
         raise Mistake(
             "still-remembers",
-            f"Aurora's failover took {part:.1f} s, but the gap was {after.gap:.1f} s. `remember` is "
+            f"Aurora's failover took {failover_seconds:.1f} s, but the gap was {gate.longest_gap:.1f} s. `remember` is "
             f"{settings.get('remember')}.",
             "A client that doesn't cache DNS answers.",
         )
@@ -98,7 +101,7 @@ def check_settings(region: RegionView, evidence: Evidence) -> Passed:
             f"`target_session_attrs` is {settings.get('target_session_attrs', 'not set')}.",
             "Only sessions that can write.",
         )
-    if not 0 < _number(settings.get("connect_timeout")) <= 5:
+    if not 0 < _float_or_zero(settings.get("connect_timeout")) <= 5:
         raise Mistake(
             "no-time-limit",
             f"`connect_timeout` is {settings.get('connect_timeout', 'not set')}.",
@@ -107,14 +110,14 @@ def check_settings(region: RegionView, evidence: Evidence) -> Passed:
     hosts = settings.get("hosts")
     if not isinstance(hosts, list) or len(set(map(str, hosts))) < 2:
         raise Mistake("one-name", f"`hosts` is {str(hosts)[:200]}.", "Both endpoints: `[WRITER, READER]`.")
-    # No figures: the cell has printed what the client saw, and the tables only know when rows were written.
+    # Report no durations: the cell has printed what the client saw, and the table only records when rows were
+    # written.
     return Passed(
-        f"{after.instances[-1]} took over, and the client found it: no old address, and no endless wait."
+        f"{gate.instances[-1]} took over, and the client found it: no old address, and no endless wait."
     )
 
 
-def _number(value: Any) -> float:
-    """A setting as a number; what is none counts as 0."""
+def _float_or_zero(value: Any) -> float:
     try:
         return float(value)
     except (TypeError, ValueError):

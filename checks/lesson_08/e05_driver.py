@@ -1,13 +1,15 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import rows
+from ..looks import format_names
+from .looks import query_writer
 
 CARS = range(501, 561)
 
+_DELETE_PASSAGES = 'settle()\nask("delete from passage")\n'
 
-def _drive(on_error: str) -> str:
+
+def _record_cars_code(on_error: str) -> str:
     return f"""
 settle()
 ask("delete from passage")
@@ -22,9 +24,6 @@ for car in range(501, 561):
 {on_error}
 session.close()
 """
-
-
-_NO_CARS = 'settle()\nask("delete from passage")\n'
 
 
 @exercise(
@@ -43,21 +42,21 @@ _NO_CARS = 'settle()\nask("delete from passage")\n'
     ],
     wrong={
         "gate-lost": Wrong(
-            _drive("        session.cursor().execute(PASS, [car])"),
+            _record_cars_code("        session.cursor().execute(PASS, [car])"),
             "No car is missing. But the new session doesn't know its gate: whatever you set in the old session, you "
             "have to set again, and before the next statement.",
-            _NO_CARS,
+            _DELETE_PASSAGES,
         ),
         "car-lost": Wrong(
-            _drive("        session.cursor().execute(NORTH)"),
+            _record_cars_code("        session.cursor().execute(NORTH)"),
             "This car's statement hit the error, and was never stored: run it again. (With `PASS`, that would be safe "
             "even if it had been stored.) Before that, tell the new session its gate.",
-            _NO_CARS,
+            _DELETE_PASSAGES,
         ),
         "stopped": Wrong(
-            _drive("        break"),
+            _record_cars_code("        break"),
             "The driver already has a working connection, but the script stops. Keep going with the same `session`.",
-            _NO_CARS,
+            _DELETE_PASSAGES,
         ),
     },
     prediction=Prediction(
@@ -72,34 +71,36 @@ _NO_CARS = 'settle()\nask("delete from passage")\n'
         "connection?",
     ),
 )
-def check_driver(region: RegionView, _evidence: Evidence) -> Passed:
-    """All cars passed by two instances, and each passage knows its gate."""
-    found = rows(
+def check_failover_driver(region: RegionView, _evidence: Evidence) -> Passed:
+    """All cars were recorded, by two instances, and each row has its gate."""
+    rows = query_writer(
         region,
         "select car, coalesce(gate, ''), taken_by from passage where car between %s and %s",
         CARS[0],
         CARS[-1],
     )
-    by = {str(row[2]) for row in found}
-    missing = sorted(set(CARS) - {int(row[0]) for row in found})
-    nameless = sorted(int(row[0]) for row in found if row[1] != "north")
-    if not found:
+    writers = {str(row[2]) for row in rows}
+    missing = sorted(set(CARS) - {int(row[0]) for row in rows})
+    without_gate = sorted(int(row[0]) for row in rows if row[1] != "north")
+    if not rows:
         raise Mistake("no-cars", "No car has passed.", f"{len(CARS)} cars.", "Run your answer cell.")
     if len(missing) > 1:
         raise Mistake("stopped", f"{len(missing)} cars are missing, from {missing[0]} on.", "All 60 cars.")
     if missing:
         raise Mistake("car-lost", f"Car {missing[0]} is missing.", "All 60 cars.")
-    if nameless:
+    if without_gate:
         raise Mistake(
             "gate-lost",
-            f"Cars without a gate: {len(nameless)}, from car {nameless[0]} on.",
+            f"Cars without a gate: {len(without_gate)}, from car {without_gate[0]} on.",
             "All of them at `north`.",
         )
-    if len(by) < 2:
+    if len(writers) < 2:
         raise Mistake(
             "no-failover",
-            f"All of them were recorded by {names(by)}.",
+            f"All of them were recorded by {format_names(writers)}.",
             "A writer that's killed before car 530.",
             "Leave the call to `kill()` where it is.",
         )
-    return Passed(f"{len(found)} cars at the north gate, recorded by {names(by)}. None is missing.")
+    return Passed(
+        f"{len(rows)} cars at the north gate, recorded by {format_names(writers)}. None is missing."
+    )

@@ -3,13 +3,13 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import as_number, mapping, meant, names, words
-from .looks import rows
+from ..looks import decode_literal, format_names, parse_number, read_dict, read_names
+from .looks import query_writer
 
-DOUBTED = range(601, 605)
+IN_DOUBT_CARS = range(601, 605)
 
-_AS_THE_CRASH_LEFT_IT = "ask(\"delete from ticket where paid = 'later'\")\n"
-_LOOK = 'there = [car for (car,) in ask("select car from ticket")]\n'
+_DELETE_LATE_PAYMENTS = "ask(\"delete from ticket where paid = 'later'\")\n"
+_QUERY_CARS = 'there = [car for (car,) in ask("select car from ticket")]\n'
 
 
 @exercise(
@@ -28,25 +28,25 @@ _LOOK = 'there = [car for (car,) in ask("select car from ticket")]\n'
     ],
     wrong={
         "twice": Wrong(
-            _LOOK
+            _QUERY_CARS
             + "stored = {car: car in there for car in range(601, 605)}\nfor car in stored:\n    pay_later(car)\n",
             "An error doesn't mean that nothing was done: two of the commits are there. Add only what's missing. (Are "
             "you looking for a car among the rows? A row is a tuple: `(601,)`, not `601`.)",
-            _AS_THE_CRASH_LEFT_IT,
+            _DELETE_LATE_PAYMENTS,
         ),
         "missing": Wrong(
-            _LOOK + "stored = {car: car in there for car in range(601, 605)}\n",
+            _QUERY_CARS + "stored = {car: car in there for car in range(601, 605)}\n",
             "They're still missing. Check that `stored` tells them from the others, and call `pay_later` only for the "
             "missing ones. (A row is a tuple: `(601,)`, not `601`.)",
-            _AS_THE_CRASH_LEFT_IT,
+            _DELETE_LATE_PAYMENTS,
         ),
         "other-answer": Wrong(
             "stored = {car: False for car in range(601, 605)}\n"
-            + _LOOK
+            + _QUERY_CARS
             + "for car in stored:\n    if car not in there:\n        pay_later(car)\n",
             "The table is right. But `stored` should say what was there before you added anything: ask the table, not "
             "the errors.",
-            _AS_THE_CRASH_LEFT_IT,
+            _DELETE_LATE_PAYMENTS,
         ),
     },
     variables=("stored",),
@@ -62,30 +62,35 @@ _LOOK = 'there = [car for (car,) in ask("select car from ticket")]\n'
         "answer. All four get an error. How many of their rows are in the table afterward?",
     ),
 )
-def check_doubt(region: RegionView, evidence: Evidence) -> Passed:
-    """Each of the four is there once; what was stored by the interrupted commits is known."""
-    found = [(int(car), str(paid)) for car, paid in rows(region, "select car, paid from ticket")]
-    count = Counter(car for car, _ in found)
-    twice = [str(car) for car in DOUBTED if count[car] > 1]
-    missing = [str(car) for car in DOUBTED if not count[car]]
-    kept = {str(car) for car, paid in found if paid == "at the gate"}
-    told = meant(need(evidence, "stored"))
-    if twice:
-        raise Mistake("twice", f"Twice in `ticket`: {names(twice)}.", "Each of the four, once.")
+def check_in_doubt_commits(region: RegionView, evidence: Evidence) -> Passed:
+    """Each of the four cars is stored once, and `stored` says which of the interrupted commits had succeeded."""
+    tickets = [(int(car), str(paid)) for car, paid in query_writer(region, "select car, paid from ticket")]
+    counts = Counter(car for car, _ in tickets)
+    duplicates = [str(car) for car in IN_DOUBT_CARS if counts[car] > 1]
+    missing = [str(car) for car in IN_DOUBT_CARS if not counts[car]]
+    committed = {str(car) for car, paid in tickets if paid == "at the gate"}
+    answer = decode_literal(need(evidence, "stored"))
+    if duplicates:
+        raise Mistake("twice", f"Twice in `ticket`: {format_names(duplicates)}.", "Each of the four, once.")
     if missing:
-        raise Mistake("missing", f"Not in `ticket`: {names(missing)}.", "Each of the four, once.")
-    if isinstance(told, list) and told and all(isinstance(item, list) and len(item) == 2 for item in told):
-        told = mapping(evidence, "stored")
-    if isinstance(told, dict):
-        told_there = {str(car) for car in told if as_number(told[car], f"stored[{car}]") == 1}
+        raise Mistake("missing", f"Not in `ticket`: {format_names(missing)}.", "Each of the four, once.")
+    if (
+        isinstance(answer, list)
+        and answer
+        and all(isinstance(item, list) and len(item) == 2 for item in answer)
+    ):
+        answer = read_dict(evidence, "stored")
+    if isinstance(answer, dict):
+        answered_cars = {str(car) for car in answer if parse_number(answer[car], f"stored[{car}]") == 1}
     else:
-        told_there = set(words(evidence, "stored"))
-    if told_there != kept:
+        answered_cars = set(read_names(evidence, "stored"))
+    if answered_cars != committed:
         raise Mistake(
             "other-answer",
-            f"`stored` is {str(told)[:100]}. Before you added anything, the table had {names(kept)}.",
+            f"`stored` is {str(answer)[:100]}. Before you added anything, the table had {format_names(committed)}.",
             "What was there before you added anything.",
         )
     return Passed(
-        f"{names(kept)} had been committed, but the answer got lost. The other two hadn't. Now each is there once."
+        f"{format_names(committed)} had been committed, but the answer got lost. The other two hadn't. Now each "
+        "is there once."
     )

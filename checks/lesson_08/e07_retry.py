@@ -5,32 +5,33 @@ from functools import partial
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import each_time, names
-from .looks import failovers, rows
+from ..looks import format_names, verify_trials
+from .looks import completed_failovers, query_writer
 
-DAY = Counter(f"customer-{number}" for number in range(1, 29) if number not in (11, 21))
-TWICE = ("customer-10", "customer-20")
-DAY.update(TWICE)
-CENTS = 250
-TRIAL = "trial "
-"""How the customers are named whose connection breaks at a random moment."""
+EXPECTED_PAYMENTS = Counter(f"customer-{number}" for number in range(1, 29) if number not in (11, 21))
+REPEAT_CUSTOMERS = ("customer-10", "customer-20")
+EXPECTED_PAYMENTS.update(REPEAT_CUSTOMERS)
+PRICE_CENTS = 250
+TRIAL_PREFIX = "trial "
+"""The name prefix of the customers whose connection is broken at a random moment."""
+
+_KEYED_COLUMNS = "key uuid primary key, customer text, cents integer"
+_RETRY_WITH_SAME_KEY = (
+    "key = uuid.uuid4()\n    while not sent(INSERT, key, customer, cents):\n        time.sleep(0.05)"
+)
+_DROP_TABLES = 'settle()\nask("drop table if exists ledger, opened")\n'
 
 
-def _day(table: str, take: str) -> str:
+def _run_day_code(columns: str, take_body: str) -> str:
     return f"""
-TABLE = "create table ledger ({table})"
+TABLE = "create table ledger ({columns})"
 INSERT = "insert into ledger values (%s, %s, %s) on conflict do nothing"
 
 def take(customer, cents):
-    {take}
+    {take_body}
 
 print(day(TABLE), "rows for", len(DAY_LIST), "payments")
 """
-
-
-_KEYED = "key uuid primary key, customer text, cents integer"
-_ONE_KEY = "key = uuid.uuid4()\n    while not sent(INSERT, key, customer, cents):\n        time.sleep(0.05)"
-_NO_DAY = 'settle()\nask("drop table if exists ledger, opened")\n'
 
 
 @exercise(
@@ -49,42 +50,45 @@ _NO_DAY = 'settle()\nask("drop table if exists ledger, opened")\n'
     ],
     wrong={
         "no-constraint": Wrong(
-            _day("key uuid, customer text, cents integer", _ONE_KEY),
+            _run_day_code("key uuid, customer text, cents integer", _RETRY_WITH_SAME_KEY),
             "The table can't tell one payment from another: unless the key is a `primary key` or `unique`, there's "
             "never a conflict.",
-            _NO_DAY,
+            _DROP_TABLES,
         ),
         "another-key": Wrong(
-            _day(_KEYED, "while not sent(INSERT, uuid.uuid4(), customer, cents):\n        time.sleep(0.05)"),
+            _run_day_code(
+                _KEYED_COLUMNS,
+                "while not sent(INSERT, uuid.uuid4(), customer, cents):\n        time.sleep(0.05)",
+            ),
             "Each try has its own key, so the table takes it for a different payment. Create the key once, before the "
             "loop.",
-            _NO_DAY,
+            _DROP_TABLES,
         ),
         "not-sent-again": Wrong(
-            _day(_KEYED, "sent(INSERT, uuid.uuid4(), customer, cents)"),
+            _run_day_code(_KEYED_COLUMNS, "sent(INSERT, uuid.uuid4(), customer, cents)"),
             "If you give up after an error, you never charge twice, but sometimes you don't charge at all. With a key, "
             "it's safe to send the payment again.",
-            _NO_DAY,
+            _DROP_TABLES,
         ),
         "unique-on-the-purchase": Wrong(
-            _day(
+            _run_day_code(
                 "customer text, cents integer, unique (customer, cents)",
                 'insert = "insert into ledger values (%s, %s) on conflict do nothing"\n'
                 "    while not sent(insert, customer, cents):\n        time.sleep(0.05)",
             ),
             "Two customers crossed twice, and the table refused their second payment. Customer and price don't "
             "identify a payment. A key of its own does.",
-            _NO_DAY,
+            _DROP_TABLES,
         ),
         "not-each-time": Wrong(
-            _day(
-                _KEYED,
+            _run_day_code(
+                _KEYED_COLUMNS,
                 "key = uuid.uuid4()\n    if not sent(INSERT, key, customer, cents):\n"
                 "        settle()\n        sent(INSERT, key, customer, cents)",
             ),
             "The second try can fail, too, even if the cluster is fine again. Keep sending the payment until there's "
             "an answer.",
-            _NO_DAY,
+            _DROP_TABLES,
         ),
     },
     prediction=Prediction(
@@ -97,52 +101,62 @@ _NO_DAY = 'settle()\nask("drop table if exists ledger, opened")\n'
         "the answer gets lost. How many rows are there at the end?",
     ),
 )
-def check_retry(region: RegionView, _evidence: Evidence) -> Passed:
-    """Each payment of the day is there once, through two failovers, and the table itself refuses a second."""
-    ((opened,),) = rows(region, "select extract(epoch from at)::float8 from opened") or [(0.0,)]
-    since = datetime.fromtimestamp(float(opened)).astimezone()
-    broken = [item for item in failovers(region) if item.completed > since]
-    paid = [str(name) for (name,) in rows(region, "select customer from ledger where cents = %s", CENTS)]
-    found = Counter(name for name in paid if not name.startswith(TRIAL))
-    more, lacking = found - DAY, DAY - found
-    unique = _unique(region)
-    seen = f"{found.total()} rows for {DAY.total()} payments."
-    if len(broken) < 2:
+def check_idempotent_retry(region: RegionView, _evidence: Evidence) -> Passed:
+    """Each payment is stored exactly once despite two failovers, and the table has a unique key."""
+    ((opened_at,),) = query_writer(region, "select extract(epoch from at)::float8 from opened") or [(0.0,)]
+    since = datetime.fromtimestamp(float(opened_at)).astimezone()
+    failovers = [failover for failover in completed_failovers(region) if failover.completed_at > since]
+    customers = [
+        str(name)
+        for (name,) in query_writer(region, "select customer from ledger where cents = %s", PRICE_CENTS)
+    ]
+    payments = Counter(name for name in customers if not name.startswith(TRIAL_PREFIX))
+    duplicates, missing = payments - EXPECTED_PAYMENTS, EXPECTED_PAYMENTS - payments
+    unique_keys = _ledger_unique_keys(region)
+    seen = f"{payments.total()} rows for {EXPECTED_PAYMENTS.total()} payments."
+    if len(failovers) < 2:
         raise Mistake(
             "not-broken",
-            f"{len(broken)} failovers since the day started.",
+            f"{len(failovers)} failovers since the day started.",
             "A day with two failovers.",
             "Run the last line of the cell: `day(TABLE)`.",
         )
-    if lacking and (
-        set(lacking) <= set(TWICE) or any(columns <= {"customer", "cents"} for columns in unique)
+    if missing and (
+        set(missing) <= set(REPEAT_CUSTOMERS)
+        or any(columns <= {"customer", "cents"} for columns in unique_keys)
     ):
-        raise Mistake("unique-on-the-purchase", f"{seen} Missing: {names(lacking)}.", "Each payment, once.")
-    if lacking:
-        raise Mistake("not-sent-again", f"{seen} Missing: {names(lacking)}.", "Each payment, once.")
-    if not unique:
+        raise Mistake(
+            "unique-on-the-purchase", f"{seen} Missing: {format_names(missing)}.", "Each payment, once."
+        )
+    if missing:
+        raise Mistake("not-sent-again", f"{seen} Missing: {format_names(missing)}.", "Each payment, once.")
+    if not unique_keys:
         raise Mistake(
             "no-constraint",
-            f"{seen} {f'Twice: {names(more)}. ' if more else ''}`ledger` has no primary key and no unique column.",
+            f"{seen} {f'Twice: {format_names(duplicates)}. ' if duplicates else ''}`ledger` has no primary key "
+            "and no unique column.",
             "A table that refuses a second row with the same key.",
         )
-    if more:
-        raise Mistake("another-key", f"{seen} Twice: {names(more)}.", "Each payment, once.")
-    often = each_time(
-        partial(rows, region), f"select count(*) from ledger where customer = '{TRIAL}' || t.number"
+    if duplicates:
+        raise Mistake("another-key", f"{seen} Twice: {format_names(duplicates)}.", "Each payment, once.")
+    trial_summary = verify_trials(
+        partial(query_writer, region),
+        f"select count(*) from ledger where customer = '{TRIAL_PREFIX}' || t.number",
     )
-    return Passed(f"{seen} {len(broken)} failovers, nothing missing, nothing stored twice. {often}".rstrip())
+    return Passed(
+        f"{seen} {len(failovers)} failovers, nothing missing, nothing stored twice. {trial_summary}".rstrip()
+    )
 
 
-def _unique(region: RegionView) -> list[set[str]]:
-    """The columns of each unique index of the ledger."""
-    found = rows(
+def _ledger_unique_keys(region: RegionView) -> list[set[str]]:
+    """Return the columns of each unique index on `ledger`."""
+    rows = query_writer(
         region,
         """select i.indexrelid::text, a.attname::text from pg_index i
            join pg_attribute a on a.attrelid = i.indrelid and a.attnum = any (i.indkey)
            where i.indrelid = 'ledger'::regclass and i.indisunique""",
     )
     indexes: dict[str, set[str]] = {}
-    for index, column in found:
+    for index, column in rows:
         indexes.setdefault(str(index), set()).add(str(column))
     return list(indexes.values())

@@ -4,29 +4,28 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, writer_of
-from .looks import CLUSTER, Gate, the_gate
+from ..looks import require_cluster, require_writer
+from .looks import CLUSTER, GatePayments, fetch_gate_payments
 
-OUT = re.compile(r"AZ (\S+) is out")
-LONE = "toll-1"
+AZ_OUT_EVENT = re.compile(r"AZ (\S+) is out")
+ONLY_INSTANCE = "toll-1"
 
-
-def _alone(rescue: str) -> str:
-    return f"""
-def rescue():
-    lab.fault("az", zone)
-    {rescue}
-
-alone = watch("alone", plain, rescue)
-"""
-
-
-_BACK = 'lab.fault("az", zone, "undo")\nsettle()\n'
-_ONE_AGAIN = """
+_RESTORE_AZ = 'lab.fault("az", zone, "undo")\nsettle()\n'
+_RESET_TO_ONE_INSTANCE = """
 for name in ("us-west-2a", "us-west-2b", "us-west-2c"):
     lab.fault("az", name, "undo")
 zone = keep_only("toll-1")
 ask("delete from payment where gate = 'alone'")
+"""
+
+
+def _watch_outage_code(rescue_body: str) -> str:
+    return f"""
+def rescue():
+    lab.fault("az", zone)
+    {rescue_body}
+
+alone = watch("alone", plain, rescue)
 """
 
 
@@ -47,22 +46,22 @@ ask("delete from payment where gate = 'alone'")
     ],
     wrong={
         "waited-for-the-az": Wrong(
-            _alone('time.sleep(1)\n    lab.fault("az", zone, "undo")'),
+            _watch_outage_code('time.sleep(1)\n    lab.fault("az", zone, "undo")'),
             "On AWS, you can't bring an AZ back, and nobody knows how long it will be down. Add an instance in another "
             "AZ.",
-            _ONE_AGAIN,
+            _RESET_TO_ONE_INSTANCE,
         ),
         "same-az": Wrong(
-            _alone('add("toll-4", zone)') + _BACK,
+            _watch_outage_code('add("toll-4", zone)') + _RESTORE_AZ,
             "An instance created there has to wait until its AZ is back, and the bridge waits with it. Delete toll-4, "
             "and add it in another AZ.",
-            _ONE_AGAIN,
+            _RESET_TO_ONE_INSTANCE,
         ),
         "still-out": Wrong(
-            _alone('add("toll-4", "us-west-2c")'),
+            _watch_outage_code('add("toll-4", "us-west-2c")'),
             "The bridge is open, but `toll-1` can't run while its AZ is down, so you still have only one instance. "
             "Bring the AZ back.",
-            _ONE_AGAIN,
+            _RESET_TO_ONE_INSTANCE,
         ),
     },
     prediction=Prediction(
@@ -76,42 +75,44 @@ ask("delete from payment where gate = 'alone'")
         "Aurora do?",
     ),
 )
-def check_alone(region: RegionView, _evidence: Evidence) -> Passed:
-    """While the AZ of the only instance was out, one that was made by hand in another AZ took over."""
-    _writer_is_there(region)
-    alone = the_gate(region, "alone")
-    moment, zone = _outage(region, alone)
-    if len(alone.instances) < 2:
-        raise _nobody(region, alone, moment, zone)
-    if not is_back(region, zone, moment):
+def check_manual_recovery(region: RegionView, _evidence: Evidence) -> Passed:
+    """While the only instance's AZ was down, an instance that the learner added in another AZ took over."""
+    _require_writer_az_up(region)
+    gate = fetch_gate_payments(region, "alone")
+    failed_at, zone = _first_outage(region, gate)
+    if len(gate.instances) < 2:
+        raise _no_takeover_mistake(region, gate, failed_at, zone)
+    if not was_az_restored(region, zone, failed_at):
         raise Mistake("still-out", f"{zone} is still down.", "It's back up.")
     return Passed(
-        f"{zone} failed, and {alone.instances[0]} with it. It took {alone.gap:.1f} s before "
-        f"anybody could pay again: at {alone.instances[-1]}, which you had added."
+        f"{zone} failed, and {gate.instances[0]} with it. It took {gate.longest_gap:.1f} s before "
+        f"anybody could pay again: at {gate.instances[-1]}, which you had added."
     )
 
 
-def outages(region: RegionView) -> list[tuple[datetime, str]]:
-    """When which AZ was taken away, oldest first."""
+def az_outages(region: RegionView) -> list[tuple[datetime, str]]:
+    """Return (start time, AZ) for each AZ outage, oldest first."""
     return [
-        (event["Date"], told[1]) for event in region.events(CLUSTER) if (told := OUT.match(event["Message"]))
+        (event["Date"], match[1])
+        for event in region.events(CLUSTER)
+        if (match := AZ_OUT_EVENT.match(event["Message"]))
     ]
 
 
-def is_back(region: RegionView, zone: str, since: datetime, until: datetime | None = None) -> bool:
-    """Whether an AZ came back after a moment (and before another)."""
+def was_az_restored(region: RegionView, zone: str, since: datetime, until: datetime | None = None) -> bool:
+    """Return whether the AZ came back after `since`, and no later than `until` if given."""
     return any(
         event["Message"] == f"AZ {zone} is back." and since < event["Date"] <= (until or event["Date"])
         for event in region.events(CLUSTER)
     )
 
 
-def _writer_is_there(region: RegionView) -> None:
-    """Nobody answers while the AZ of the writer is out, and nobody else can take over."""
-    writer = writer_of(cluster_of(region, CLUSTER))
+def _require_writer_az_up(region: RegionView) -> None:
+    """Raise Mistake if the writer's AZ is down: no other instance can take over, so no query would be answered."""
+    writer = require_writer(require_cluster(region, CLUSTER))
     zone = region.instances(CLUSTER)[writer]["AvailabilityZone"]
-    moments = [moment for moment, name in outages(region) if name == zone]
-    if moments and not is_back(region, zone, moments[-1]):
+    outage_times = [failed_at for failed_at, name in az_outages(region) if name == zone]
+    if outage_times and not was_az_restored(region, zone, outage_times[-1]):
         raise Mistake(
             "nobody-there",
             f"The writer is {writer}, in {zone}, which is down.",
@@ -121,21 +122,21 @@ def _writer_is_there(region: RegionView) -> None:
         )
 
 
-def _outage(region: RegionView, gate: Gate) -> tuple[datetime, str]:
-    """The AZ that failed while a gate was open; also where nobody could pay any more afterwards."""
-    found = [item for item in outages(region) if item[0] >= gate.at[0]]
-    if not found:
+def _first_outage(region: RegionView, gate: GatePayments) -> tuple[datetime, str]:
+    """Return (start time, AZ) of the first outage since the gate's first payment, even if no payment followed it."""
+    outages = [outage for outage in az_outages(region) if outage[0] >= gate.times[0]]
+    if not outages:
         raise Mistake(
             "no-outage",
             f"No AZ has failed since the first car paid at the gate `{gate.name}`.",
             "An AZ that fails while cars are paying.",
             "Put `lab.fault` inside the function that `watch` calls.",
         )
-    return found[0]
+    return outages[0]
 
 
-def _nobody(region: RegionView, gate: Gate, moment: datetime, zone: str) -> Mistake:
-    """Why the gate stayed with its only instance."""
+def _no_takeover_mistake(region: RegionView, gate: GatePayments, failed_at: datetime, zone: str) -> Mistake:
+    """Return the Mistake that explains why a single instance took all of the gate's payments."""
     writer = region.instances(CLUSTER).get(gate.instances[0])
     if writer and writer["AvailabilityZone"] != zone:
         return Mistake(
@@ -145,18 +146,18 @@ def _nobody(region: RegionView, gate: Gate, moment: datetime, zone: str) -> Mist
             f'Is it left from an earlier try? If {zone} is still down, run `lab.fault("az", "{zone}", "undo")`. Then '
             'start over with `zone = keep_only("toll-1")`.',
         )
-    made = [
-        item
-        for name, item in region.instances(CLUSTER).items()
-        if name != LONE and item["AvailabilityZone"] == zone
+    added_in_zone = [
+        instance
+        for name, instance in region.instances(CLUSTER).items()
+        if name != ONLY_INSTANCE and instance["AvailabilityZone"] == zone
     ]
-    if made:
+    if added_in_zone:
         return Mistake(
             "same-az",
-            f"`{made[0]['DBInstanceIdentifier']}` is in {zone}, the AZ that was down.",
+            f"`{added_in_zone[0]['DBInstanceIdentifier']}` is in {zone}, the AZ that was down.",
             "An instance in an AZ that's up.",
         )
-    if is_back(region, zone, moment, gate.at[-1]):
+    if was_az_restored(region, zone, failed_at, gate.times[-1]):
         return Mistake(
             "waited-for-the-az",
             f"{gate.instances[0]} took all the payments: they only resumed when {zone} was back.",

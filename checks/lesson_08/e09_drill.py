@@ -1,14 +1,23 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import DRILL, cluster_of, running_writer, through_the_drill
+from ..looks import DRILL_DATABASE, require_available_writer, require_cluster, verify_drill
 from .looks import CLUSTER
 
-FIRST_LINE = "%%drill toll cut crash"
+DRILL_MAGIC_LINE = "%%drill toll cut crash"
+
+_PLAIN_COLUMNS = "number int, cents int"
+_KEYED_COLUMNS = "number int primary key, cents int"
+_INSERT = "insert into payment values (%s, 250)"
+_SLEEP_BEFORE_RETRY = "time.sleep(0.1)"
+_RETRY_ONCE = """time.sleep(5)  # by then, there's a writer again
+            with psycopg.connect(URL, autocommit=True) as session:
+                session.execute("insert into payment values (%s, 250) on conflict do nothing", [number])
+            return"""
 
 
-def _program(table: str, insert: str, on_error: str) -> str:
-    return f"""{FIRST_LINE}
+def _program_code(columns: str, insert: str, on_error: str) -> str:
+    return f"""{DRILL_MAGIC_LINE}
 import itertools
 import os
 import time
@@ -29,21 +38,11 @@ def pay(number):
 
 
 with psycopg.connect(URL, autocommit=True) as session:
-    session.execute("create table if not exists payment ({table})")
+    session.execute("create table if not exists payment ({columns})")
 for number in itertools.count(1):
     pay(number)
     time.sleep(0.02)
 """
-
-
-_PLAIN = "number int, cents int"
-_KEYED = "number int primary key, cents int"
-_INSERT = "insert into payment values (%s, 250)"
-_AGAIN = "time.sleep(0.1)"
-_ONCE_MORE = """time.sleep(5)  # by then, there's a writer again
-            with psycopg.connect(URL, autocommit=True) as session:
-                session.execute("insert into payment values (%s, 250) on conflict do nothing", [number])
-            return"""
 
 
 @exercise(
@@ -67,27 +66,31 @@ _ONCE_MORE = """time.sleep(5)  # by then, there's a writer again
     ],
     wrong={
         "stopped": Wrong(
-            _program(_KEYED, f"{_INSERT} on conflict do nothing", "raise"),
+            _program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", "raise"),
             "After an error, the program has to connect again and send the same payment again, until there's no error. "
             "Once isn't enough: for a while, there's no writer.",
         ),
         "twice": Wrong(
-            _program(_PLAIN, _INSERT, _AGAIN),
+            _program_code(_PLAIN_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
             "This payment had been stored when the writer crashed, but the answer got lost, so the program sent it "
             "again. Make `number` the primary key, and add `on conflict do nothing` to the `insert`.",
         ),
         "missing": Wrong(
-            _program(_KEYED, f"{_INSERT} on conflict do nothing", f"{_AGAIN}\n            return"),
+            _program_code(
+                _KEYED_COLUMNS,
+                f"{_INSERT} on conflict do nothing",
+                f"{_SLEEP_BEFORE_RETRY}\n            return",
+            ),
             "After an error, the program went on to the next payment. Nobody knows whether this one was stored, so it "
             "has to be sent again.",
         ),
         "refused": Wrong(
-            _program(_KEYED, _INSERT, _AGAIN),
+            _program_code(_KEYED_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
             "The table refused a payment that it already had, which is right. But to the program, that's an error: "
             "add `on conflict do nothing` to the `insert`.",
         ),
         "not-each-time": Wrong(
-            _program(_KEYED, f"{_INSERT} on conflict do nothing", _ONCE_MORE),
+            _program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", _RETRY_ONCE),
             "After an error, the next try can fail, too. Keep sending the payment until there's no error.",
         ),
     },
@@ -109,16 +112,20 @@ _ONCE_MORE = """time.sleep(5)  # by then, there's a writer again
     ),
 )
 def check_drill(region: RegionView, _evidence: Evidence) -> Passed:
-    """Through a crash that lost an answer, and connections that broke anywhere, each payment was stored once."""
+    """Each payment was stored exactly once, despite a crash that lost a reply and randomly broken connections."""
     try:
-        return through_the_drill(region, FIRST_LINE, "payment")
+        return verify_drill(region, DRILL_MAGIC_LINE, "payment")
     except Mistake as mistake:
-        # What has come as far as the failover does try again.
-        if mistake.name == "stopped" and "failover" in mistake.seen and _has_key(region):
+        # A program that got as far as the failover does retry, so it must have stopped at a duplicate key.
+        if mistake.name == "stopped" and "failover" in mistake.seen and _has_unique_key(region):
             raise Mistake("refused", mistake.seen, mistake.expected) from None
         raise
 
 
-def _has_key(region: RegionView) -> bool:
+def _has_unique_key(region: RegionView) -> bool:
     query = "select count(*) from pg_index where indrelid = to_regclass('payment') and indisunique"
-    return bool(region.sql(running_writer(region, cluster_of(region, CLUSTER)), query, database=DRILL)[0][0])
+    return bool(
+        region.sql(
+            require_available_writer(region, require_cluster(region, CLUSTER)), query, database=DRILL_DATABASE
+        )[0][0]
+    )

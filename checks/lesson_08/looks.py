@@ -1,3 +1,5 @@
+"""Shared by the checks of lesson 08: failovers from the event log, and the payments at each gate."""
+
 import re
 from dataclasses import dataclass
 from datetime import datetime
@@ -6,79 +8,82 @@ from itertools import pairwise
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import RegionView, Row, SqlError
 
-from ..looks import cluster_of, writer_of
+from ..looks import require_cluster, require_writer
 
 CELL_SECONDS = 120  # a drill takes long on a busy machine
 
 CLUSTER = "toll"
 DATABASE = "toll"
-STARTED = re.compile(r"Started (same|cross) AZ failover to DB instance: (.+)\.")
-COMPLETED = re.compile(r"Completed failover to DB instance: (.+)\.")
+FAILOVER_STARTED = re.compile(r"Started (same|cross) AZ failover to DB instance: (.+)\.")
+FAILOVER_COMPLETED = re.compile(r"Completed failover to DB instance: (.+)\.")
 
 
 @dataclass(frozen=True, slots=True)
 class Failover:
-    """One failover of the cluster, as its event log tells it."""
+    """A completed failover, from the cluster's event log."""
 
-    started: datetime
-    completed: datetime
+    started_at: datetime
+    completed_at: datetime
     same_az: bool
-    to: str
+    new_writer: str
 
 
 @dataclass(frozen=True, slots=True)
-class Gate:
+class GatePayments:
     """The payments of one gate, oldest first: when each was taken, and by which instance."""
 
     name: str
-    at: tuple[datetime, ...]
+    times: tuple[datetime, ...]
     taken_by: tuple[str, ...]
 
     @property
     def instances(self) -> list[str]:
-        """Who has taken payments, in order."""
+        """The instances that took payments, in order of their first one."""
         return list(dict.fromkeys(self.taken_by))
 
     @property
-    def gap(self) -> float:
+    def longest_gap(self) -> float:
         """The longest time between two payments, in seconds."""
-        return max(((after - at).total_seconds() for at, after in pairwise(self.at)), default=0.0)
+        return max(((after - at).total_seconds() for at, after in pairwise(self.times)), default=0.0)
 
     @property
-    def most(self) -> float:
-        """The longest that this gap can have been for the client, in seconds.
+    def max_client_gap(self) -> float:
+        """An upper bound for the longest gap as the client saw it, in seconds.
 
-        A row tells when its statement ran, and the client was told later: when the commit had its quorum. But it sent
-        the next payment only after that. Of the last payment before the gap, it may never have been told.
+        A row records when its statement ran. The client got its reply later, when the commit reached a quorum, and
+        only then sent the next payment. The reply to the last payment before the gap may never have arrived. The
+        bound therefore includes the intervals before and after the gap.
         """
-        spans = [(after - at).total_seconds() for at, after in pairwise(self.at)]
-        if not spans:
+        intervals = [(after - at).total_seconds() for at, after in pairwise(self.times)]
+        if not intervals:
             return 0.0
-        longest = spans.index(max(spans))
-        return sum(spans[max(0, longest - 1) : longest + 2])
+        longest_index = intervals.index(max(intervals))
+        return sum(intervals[max(0, longest_index - 1) : longest_index + 2])
 
-    def held(self, moment: datetime) -> bool:
-        """Whether the gate was open at a moment."""
-        return self.at[0] <= moment <= self.at[-1]
+    def was_open_at(self, when: datetime) -> bool:
+        """Return whether `when` lies between the first payment and the last."""
+        return self.times[0] <= when <= self.times[-1]
 
 
-def failovers(region: RegionView) -> list[Failover]:
-    """All failovers that came to their end, oldest first."""
-    found: list[Failover] = []
-    begun: tuple[datetime, bool] | None = None
+def completed_failovers(region: RegionView) -> list[Failover]:
+    """Return the cluster's completed failovers, oldest first."""
+    failovers: list[Failover] = []
+    start: tuple[datetime, bool] | None = None
     for event in region.events(CLUSTER):
-        if told := STARTED.fullmatch(event["Message"]):
-            begun = (event["Date"], told[1] == "same")
-        elif (told := COMPLETED.fullmatch(event["Message"])) and begun is not None:
-            found.append(Failover(begun[0], event["Date"], begun[1], told[1]))
-            begun = None
-    return found
+        if match := FAILOVER_STARTED.fullmatch(event["Message"]):
+            start = (event["Date"], match[1] == "same")
+        elif (match := FAILOVER_COMPLETED.fullmatch(event["Message"])) and start is not None:
+            failovers.append(Failover(start[0], event["Date"], start[1], match[1]))
+            start = None
+    return failovers
 
 
-def rows(region: RegionView, query: str, *values: object) -> list[Row]:
-    """Rows of the lesson's tables, as the writer shows them. Mistake where there is no such table."""
+def query_writer(region: RegionView, query: str, *parameters: object) -> list[Row]:
+    """Run a query on the writer and return its rows. Raise Mistake if the table is missing or the query fails."""
     try:
-        return region.sql(writer_of(cluster_of(region, CLUSTER)), query, *values, database=DATABASE)
+        return region.sql(
+            require_writer(require_cluster(region, CLUSTER)), query, *parameters, database=DATABASE
+        )
     except SqlError as error:
         if error.sqlstate == "42P01":
             raise Mistake(
@@ -95,30 +100,30 @@ def rows(region: RegionView, query: str, *values: object) -> list[Row]:
         ) from error
 
 
-def the_gate(region: RegionView, name: str) -> Gate:
-    """A gate that was watched. Mistake where nobody has paid there."""
-    found = rows(
+def fetch_gate_payments(region: RegionView, name: str) -> GatePayments:
+    """Return the payments that `watch` made at a gate. Raise Mistake if there are none."""
+    rows = query_writer(
         region,
         "select extract(epoch from at)::float8, taken_by from payment where gate = %s order by at",
         name,
     )
-    if not found:
+    if not rows:
         raise Mistake(
             "no-payments",
             f"Nobody has paid at the gate `{name}`.",
             f"Payments at the gate `{name}`, recorded by `watch`.",
             "Print what `watch` returned: it counts the errors that the gate saw.",
         )
-    moments = [datetime.fromtimestamp(float(at)).astimezone() for at, _ in found]
-    return Gate(name, tuple(moments), tuple(str(by) for _, by in found))
+    times = [datetime.fromtimestamp(float(at)).astimezone() for at, _ in rows]
+    return GatePayments(name, tuple(times), tuple(str(taken_by) for _, taken_by in rows))
 
 
-def failed_over(gate: Gate) -> Gate:
-    """The same; Mistake where one instance has taken all its payments."""
+def require_failover(gate: GatePayments) -> GatePayments:
+    """Return `gate` unchanged. Raise Mistake if a single instance took all its payments."""
     if len(gate.instances) < 2:
         raise Mistake(
             "one-instance",
-            f"{gate.instances[0]} took all {len(gate.at)} payments at the gate `{gate.name}`.",
+            f"{gate.instances[0]} took all {len(gate.times)} payments at the gate `{gate.name}`.",
             "A failover while cars are paying.",
         )
     return gate

@@ -2,13 +2,13 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.usage import MIN_BILLED_HOURS
 
-from ..looks import IN_MINUTES, cluster_of, number, writer_of
-from .looks import CLUSTER, RIGHT, near, stands_for
+from ..looks import MINUTES_UNIT, read_number, require_cluster, require_writer
+from .looks import CLUSTER, CORRECT, classify_amount, is_close
 
-SIZE = "db.r6g.xlarge"
+INSTANCE_CLASS = "db.r6g.xlarge"
 
-_ADD = 'add("parcels-3", size="db.r6g.xlarge")\n'
-_REMOVE = 'remove("parcels-3")\n'
+_ADD_INSTANCE = 'add("parcels-3", size="db.r6g.xlarge")\n'
+_REMOVE_INSTANCE = 'remove("parcels-3")\n'
 
 
 @exercise(
@@ -25,17 +25,17 @@ _REMOVE = 'remove("parcels-3")\n'
             "That's what the rule says. Now see it happen: add one of this class, remove it, and read the bill.",
         ),
         "still-there": Wrong(
-            _ADD + 'minutes = 60 * hours("db.r6g.xlarge")\n',
+            _ADD_INSTANCE + 'minutes = 60 * hours("db.r6g.xlarge")\n',
             "Every minute is billed until it's gone, and only then is the total known. `remove` deletes it, and waits.",
-            _REMOVE,
+            _REMOVE_INSTANCE,
         ),
         "its-life": Wrong(
-            _ADD + _REMOVE + "minutes = 2\n",
+            _ADD_INSTANCE + _REMOVE_INSTANCE + "minutes = 2\n",
             "The bill has more than that. Is this how long it existed, or the time of another class? Read the line of "
             'this one: `60 * hours("db.r6g.xlarge")`.',
         ),
         "in-hours": Wrong(
-            _ADD + _REMOVE + 'minutes = hours("db.r6g.xlarge")\n',
+            _ADD_INSTANCE + _REMOVE_INSTANCE + 'minutes = hours("db.r6g.xlarge")\n',
             "The bill counts hours, and the question asks for minutes. Multiply by 60.",
         ),
     },
@@ -48,39 +48,47 @@ _REMOVE = 'remove("parcels-3")\n'
         ask="What do your tests create and delete, and how often?",
     ),
 )
-def check_short(region: RegionView, evidence: Evidence) -> Passed:
-    """Instances of the larger class were there, are gone, and the bill was read."""
-    writer_of(cluster_of(region, CLUSTER))
+def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that an xlarge instance was created and deleted, and that `minutes` is its billed time."""
+    require_writer(require_cluster(region, CLUSTER))
     metered = region.metered_usage(CLUSTER)
     spans = [
         span
         for instance in (metered.usage.instances if metered else ())
         for span in instance.spans
-        if span.size == SIZE
+        if span.size == INSTANCE_CLASS
     ]
     if not spans:
         raise Mistake(
             "never-there" if evidence.get("minutes") == 60 * MIN_BILLED_HOURS else "not-begun",
-            f"The cluster has never had an instance of class {SIZE}.",
-            f"One that existed and has been deleted. Its class is {SIZE}.",
-            f'Add one, and name its class: `add("parcels-3", size="{SIZE}")`. Then remove it, and read the bill.',
+            f"The cluster has never had an instance of class {INSTANCE_CLASS}.",
+            f"One that existed and has been deleted. Its class is {INSTANCE_CLASS}.",
+            f'Add one, and name its class: `add("parcels-3", size="{INSTANCE_CLASS}")`. Then remove it, and '
+            "read the bill.",
         )
     if any(span.end is None for span in spans):
-        raise Mistake("still-there", f"An instance of class {SIZE} still exists.", "It's deleted.")
+        raise Mistake("still-there", f"An instance of class {INSTANCE_CLASS} still exists.", "It's deleted.")
     assert metered is not None
-    told = number(evidence, "minutes", IN_MINUTES)
-    right = float(60 * sum(span.billed_hours(metered.start, metered.end) for span in spans))
-    lived = float(60 * sum((span.end or metered.end) - span.start for span in spans))
-    each = "" if len(spans) == 1 else f" It was started {len(spans)} times; each counts for at least 10."
-    found = stands_for(told, right, {"in-hours": right / 60})
-    if found != RIGHT and not near(told, right, 0.02):
-        seen, expected = f"`minutes` is {told:.4g}.{each}", "All minutes billed for this class."
-        if found == "in-hours":
-            raise Mistake(found, seen, expected)
-        if 0 < told < float(60 * MIN_BILLED_HOURS):
+    minutes = read_number(evidence, "minutes", MINUTES_UNIT)
+    billed_minutes = float(60 * sum(span.billed_hours(metered.start, metered.end) for span in spans))
+    lifetime_minutes = float(60 * sum((span.end or metered.end) - span.start for span in spans))
+    restart_note = (
+        "" if len(spans) == 1 else f" It was started {len(spans)} times; each counts for at least 10."
+    )
+    outcome = classify_amount(minutes, billed_minutes, {"in-hours": billed_minutes / 60})
+    if outcome != CORRECT and not is_close(minutes, billed_minutes, 0.02):
+        seen, expected = f"`minutes` is {minutes:.4g}.{restart_note}", "All minutes billed for this class."
+        if outcome == "in-hours":
+            raise Mistake(outcome, seen, expected)
+        if 0 < minutes < float(60 * MIN_BILLED_HOURS):
             raise Mistake("its-life", seen, expected)
         raise Mistake(
-            "other-minutes", seen, expected, f'Read the bill now that it\'s gone: `60 * hours("{SIZE}")`.'
+            "other-minutes",
+            seen,
+            expected,
+            f'Read the bill now that it\'s gone: `60 * hours("{INSTANCE_CLASS}")`.',
         )
-    there = f"{lived:.1f}" if lived >= 0.1 else "less than 0.1"
-    return Passed(f"It existed for {there} lab minutes, and {right:.1f} are billed.{each}")
+    lifetime_text = f"{lifetime_minutes:.1f}" if lifetime_minutes >= 0.1 else "less than 0.1"
+    return Passed(
+        f"It existed for {lifetime_text} lab minutes, and {billed_minutes:.1f} are billed.{restart_note}"
+    )

@@ -1,19 +1,19 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import numbers
-from .looks import PAIR, advising, indexes, rebuilt, too_small
+from ..looks import read_numbers
+from .looks import IO_KINDS, add_advice, is_table_rebuilt, parcel_indexes, too_small_mistake
 
-ADDRESS, NOTE = "(address", "(note"
-"""What follows the method in the definition of an index."""
-LEAST_WRITES = 20
-"""300 new parcels have 120 KB, which is 30 units of log."""
-MANY_READS = 100
-"""With the index on the note, nearly every new row needs a page of its own."""
+ON_ADDRESS, ON_NOTE = "(address", "(note"
+"""The start of the column list in an index definition."""
+MIN_WRITES = 20
+"""300 new parcels have 120 KB, which is 30 billed log writes."""
+MIN_READS_WITH_INDEX = 100
+"""With the index on the note, nearly every new row reads another index page."""
 
-_WITH = "with_it = billed(*arrivals())\n"
-_WITHOUT = "without = billed(*arrivals())\n"
-_ALL_BACK = (
+_MEASURE_WITH = "with_it = billed(*arrivals())\n"
+_MEASURE_WITHOUT = "without = billed(*arrivals())\n"
+_RECREATE_INDEXES = (
     'billed("create index if not exists parcel_address on parcel (address)",\n'
     '       "create index if not exists parcel_note on parcel (note)")\n'
 )
@@ -33,39 +33,41 @@ _ALL_BACK = (
     ],
     wrong={
         "still-there": Wrong(
-            _WITH + _WITHOUT,
+            _MEASURE_WITH + _MEASURE_WITHOUT,
             "The unused index is still there. Find the one with `idx_scan` 0, drop it, and then measure `without`. "
             "(An index that you've just created again starts at 0, too. Run `billed(*WORKDAY)` first.)",
         ),
         "the-wrong-one": Wrong(
-            _WITH + 'billed("drop index parcel_address")\n' + _WITHOUT,
+            _MEASURE_WITH + 'billed("drop index parcel_address")\n' + _MEASURE_WITHOUT,
             "Every question at the counter needs this one. Create it again, and drop the other one, which nobody has "
             "ever used: the one on the note.",
-            _ALL_BACK,
+            _RECREATE_INDEXES,
         ),
         "all-gone": Wrong(
-            _WITH + 'billed("drop index parcel_address", "drop index parcel_note")\n' + _WITHOUT,
+            _MEASURE_WITH
+            + 'billed("drop index parcel_address", "drop index parcel_note")\n'
+            + _MEASURE_WITHOUT,
             "Without an index on the address, every question at the counter reads the whole table again. Create it "
             'again: `billed("create index parcel_address on parcel (address)")`.',
-            _ALL_BACK,
+            _RECREATE_INDEXES,
         ),
         "dropped-first": Wrong(
-            'billed("drop index parcel_note")\n' + _WITH + _WITHOUT,
+            'billed("drop index parcel_note")\n' + _MEASURE_WITH + _MEASURE_WITHOUT,
             "Was the index already gone when you measured `with_it`, as it is when you run the cell a second time? "
             "Create it again with `billed(EXTRA)`, measure, then drop it.",
-            _ALL_BACK,
+            _RECREATE_INDEXES,
         ),
         "measured-too-early": Wrong(
-            _WITH + _WITHOUT + 'billed("drop index parcel_note")\n',
+            _MEASURE_WITH + _MEASURE_WITHOUT + 'billed("drop index parcel_note")\n',
             "Did the index still exist when you measured `without`? It's gone now, so measure again: "
             "`without = billed(*arrivals())`.",
-            _ALL_BACK,
+            _RECREATE_INDEXES,
         ),
         "not-the-arrivals": Wrong(
             'with_it = billed(ASK)\nbilled("drop index parcel_note")\nwithout = billed(ASK)\n',
             "300 new parcels write more log than that. Did you measure something else? Create the index again with "
             "`billed(EXTRA)`, and measure `billed(*arrivals())` before and after you drop it.",
-            _ALL_BACK,
+            _RECREATE_INDEXES,
         ),
     },
     variables=("with_it", "without"),
@@ -80,27 +82,28 @@ _ALL_BACK = (
         "query uses this index. What does it cost?",
     ),
 )
-def check_index(region: RegionView, evidence: Evidence) -> Passed:
-    """The index on the note is gone, the others are there, and the inserts were measured with and without it."""
-    there = indexes(region)
-    kept = {
-        what: any(
-            on.partition("(")[1] and f"({on.partition('(')[2]}".startswith(what) for on in there.values()
+def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that only the index on the note was dropped, and that the inserts were measured with and without it."""
+    definitions = parcel_indexes(region)
+    has_index = {
+        prefix: any(
+            definition.partition("(")[1] and f"({definition.partition('(')[2]}".startswith(prefix)
+            for definition in definitions.values()
         )
-        for what in (ADDRESS, NOTE, "(id")
+        for prefix in (ON_ADDRESS, ON_NOTE, "(id")
     }
-    seen = f"Indexes of `parcel`: {', '.join(sorted(there)) or 'none'}."
+    seen = f"Indexes of `parcel`: {', '.join(sorted(definitions)) or 'none'}."
     expected = "All except the one that nobody has used."
-    if small := rebuilt(region):
-        kept = {ADDRESS: True, NOTE: False, "(id": True}
-    if not kept[ADDRESS] and not kept[NOTE]:
+    if is_rebuilt := is_table_rebuilt(region):
+        has_index = {ON_ADDRESS: True, ON_NOTE: False, "(id": True}
+    if not has_index[ON_ADDRESS] and not has_index[ON_NOTE]:
         raise Mistake("all-gone", seen, expected)
-    if not kept[ADDRESS]:
+    if not has_index[ON_ADDRESS]:
         raise Mistake("the-wrong-one", seen, expected)
-    if kept[NOTE]:
-        _measured(evidence, "with_it")  # Else nobody has begun.
+    if has_index[ON_NOTE]:
+        _read_io_counts(evidence, "with_it")  # Raises if the learner hasn't started yet.
         raise Mistake("still-there", seen, expected)
-    if not kept["(id"]:
+    if not has_index["(id"]:
         raise Mistake(
             "no-key",
             seen,
@@ -108,27 +111,32 @@ def check_index(region: RegionView, evidence: Evidence) -> Passed:
             "The primary key keeps the same parcel from being stored twice. Bring it back: `alter table parcel add "
             "primary key (id)`.",
         )
-    costly, cheap = _measured(evidence, "with_it"), _measured(evidence, "without")
-    for name, (reads, writes) in (("with_it", costly), ("without", cheap)):
-        if writes < LEAST_WRITES:
+    with_index, without_index = _read_io_counts(evidence, "with_it"), _read_io_counts(evidence, "without")
+    for name, (reads, writes) in (("with_it", with_index), ("without", without_index)):
+        if writes < MIN_WRITES:
             seen = f"`{name}` has {reads:g} page reads and {writes:g} log writes."
-            raise too_small(seen) if small else Mistake("not-the-arrivals", seen, "What `arrivals()` costs.")
-    if costly[0] - cheap[0] < 20 or cheap[0] > costly[0] / 3:
-        seen = f"Page reads in `with_it`: {costly[0]:g}, in `without`: {cheap[0]:g}."
+            raise (
+                too_small_mistake(seen)
+                if is_rebuilt
+                else Mistake("not-the-arrivals", seen, "What `arrivals()` costs.")
+            )
+    if with_index[0] - without_index[0] < 20 or without_index[0] > with_index[0] / 3:
+        seen = f"Page reads in `with_it`: {with_index[0]:g}, in `without`: {without_index[0]:g}."
         expected = "Many with the index, and few without it."
-        if small:
-            raise too_small(seen)
-        if costly[0] >= MANY_READS:
+        if is_rebuilt:
+            raise too_small_mistake(seen)
+        if with_index[0] >= MIN_READS_WITH_INDEX:
             raise Mistake("measured-too-early", seen, expected)
-        if cheap[0] >= MANY_READS:
+        if without_index[0] >= MIN_READS_WITH_INDEX:
             raise Mistake("swapped", seen, expected, "Are the two variables the wrong way around?")
         raise Mistake("dropped-first", seen, expected)
     return Passed(
-        f"300 new rows: {costly[0]:g} page reads and {costly[1]:g} log writes with the index, {cheap[0]:g} and "
-        f"{cheap[1]:g} without it."
+        f"300 new rows: {with_index[0]:g} page reads and {with_index[1]:g} log writes with the index, "
+        f"{without_index[0]:g} and {without_index[1]:g} without it."
     )
 
 
-def _measured(evidence: Evidence, name: str) -> list[float]:
-    with advising(f"Keep both numbers that `billed` returns: `{name} = billed(*arrivals())`."):
-        return numbers(evidence, name, PAIR)
+def _read_io_counts(evidence: Evidence, name: str) -> list[float]:
+    """Return the page reads and log writes that a notebook variable holds."""
+    with add_advice(f"Keep both numbers that `billed` returns: `{name} = billed(*arrivals())`."):
+        return read_numbers(evidence, name, IO_KINDS)

@@ -1,15 +1,15 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import SMALL_BYTES, rows
+from .looks import SMALL_TABLE_BYTES, query_writer
 
 UNDELIVERED = 5000
-"""Of those that are loaded."""
+"""The number of undelivered parcels in the initial load."""
 COLUMNS = ("id", "address", "delivered", "note")
 
 _DELETE = 'billed("delete from parcel where delivered")\n'
 _RELOAD = "billed(*LOAD)\n"
-_UNDELIVERED = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 40000, false, repeat(md5(n::text), 12)
+_REINSERT = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 40000, false, repeat(md5(n::text), 12)
     from generate_series(10, 50000, 10) n on conflict do nothing''')
 """
 
@@ -63,7 +63,7 @@ _UNDELIVERED = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 4
             'billed("delete from parcel where not delivered")\n',
             "Parcels that haven't been delivered yet are missing. Load them again with `billed(*LOAD)`, and keep "
             "every row `where not delivered`.",
-            _UNDELIVERED,
+            _REINSERT,
         ),
         "old-table-kept": Wrong(
             'billed("create table kept as select * from parcel where not delivered",\n'
@@ -84,40 +84,40 @@ _UNDELIVERED = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 4
         "by the GB. When does the storage bill go down?",
     ),
 )
-def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table is small and has all that was not delivered, and no large one is left beside it."""
+def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that `parcel` is small and has all undelivered parcels, and that no large table remains."""
     query = """
         select count(*) filter (where delivered), count(*) filter (where not delivered and id <= 50000),
                pg_total_relation_size('parcel'), pg_relation_filenode('parcel') <> 'parcel'::regclass::oid,
                (select coalesce(max(vacuum_count), 0) from pg_stat_user_tables where relname = 'parcel')
         from parcel
     """
-    if rows(region, "select to_regclass('parcel')") == [(None,)]:
+    if query_writer(region, "select to_regclass('parcel')") == [(None,)]:
         raise Mistake(
             "no-table", "There is no table `parcel`.", "A small one, with every undelivered parcel."
         )
-    there = rows(region, "select attname::text from pg_attribute where attrelid = 'parcel'::regclass")
-    if lost := [name for name in COLUMNS if (name,) not in there]:
+    columns = query_writer(
+        region, "select attname::text from pg_attribute where attrelid = 'parcel'::regclass"
+    )
+    if missing_columns := [name for name in COLUMNS if (name,) not in columns]:
         raise Mistake(
             "lost-columns",
-            f"`parcel` has no column `{lost[0]}`.",
+            f"`parcel` has no column `{missing_columns[0]}`.",
             "Every undelivered parcel, with all of its columns.",
             "Load the parcels again with `billed(*LOAD)`, and copy them with `select *`.",
         )
-    ((delivered, kept, size, rewritten, vacuums),) = rows(region, query)
+    ((delivered, undelivered, size, rewritten, vacuums),) = query_writer(region, query)
     seen = (
-        f"`parcel` has {kept} of the {UNDELIVERED} original parcels that must stay, {delivered} delivered ones, and "
-        f"takes {size / 1e6:.1f} MB."
+        f"`parcel` has {undelivered} of the {UNDELIVERED} original parcels that must stay, {delivered} delivered "
+        f"ones, and takes {size / 1e6:.1f} MB."
     )
-    expected = (
-        f"The {UNDELIVERED} undelivered ones, any that came later, and less than {SMALL_BYTES / 1e6:g} MB."
-    )
-    if kept < UNDELIVERED:
+    expected = f"The {UNDELIVERED} undelivered ones, any that came later, and less than {SMALL_TABLE_BYTES / 1e6:g} MB."
+    if undelivered < UNDELIVERED:
         raise Mistake("lost-parcels", seen, expected)
-    if kept > UNDELIVERED:
+    if undelivered > UNDELIVERED:
         raise Mistake(
             "copied-twice",
-            f"`parcel` has {kept} rows for the {UNDELIVERED} original parcels that must stay.",
+            f"`parcel` has {undelivered} rows for the {UNDELIVERED} original parcels that must stay.",
             "Each of them once.",
             "Were they copied twice? Copy them once more, with `select distinct *`, and replace `parcel` with that.",
         )
@@ -128,29 +128,31 @@ def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
             expected,
             "Delete the delivered ones, or leave them out of the new table.",
         )
-    if size > SMALL_BYTES and (copy := _copy(region)):
+    if size > SMALL_TABLE_BYTES and (copy := _find_small_copy(region)):
         raise Mistake("only-copied", f"{seen} The small table `{copy}` has the same columns.", expected)
-    if size > SMALL_BYTES and rewritten:
+    if size > SMALL_TABLE_BYTES and rewritten:
         raise Mistake("rewritten-too-early", seen, expected)
-    if size > SMALL_BYTES:
-        # The load has vacuumed once.
+    if size > SMALL_TABLE_BYTES:
+        # The initial load runs one VACUUM itself.
         raise Mistake("only-vacuumed" if vacuums > 1 else "only-deleted", seen, expected)
-    others = "select relname::text, pg_total_relation_size(relid) from pg_stat_user_tables order by 2 desc"
-    for name, taken in rows(region, others):
-        if taken > SMALL_BYTES:
+    sizes_query = (
+        "select relname::text, pg_total_relation_size(relid) from pg_stat_user_tables order by 2 desc"
+    )
+    for name, table_bytes in query_writer(region, sizes_query):
+        if table_bytes > SMALL_TABLE_BYTES:
             raise Mistake(
                 "old-table-kept",
-                f"The table `{name}` still takes {taken / 1e6:.1f} MB.",
+                f"The table `{name}` still takes {table_bytes / 1e6:.1f} MB.",
                 "The space is free again.",
             )
     return Passed(seen)
 
 
-def _copy(region: RegionView) -> str:
-    """A small table beside `parcel` that has rows, and all of its columns. Empty if there is none."""
+def _find_small_copy(region: RegionView) -> str:
+    """Return the name of another small, non-empty table with all columns of `parcel`, or ''."""
     query = f"""
         select relname::text from pg_stat_user_tables
-        where relname <> 'parcel' and pg_relation_size(relid) between 1 and {SMALL_BYTES}
+        where relname <> 'parcel' and pg_relation_size(relid) between 1 and {SMALL_TABLE_BYTES}
           and (select count(*) from pg_attribute where attrelid = relid and attname in {COLUMNS}) = {len(COLUMNS)}
     """
-    return next((str(name) for (name,) in rows(region, query)), "")
+    return next((str(name) for (name,) in query_writer(region, query)), "")

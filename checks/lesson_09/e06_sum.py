@@ -3,15 +3,25 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import bill
 from aurora_lab.models.price_book import price_book
 
-from ..looks import amounts, cluster_of, writer_of
-from .looks import CLUSTER, MILLION, MONTH, RIGHT, advising, dollars, io_price, price, stands_for
+from ..looks import read_number_dict, require_cluster, require_writer
+from .looks import (
+    CLUSTER,
+    CORRECT,
+    MILLION,
+    MONTH_HOURS,
+    add_advice,
+    classify_amount,
+    format_dollars,
+    io_price,
+    unit_price,
+)
 
 LARGE, XLARGE = "db.r6g.large", "db.r6g.xlarge"
-HALF_A_DOLLAR = 0.5
-AGAIN = "Run `used = quantities()` again, then your cell."
+ROUNDS_TO_ZERO_DOLLARS = 0.5
+RETRY_ADVICE = "Run `used = quantities()` again, then your cell."
 
 
-def _sum(
+def _bill_cell(
     compute: str = 'used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE',
     storage: str = 'used["volume"] * STORAGE',
     ios: str = '(used["page reads"] + used["log writes"]) * IO',
@@ -35,32 +45,32 @@ def _sum(
     ],
     wrong={
         "one-class": Wrong(
-            _sum(compute='used["db.r6g.large"] * LARGE'),
+            _bill_cell(compute='used["db.r6g.large"] * LARGE'),
             "The short test from 09.1 is on the bill, too: the hours of `db.r6g.xlarge`, at its own price.",
         ),
         "one-price": Wrong(
-            _sum(compute='(used["db.r6g.large"] + used["db.r6g.xlarge"]) * LARGE'),
+            _bill_cell(compute='(used["db.r6g.large"] + used["db.r6g.xlarge"]) * LARGE'),
             "An `xlarge` is twice as large as a `large`, and has a price of its own: it's at the top of the lesson.",
         ),
         "counted-twice": Wrong(
-            _sum(compute='2 * used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE'),
+            _bill_cell(compute='2 * used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE'),
             "That counts `db.r6g.large` twice. Its hours in `used` are already those of the writer and the reader "
             "together.",
         ),
         "six-copies": Wrong(
-            _sum(storage='6 * used["volume"] * STORAGE'),
+            _bill_cell(storage='6 * used["volume"] * STORAGE'),
             "Storage keeps six copies, but you pay for one. The price already includes the copies.",
         ),
         "a-month-each": Wrong(
-            _sum(storage='used["volume"] * STORAGE * MONTH'),
+            _bill_cell(storage='used["volume"] * STORAGE * MONTH'),
             "`volume` is already in GB-months, the unit that the price is for. Leave out the 730 hours.",
         ),
         "a-million-each": Wrong(
-            _sum(ios='(used["page reads"] + used["log writes"]) * 0.20'),
+            _bill_cell(ios='(used["page reads"] + used["log writes"]) * 0.20'),
             "You billed each I/O as if it were a million. `IO` is the price of one.",
         ),
         "reads-only": Wrong(
-            _sum(ios='used["page reads"] * IO'),
+            _bill_cell(ios='used["page reads"] * IO'),
             "That's only one kind of I/O. Page reads and log writes both count, at the same price: add them up.",
         ),
     },
@@ -76,57 +86,64 @@ def _sum(
         "What's the largest part of the bill?",
     ),
 )
-def check_sum(region: RegionView, evidence: Evidence) -> Passed:
-    """The parts of the bill, from quantities that the region has counted."""
-    writer_of(cluster_of(region, CLUSTER))
-    with advising(AGAIN):
-        used = amounts(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes")
+def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
+    """Check the learner's compute, storage and I/O costs against the quantities that the region metered."""
+    require_writer(require_cluster(region, CLUSTER))
+    with add_advice(RETRY_ADVICE):
+        used = read_number_dict(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes")
     metered = region.metered_usage(CLUSTER)
     assert metered is not None, "its writer is there"
-    now = {
+    quantities = {
         line.what: float(line.quantity) for line in bill(price_book(), metered.usage, 0, metered.end).lines
     }
     for name, quantity in used.items():
-        counted = now.get(name, 0.0) * (MILLION if name.endswith(("reads", "writes")) else 1)
-        # Whoever skipped 09.1 has no hours of the larger class.
+        counted = quantities.get(name, 0.0) * (MILLION if name.endswith(("reads", "writes")) else 1)
+        # A learner who skipped 09.1 has no xlarge hours.
         if not (0 < quantity <= counted * 1.05 or quantity == counted == 0):
             raise Mistake(
                 "other-quantity",
                 f"`used[{name!r}]` is {quantity:g}, but the lab counted {counted:g}.",
                 "The quantities that the lab counted.",
-                AGAIN,
+                RETRY_ADVICE,
             )
-    mine = amounts(evidence, "mine", "compute", "storage", "I/O")
-    one, other, ios = price(f"instance.{LARGE}"), price(f"instance.{XLARGE}"), io_price()
-    right = {
-        "compute": used[LARGE] * one + used[XLARGE] * other,
-        "storage": used["volume"] * price("storage.standard"),
-        "I/O": (used["page reads"] + used["log writes"]) * ios,
+    answer = read_number_dict(evidence, "mine", "compute", "storage", "I/O")
+    large_price, xlarge_price, price_per_io = (
+        unit_price(f"instance.{LARGE}"),
+        unit_price(f"instance.{XLARGE}"),
+        io_price(),
+    )
+    correct = {
+        "compute": used[LARGE] * large_price + used[XLARGE] * xlarge_price,
+        "storage": used["volume"] * unit_price("storage.standard"),
+        "I/O": (used["page reads"] + used["log writes"]) * price_per_io,
     }
-    slips = {
+    known_errors = {
         "compute": {
-            "one-class": used[LARGE] * one,
-            "one-price": (used[LARGE] + used[XLARGE]) * one,
-            "counted-twice": right["compute"] + used[LARGE] * one,
+            "one-class": used[LARGE] * large_price,
+            "one-price": (used[LARGE] + used[XLARGE]) * large_price,
+            "counted-twice": correct["compute"] + used[LARGE] * large_price,
         },
-        "storage": {"six-copies": 6 * right["storage"], "a-month-each": MONTH * right["storage"]},
-        "I/O": {"a-million-each": right["I/O"] * MILLION, "reads-only": used["page reads"] * ios},
+        "storage": {"six-copies": 6 * correct["storage"], "a-month-each": MONTH_HOURS * correct["storage"]},
+        "I/O": {"a-million-each": correct["I/O"] * MILLION, "reads-only": used["page reads"] * price_per_io},
     }
-    if not any(mine.values()):
+    if not any(answer.values()):
         raise Mistake(
             "all-zero",
             "Every part of `mine` is 0.",
             "Each quantity times its price.",
             "The bill is small, but it isn't 0. If you round, keep the cents.",
         )
-    for part, amount in right.items():
-        rounded_away = mine[part] == 0 and amount < HALF_A_DOLLAR and part != "compute"
-        if not rounded_away and (found := stands_for(mine[part], amount, slips[part])) != RIGHT:
+    for part, amount in correct.items():
+        rounded_away = answer[part] == 0 and amount < ROUNDS_TO_ZERO_DOLLARS and part != "compute"
+        if (
+            not rounded_away
+            and (outcome := classify_amount(answer[part], amount, known_errors[part])) != CORRECT
+        ):
             raise Mistake(
-                found,
-                f"`mine[{part!r}]` is {dollars(mine[part])}.",
+                outcome,
+                f"`mine[{part!r}]` is {format_dollars(answer[part])}.",
                 "Each quantity times its price.",
                 "Compute this part again from `used` and the prices at the top of the lesson.",
             )
-    whole = sum(right.values())
-    return Passed(", ".join(f"{part} {amount / whole:.1%}" for part, amount in right.items()) + ".")
+    total = sum(correct.values())
+    return Passed(", ".join(f"{part} {amount / total:.1%}" for part, amount in correct.items()) + ".")

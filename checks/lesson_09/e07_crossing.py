@@ -6,17 +6,17 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.price_book import price_book
 
-from ..looks import numbers
-from .looks import MILLION, MONTH, advising, cluster, near, price, rounded
+from ..looks import read_numbers
+from .looks import MILLION, MONTH_HOURS, add_advice, is_close, is_rounded_from, parse_cluster_plan, unit_price
 
-CLUSTERS = (
+CLUSTER_PLANS = (
     'storage_gb = 150\ninstances = [ { class = "db.r6g.2xlarge", count = 2 } ]',
     'storage_gb = 10_000\ninstances = [ { class = "db.r6g.large" } ]',
     "serverless = [ { acu = 8 } ]",
 )
 
 
-def _crossing(crossing: str, share: str = "spent / (hourly * MONTH + gb * STORAGE + spent)") -> str:
+def _break_even_cell(crossing: str, share: str = "spent / (hourly * MONTH + gb * STORAGE + spent)") -> str:
     return f"""
 def crossing(hourly, hourly_optimized, gb):
     return {crossing}
@@ -48,29 +48,29 @@ shares = [share(*each) for each in CLUSTERS.values()]
     ],
     wrong={
         "instances-only": Wrong(
-            _crossing("(hourly_optimized - hourly) * MONTH / IO"),
+            _break_even_cell("(hourly_optimized - hourly) * MONTH / IO"),
             "Storage costs more, too: $0.225 instead of $0.10 per GB-month (2026-07). With 10,000 GB, that's nearly "
             "all of the difference.",
         ),
         "whole-storage": Wrong(
-            _crossing("((hourly_optimized - hourly) * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
+            _break_even_cell("((hourly_optimized - hourly) * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
             "You pay for storage on Standard, too. Only the difference between the two storage prices is extra.",
         ),
         "one-hour": Wrong(
-            _crossing("(hourly_optimized - hourly + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO"),
+            _break_even_cell("(hourly_optimized - hourly + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO"),
             "The instance prices are for an hour, and the storage prices for a month. Multiply the difference in "
             "instance prices by `MONTH`.",
         ),
         "a-quarter": Wrong(
-            _crossing("0.25 * (hourly * MONTH + gb * STORAGE) / IO"),
+            _break_even_cell("0.25 * (hourly * MONTH + gb * STORAGE) / IO"),
             "That's the rule of thumb, and the question is when it's wrong. Compute how much more I/O-Optimized costs.",
         ),
         "all-of-it": Wrong(
-            _crossing("(hourly_optimized * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
+            _break_even_cell("(hourly_optimized * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
             "Instances and storage cost something on Standard, too. I/O only has to make up for the difference.",
         ),
         "share-of-the-rest": Wrong(
-            _crossing(
+            _break_even_cell(
                 "((hourly_optimized - hourly) * MONTH + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO",
                 "spent / (hourly * MONTH + gb * STORAGE)",
             ),
@@ -87,31 +87,44 @@ shares = [share(*each) for each in CLUSTERS.values()]
         ask="Is your cluster typical? Or does it have a lot of data and a small instance, or the other way around?",
     ),
 )
-def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
-    """The learner's function on three clusters, against both bills of each."""
-    with advising("The last lines of the answer cell make one for each cluster. Leave them as they were."):
-        found, shares = (numbers(evidence, name, len(CLUSTERS)) for name in ("crossings", "shares"))
-    pairs = [compute_break_even(price_book(), cluster(text), 0, MONTH) for text in CLUSTERS]
-    seen = f"Break-even points: {', '.join(f'{each:,.0f}' for each in found)} I/Os a month."
+def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check the learner's break-even points and I/O shares for three clusters against the billing model."""
+    with add_advice("The last lines of the answer cell make one for each cluster. Leave them as they were."):
+        crossings, shares = (
+            read_numbers(evidence, name, len(CLUSTER_PLANS)) for name in ("crossings", "shares")
+        )
+    comparisons = [
+        compute_break_even(price_book(), parse_cluster_plan(text), 0, MONTH_HOURS) for text in CLUSTER_PLANS
+    ]
+    seen = f"Break-even points: {', '.join(f'{value:,.0f}' for value in crossings)} I/Os a month."
     expected = "For each cluster, the number of I/Os at which both bills are equal."
-    cheaper, dearer = (Fraction(price(f"storage.{kind}")) for kind in ("standard", "io-optimized"))
-    slips: dict[str, Callable[[BreakEven], Fraction]] = {
-        "instances-only": _extra_compute,
-        "whole-storage": lambda pair: (
-            _extra_compute(pair) + _extra_storage(pair) * dearer / (dearer - cheaper)
+    standard_price, optimized_price = (
+        Fraction(unit_price(f"storage.{kind}")) for kind in ("standard", "io-optimized")
+    )
+    known_errors: dict[str, Callable[[BreakEven], Fraction]] = {
+        "instances-only": _extra_compute_cost,
+        "whole-storage": lambda comparison: (
+            _extra_compute_cost(comparison)
+            + _extra_storage_cost(comparison) * optimized_price / (optimized_price - standard_price)
         ),
-        "one-hour": lambda pair: _extra_compute(pair) / MONTH + _extra_storage(pair),
-        "a-quarter": lambda pair: pair.rest / 4,
-        "all-of-it": lambda pair: pair.io_optimized.total,
-        "in-millions": lambda pair: pair.io_spend / MILLION,
-        "in-dollars": lambda pair: pair.io_spend * pair.io_price,
+        "one-hour": lambda comparison: (
+            _extra_compute_cost(comparison) / MONTH_HOURS + _extra_storage_cost(comparison)
+        ),
+        "a-quarter": lambda comparison: comparison.rest / 4,
+        "all-of-it": lambda comparison: comparison.io_optimized.total,
+        "in-millions": lambda comparison: comparison.io_spend / MILLION,
+        "in-dollars": lambda comparison: comparison.io_spend * comparison.io_price,
     }
-    for name, slip in slips.items():
+    for name, formula in known_errors.items():
         if all(
-            near(each, float(slip(pair) / pair.io_price)) for each, pair in zip(found, pairs, strict=True)
+            is_close(value, float(formula(comparison) / comparison.io_price))
+            for value, comparison in zip(crossings, comparisons, strict=True)
         ):
             raise Mistake(name, seen, expected, "The unit is a single I/O: dollars divided by `IO`.")
-    if not all(near(each, float(pair.ios)) for each, pair in zip(found, pairs, strict=True)):
+    if not all(
+        is_close(value, float(comparison.ios))
+        for value, comparison in zip(crossings, comparisons, strict=True)
+    ):
         raise Mistake(
             "other-crossing",
             seen,
@@ -119,22 +132,29 @@ def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
             "Work out how many dollars more I/O-Optimized costs a month, for instances and for storage. Then divide "
             "that by `IO`.",
         )
-    seen = f"Shares: {', '.join(f'{each:.3f}' for each in shares)}."
+    seen = f"Shares: {', '.join(f'{value:.3f}' for value in shares)}."
     expected = "I/O as a share of the whole Standard bill, including the I/O itself."
-    if all(near(each, float(pair.io_spend / pair.rest)) for each, pair in zip(shares, pairs, strict=True)):
+    if all(
+        is_close(value, float(comparison.io_spend / comparison.rest))
+        for value, comparison in zip(shares, comparisons, strict=True)
+    ):
         raise Mistake("share-of-the-rest", seen, expected)
-    right = [float(pair.share) for pair in pairs]
-    if not all(near(*each) or rounded(*each) for each in zip(shares, right, strict=True)):
+    correct_shares = [float(comparison.share) for comparison in comparisons]
+    if not all(
+        is_close(*value) or is_rounded_from(*value) for value in zip(shares, correct_shares, strict=True)
+    ):
         raise Mistake(
             "other-share", seen, expected, "A number from 0 to 1: I/O, divided by instances + storage + I/O."
         )
-    told = ", ".join(f"{float(pair.share):.1%} ({pair.driver})" for pair in pairs)
-    return Passed(f"{found[0] / 1e9:.3f} billion I/Os for the first. Shares, and what drives them: {told}.")
+    summary = ", ".join(f"{float(comparison.share):.1%} ({comparison.driver})" for comparison in comparisons)
+    return Passed(
+        f"{crossings[0] / 1e9:.3f} billion I/Os for the first. Shares, and what drives them: {summary}."
+    )
 
 
-def _extra_storage(pair: BreakEven) -> Fraction:
-    return Fraction(pair.terms.get("storage", 0))
+def _extra_storage_cost(comparison: BreakEven) -> Fraction:
+    return Fraction(comparison.terms.get("storage", 0))
 
 
-def _extra_compute(pair: BreakEven) -> Fraction:
-    return pair.io_spend - _extra_storage(pair)
+def _extra_compute_cost(comparison: BreakEven) -> Fraction:
+    return comparison.io_spend - _extra_storage_cost(comparison)

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import numbers
-from .looks import MONTH, advising, dollars, io_price, near, price
+from ..looks import read_numbers
+from .looks import MONTH_HOURS, add_advice, format_dollars, io_price, is_close, unit_price
 
 DESIGNS = (
     (0.26, 1, 0, 0, False),
@@ -10,9 +10,12 @@ DESIGNS = (
     (0.26, 2, 100, 500_000_000, True),
     (0.519, 1, 2_000, 9_000_000_000, True),
 )
+"""The arguments of the learner's function: hourly price, instances, GB, I/Os, and whether it is I/O-Optimized."""
+
+_CORRECT_FACTOR, _CORRECT_IO = "(1.30 if optimized else 1)", "(0 if optimized else ios * IO)"
 
 
-def _tool(factor: str, ios: str) -> str:
+def _calculator_cell(factor: str, ios: str) -> str:
     return f"""
 def monthly(hourly, count, gb, ios, optimized):
     compute = hourly * {factor} * count * MONTH
@@ -21,9 +24,6 @@ def monthly(hourly, count, gb, ios, optimized):
 
 totals = [monthly(*each) for each in DESIGNS]
 """
-
-
-_RIGHT_FACTOR, _RIGHT_IO = "(1.30 if optimized else 1)", "(0 if optimized else ios * IO)"
 
 
 @exercise(
@@ -40,58 +40,62 @@ _RIGHT_FACTOR, _RIGHT_IO = "(1.30 if optimized else 1)", "(0 if optimized else i
     ],
     wrong={
         "as-it-was": Wrong(
-            _tool("1.30", "ios * IO"),
+            _calculator_cell("1.30", "ios * IO"),
             "These are still the tool's numbers. The first design is Standard, and 0.26 × 730 is $189.80.",
         ),
         "io-always": Wrong(
-            _tool(_RIGHT_FACTOR, "ios * IO"),
+            _calculator_cell(_CORRECT_FACTOR, "ios * IO"),
             "You found one of the two. The third and fourth designs are I/O-Optimized: what do they pay for an I/O?",
         ),
         "always-dearer": Wrong(
-            _tool("1.30", _RIGHT_IO),
+            _calculator_cell("1.30", _CORRECT_IO),
             "You found one of the two. The factor 1.30 is applied to every cluster, even those on Standard.",
         ),
         "never-dearer": Wrong(
-            _tool("1", _RIGHT_IO),
+            _calculator_cell("1", _CORRECT_IO),
             "Now all instances cost the same. Only I/O-Optimized ones should cost 1.30 times as much.",
         ),
     },
     variables=("totals",),
 )
-def check_tool(_region: RegionView, evidence: Evidence) -> Passed:
-    """The mended function on four designs."""
-    with advising("The last lines of the answer cell make one for each design. Leave them as they were."):
-        totals = numbers(evidence, "totals", len(DESIGNS))
-    seen = f"Totals: {', '.join(dollars(each) for each in totals)}."
+def check_fixed_calculator(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check the totals that the corrected function returns for four designs."""
+    with add_advice("The last lines of the answer cell make one for each design. Leave them as they were."):
+        totals = read_numbers(evidence, "totals", len(DESIGNS))
+    seen = f"Totals: {', '.join(format_dollars(total) for total in totals)}."
     expected = "What each of the four designs costs a month."
-    if all(map(near, totals, _totals())):
+    if all(map(is_close, totals, _monthly_totals())):
         return Passed(seen)
-    for name, rules in (
-        ("as-it-was", {"always": True, "io": True}),
-        ("io-always", {"io": True}),
-        ("always-dearer", {"always": True}),
-        ("never-dearer", {"never": True}),
-        ("never-dearer", {"never": True, "io": True}),
+    for name, bugs in (
+        ("as-it-was", {"always_surcharge": True, "always_bill_io": True}),
+        ("io-always", {"always_bill_io": True}),
+        ("always-dearer", {"always_surcharge": True}),
+        ("never-dearer", {"never_surcharge": True}),
+        ("never-dearer", {"never_surcharge": True, "always_bill_io": True}),
     ):
-        if all(map(near, totals, _totals(**rules))):
+        if all(map(is_close, totals, _monthly_totals(**bugs))):
             raise Mistake(name, seen, expected)
-    place, right = next(
-        (place, right) for place, right in enumerate(_totals(), start=1) if not near(totals[place - 1], right)
+    position, correct = next(
+        (position, correct)
+        for position, correct in enumerate(_monthly_totals(), start=1)
+        if not is_close(totals[position - 1], correct)
     )
     raise Mistake(
         "other-totals",
         seen,
         expected,
-        f"Design {place} should cost {dollars(right)}. Compute it by hand, step by step.",
+        f"Design {position} should cost {format_dollars(correct)}. Compute it by hand, step by step.",
     )
 
 
-def _totals(*, always: bool = False, never: bool = False, io: bool = False) -> list[float]:
-    """What the designs cost; or with a mistake."""
-    found = []
+def _monthly_totals(
+    *, always_surcharge: bool = False, never_surcharge: bool = False, always_bill_io: bool = False
+) -> list[float]:
+    """Return the monthly cost of each design. Each flag reproduces one known bug."""
+    totals = []
     for hourly, count, gb, ios, optimized in DESIGNS:
-        factor = 1.30 if (optimized or always) and not never else 1.0
-        storage = price("storage.io-optimized" if optimized else "storage.standard")
-        spent = ios * io_price() if io or not optimized else 0.0
-        found.append(hourly * factor * count * MONTH + gb * storage + spent)
-    return found
+        factor = 1.30 if (optimized or always_surcharge) and not never_surcharge else 1.0
+        storage = unit_price("storage.io-optimized" if optimized else "storage.standard")
+        io_cost = ios * io_price() if always_bill_io or not optimized else 0.0
+        totals.append(hourly * factor * count * MONTH_HOURS + gb * storage + io_cost)
+    return totals

@@ -1,19 +1,19 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import amounts
-from .looks import MONTH, RIGHT, dollars, price, stands_for
+from ..looks import read_number_dict
+from .looks import CORRECT, MONTH_HOURS, classify_amount, format_dollars, unit_price
 
-QUESTIONS = {
+ADVICE_BY_TEAM = {
     "A": "How many GB do all the snapshots have together? Their price is already for a month.",
-    "B": f"How many vCPUs do both instances have together? Each is billed for {MONTH} hours.",
-    "C": f"How many ACUs fewer would the two readers use together? Each is billed for {MONTH} hours.",
+    "B": f"How many vCPUs do both instances have together? Each is billed for {MONTH_HOURS} hours.",
+    "C": f"How many ACUs fewer would the two readers use together? Each is billed for {MONTH_HOURS} hours.",
     "D": "How many GB travel in a month, there and back together? Each of them is billed once.",
 }
-"""For an amount that is none of the known slips."""
+"""Shown for an amount that matches no known error."""
 
 
-def _save(
+def _savings_cell(
     a: str = "1095 * 500 * 0.021",
     b: str = "2 * 8 * 0.10 * MONTH",
     c: str = "2 * (6 - 0.5) * 0.12 * MONTH",
@@ -35,33 +35,33 @@ def _save(
     ],
     wrong={
         "incremental": Wrong(
-            _save(a="500 * 0.021"),
+            _savings_cell(a="500 * 0.021"),
             "That's the price of one snapshot. Each of the 1,095 is billed as a full copy, however little has "
             "changed.",
         ),
         "by-the-instance": Wrong(
-            _save(b="2 * 0.10 * MONTH"),
+            _savings_cell(b="2 * 0.10 * MONTH"),
             "Extended Support is charged per vCPU-hour, and each of these instances has eight vCPUs.",
         ),
         "writer-only": Wrong(
-            _save(b="8 * 0.10 * MONTH"),
+            _savings_cell(b="8 * 0.10 * MONTH"),
             "Readers pay for Extended Support, too: every vCPU of every instance counts.",
         ),
         "all-of-the-readers": Wrong(
-            _save(c="2 * 6 * 0.12 * MONTH"),
+            _savings_cell(c="2 * 6 * 0.12 * MONTH"),
             "In tier 15, the readers are small, but they still exist: each stays at the minimum of 0.5 ACU. Subtract "
             "that.",
         ),
         "what-is-left": Wrong(
-            _save(c="2 * 0.5 * 0.12 * MONTH"),
+            _savings_cell(c="2 * 0.5 * 0.12 * MONTH"),
             "That's what the two readers would still cost. Subtract it from what they cost today.",
         ),
         "one-reader": Wrong(
-            _save(c="(6 - 0.5) * 0.12 * MONTH"),
+            _savings_cell(c="(6 - 0.5) * 0.12 * MONTH"),
             "That's what one reader would save, and C has two.",
         ),
         "one-way": Wrong(
-            _save(d="5_000 * 0.01"),
+            _savings_cell(d="5_000 * 0.01"),
             "Traffic between AZs is charged in both directions: what goes there and what comes back.",
         ),
     },
@@ -77,33 +77,35 @@ def _save(
         "queries them. How many ACUs does each of them use?",
     ),
 )
-def check_four(_region: RegionView, evidence: Evidence) -> Passed:
-    """Four amounts, each against the price book."""
-    save = amounts(evidence, "save", "A", "B", "C", "D")
-    backup, acu = price("backup"), price("acu.standard")
-    vcpu, across = price("support.years-1-2.vcpu"), price("transfer.cross-az")
-    right = {
-        "A": 1095 * 500 * backup,
-        "B": 2 * 8 * vcpu * MONTH,
-        "C": 2 * (6 - 0.5) * acu * MONTH,
-        "D": 10_000 * across,
+def check_four_savings(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check the monthly savings of the four teams against the price book."""
+    savings = read_number_dict(evidence, "save", "A", "B", "C", "D")
+    backup_price, acu_price = unit_price("backup"), unit_price("acu.standard")
+    vcpu_price, cross_az_price = unit_price("support.years-1-2.vcpu"), unit_price("transfer.cross-az")
+    correct = {
+        "A": 1095 * 500 * backup_price,
+        "B": 2 * 8 * vcpu_price * MONTH_HOURS,
+        "C": 2 * (6 - 0.5) * acu_price * MONTH_HOURS,
+        "D": 10_000 * cross_az_price,
     }
-    slips = {
-        "A": {"incremental": 500 * backup},
-        "B": {"by-the-instance": 2 * vcpu * MONTH, "writer-only": 8 * vcpu * MONTH},
+    known_errors = {
+        "A": {"incremental": 500 * backup_price},
+        "B": {"by-the-instance": 2 * vcpu_price * MONTH_HOURS, "writer-only": 8 * vcpu_price * MONTH_HOURS},
         "C": {
-            "all-of-the-readers": 2 * 6 * acu * MONTH,
-            "what-is-left": 2 * 0.5 * acu * MONTH,
-            "one-reader": (6 - 0.5) * acu * MONTH,
+            "all-of-the-readers": 2 * 6 * acu_price * MONTH_HOURS,
+            "what-is-left": 2 * 0.5 * acu_price * MONTH_HOURS,
+            "one-reader": (6 - 0.5) * acu_price * MONTH_HOURS,
         },
-        "D": {"one-way": 5_000 * across},
+        "D": {"one-way": 5_000 * cross_az_price},
     }
-    for team, amount in right.items():
-        if (found := stands_for(save[team], amount, slips[team])) != RIGHT:
+    for team, amount in correct.items():
+        if (outcome := classify_amount(savings[team], amount, known_errors[team])) != CORRECT:
             raise Mistake(
-                found,
-                f"{team}: {dollars(save[team])} a month.",
+                outcome,
+                f"{team}: {format_dollars(savings[team])} a month.",
                 "What the team could save in a month.",
-                QUESTIONS[team],
+                ADVICE_BY_TEAM[team],
             )
-    return Passed(", ".join(f"{team} {dollars(amount)}" for team, amount in right.items()) + " a month.")
+    return Passed(
+        ", ".join(f"{team} {format_dollars(amount)}" for team, amount in correct.items()) + " a month."
+    )

@@ -10,10 +10,10 @@ from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..looks import number
-from .looks import MONTH, cluster, dollars, near
+from ..looks import read_number
+from .looks import MONTH_HOURS, format_dollars, is_close, parse_cluster_plan
 
-GIB = {
+MEMORY_GIB = {
     "t3.medium": 4,
     "t4g.medium": 4,
     "t4g.large": 8,
@@ -23,18 +23,21 @@ GIB = {
     "4xlarge": 128,
 }
 """The memory of each class in the price book."""
-NEEDED_GIB = 16
-DAY, NIGHT = range(8, 18), (*range(8), *range(18, 24))
+MIN_MEMORY_GIB = 16
+DAY_HOURS, NIGHT_HOURS = range(8, 18), (*range(8), *range(18, 24))
 
-_REST = """
+_DIFFERENCES = """
 better_storage, better_instances = 248.62, 416.6
 """
-_PAIR = 'instances = [ { class = "db.r6g.large", count = 2 } ]'
-_FOLLOWS = "serverless = [ { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]"
+_PROVISIONED_PAIR = 'instances = [ { class = "db.r6g.large", count = 2 } ]'
+_SERVERLESS_PAIR = "serverless = [ { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]"
 
 
-def _plan(
-    storage: str = "aurora-iopt1", instances: str = _PAIR, snapshots: int = 12, rest: str = _REST
+def _plan_cell(
+    storage: str = "aurora-iopt1",
+    instances: str = _PROVISIONED_PAIR,
+    snapshots: int = 12,
+    differences: str = _DIFFERENCES,
 ) -> str:
     return f'''
 plan = """
@@ -51,7 +54,7 @@ backup_gb = 300
 snapshots = [ {{ gb = 300, count = {snapshots} }} ]
 {instances}
 """
-{rest}'''
+{differences}'''
 
 
 @exercise(
@@ -76,32 +79,32 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
     ],
     wrong={
         "standard-storage": Wrong(
-            _plan(storage="aurora"),
+            _plan_cell(storage="aurora"),
             "Two billion I/Os cost $400 on Standard (2026-07). Price the same plan with `aurora-iopt1`.",
         ),
         "serverless": Wrong(
-            _plan(instances=_FOLLOWS),
+            _plan_cell(instances=_SERVERLESS_PAIR),
             "Even if it follows the day, serverless costs more here: ACUs are expensive, and this day averages 49% of "
             "the 8. Price the provisioned pair.",
         ),
         "one-instance": Wrong(
-            _plan(instances='instances = [ { class = "db.r6g.large" } ]'),
+            _plan_cell(instances='instances = [ { class = "db.r6g.large" } ]'),
             "You need two instances, each with at least 16 GiB during the day. With one, there's nobody to take over "
             "when the writer is lost. With two smaller ones, there isn't enough memory.",
         ),
         "left-out": Wrong(
-            _plan(snapshots=1),
+            _plan_cell(snapshots=1),
             "Plans can only be compared if they do the same job. Go through the list of requirements, line by line.",
         ),
         "a-total": Wrong(
-            _plan(rest="better_storage, better_instances = 885.20, 1053.18\n"),
+            _plan_cell(differences="better_storage, better_instances = 885.20, 1053.18\n"),
             "That's what the other plan costs. The question was how much more that is than yours, so subtract.",
         ),
     },
     variables=("plan", "better_storage", "better_instances"),
 )
-def check_plan(_region: RegionView, evidence: Evidence) -> Passed:
-    """The plan does what was asked for, nothing does it for less, and both differences are right."""
+def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the plan is the cheapest that meets the requirements, and that both differences are correct."""
     text = need(evidence, "plan")
     try:
         if not isinstance(text, str):
@@ -109,15 +112,15 @@ def check_plan(_region: RegionView, evidence: Evidence) -> Passed:
         usage = read_plan(text, "`plan`").cluster
         if usage is None:
             raise PlanError("`plan` has no [cluster].")
-        cost = bill(price_book(), usage, 0, MONTH).total
+        cost = bill(price_book(), usage, 0, MONTH_HOURS).total
     except (PlanError, PriceBookError) as error:
         raise Mistake(
             "no-plan", str(error), "A plan that can be priced.", "Fix what that message complains about."
         ) from error
-    _does_it(usage)
-    best = compute_break_even(price_book(), _wanted(), 0, MONTH).io_optimized.total
-    seen = f"The plan costs {dollars(float(cost))} a month."
-    if float(cost - best) > 1:
+    _validate_requirements(usage)
+    lowest_cost = compute_break_even(price_book(), _required_usage(), 0, MONTH_HOURS).io_optimized.total
+    seen = f"The plan costs {format_dollars(float(cost))} a month."
+    if float(cost - lowest_cost) > 1:
         expected = "The cheapest of the four combinations that do the job."
         if usage.serverless:
             raise Mistake("serverless", seen, expected)
@@ -126,80 +129,89 @@ def check_plan(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "dearer", seen, expected, "Is there more in it than two `db.r6g.large` and what's on the list?"
         )
-    standard = bill(price_book(), replace(usage, io_optimized=ZERO_CURVE), 0, MONTH).total
-    followed = bill(
-        price_book(), replace(_wanted(serverless=True), io_optimized=Curve.constant(1)), 0, MONTH
+    standard_cost = bill(price_book(), replace(usage, io_optimized=ZERO_CURVE), 0, MONTH_HOURS).total
+    serverless_cost = bill(
+        price_book(),
+        replace(_required_usage(serverless=True), io_optimized=Curve.constant(1)),
+        0,
+        MONTH_HOURS,
     ).total
-    for name, other in (("better_storage", standard), ("better_instances", followed)):
-        told, right = number(evidence, name), float(other - cost)
-        if near(told, float(other)):
-            raise Mistake("a-total", f"`{name}` is {dollars(told)}.", "The difference between two totals.")
-        if not near(told, right, 0.03):
+    for name, other_cost in (("better_storage", standard_cost), ("better_instances", serverless_cost)):
+        answer, correct = read_number(evidence, name), float(other_cost - cost)
+        if is_close(answer, float(other_cost)):
+            raise Mistake(
+                "a-total", f"`{name}` is {format_dollars(answer)}.", "The difference between two totals."
+            )
+        if not is_close(answer, correct, 0.03):
             raise Mistake(
                 "other-difference",
-                f"`{name}` is {dollars(told)}.",
+                f"`{name}` is {format_dollars(answer)}.",
                 "The other plan's total, minus yours.",
                 "Change just this one thing in your plan, and subtract.",
             )
     return Passed(
-        f"{seen} Standard: {dollars(float(standard - cost))} more. Serverless: {dollars(float(followed - cost))} more."
+        f"{seen} Standard: {format_dollars(float(standard_cost - cost))} more. Serverless: "
+        f"{format_dollars(float(serverless_cost - cost))} more."
     )
 
 
-def _wanted(serverless: bool = False) -> ClusterUsage:
-    """What was asked for, with either kind of instances."""
-    return cluster(
+def _required_usage(serverless: bool = False) -> ClusterUsage:
+    """Return the usage that the exercise asks for, with provisioned or serverless instances."""
+    return parse_cluster_plan(
         f"storage_gb = 300\npage_reads = 1_500_000_000\nlog_writes = 500_000_000\nbackup_retention_days = 7\n"
-        f"backup_gb = 300\nsnapshots = [ {{ gb = 300, count = 12 }} ]\n{_FOLLOWS if serverless else _PAIR}"
+        f"backup_gb = 300\nsnapshots = [ {{ gb = 300, count = 12 }} "
+        f"]\n{_SERVERLESS_PAIR if serverless else _PROVISIONED_PAIR}"
     )
 
 
-def _does_it(usage: ClusterUsage) -> None:
-    """Raises Mistake where something that was asked for is not in the plan."""
-    wanted = _wanted()
-    parts = {
-        "storage_gb": (usage.volume, wanted.volume),
-        "page_reads": (usage.reads, wanted.reads),
-        "log_writes": (usage.writes, wanted.writes),
-        "backup_gb": (usage.backups, wanted.backups),
-        "snapshots": (usage.snapshots, wanted.snapshots),
+def _validate_requirements(usage: ClusterUsage) -> None:
+    """Raise Mistake if the plan doesn't meet a requirement of the exercise."""
+    required = _required_usage()
+    settings = {
+        "storage_gb": (usage.volume, required.volume),
+        "page_reads": (usage.reads, required.reads),
+        "log_writes": (usage.writes, required.writes),
+        "backup_gb": (usage.backups, required.backups),
+        "snapshots": (usage.snapshots, required.snapshots),
     }
     missing = [
-        name for name, (found, asked) in parts.items() if found is None or asked is None or found != asked
+        name
+        for name, (actual, expected) in settings.items()
+        if actual is None or expected is None or actual != expected
     ]
-    if usage.retention_days != wanted.retention_days:
-        missing.append(f"backup_retention_days (asked: {wanted.retention_days})")
+    if usage.retention_days != required.retention_days:
+        missing.append(f"backup_retention_days (asked: {required.retention_days})")
     if missing:
         raise Mistake(
             "left-out",
             f"Not as requested: {', '.join(missing)}.",
             "Everything the parcel service needs.",
         )
-    always = [item for item in usage.instances if item.spans[0].end in (None, MONTH)]
-    if len(always) < len(usage.instances):
+    full_month = [item for item in usage.instances if item.spans[0].end in (None, MONTH_HOURS)]
+    if len(full_month) < len(usage.instances):
         raise Mistake(
             "not-all-month",
-            f"{len(usage.instances) - len(always)} instances are only there for part of the month.",
-            f"The same two all the time, {MONTH} hours: you're choosing between two pairs.",
+            f"{len(usage.instances) - len(full_month)} instances are only there for part of the month.",
+            f"The same two all the time, {MONTH_HOURS} hours: you're choosing between two pairs.",
             "Leave `hours` out of `instances`.",
         )
-    large = [item for item in always if _gib(item.spans[0].size) >= NEEDED_GIB]
-    follow = [
+    large_provisioned = [item for item in full_month if _memory_gib(item.spans[0].size) >= MIN_MEMORY_GIB]
+    large_serverless = [
         item
         for item in usage.serverless
         if item.capacity is not None
-        and all(item.capacity.at(hour) >= NEEDED_GIB / 2 for hour in DAY)
-        and all(item.capacity.at(hour) >= 1 for hour in NIGHT)
+        and all(item.capacity.at(hour) >= MIN_MEMORY_GIB / 2 for hour in DAY_HOURS)
+        and all(item.capacity.at(hour) >= 1 for hour in NIGHT_HOURS)
     ]
-    if len(large) + len(follow) < 2:
+    if len(large_provisioned) + len(large_serverless) < 2:
         raise Mistake(
             "one-instance",
-            f"Instances with at least 16 GiB during the day: {len(large) + len(follow)}.",
+            f"Instances with at least 16 GiB during the day: {len(large_provisioned) + len(large_serverless)}.",
             "A writer and a reader, each with 16 GiB. With only one, nobody could take over.",
         )
 
 
-def _gib(size: str) -> int:
-    """The memory of an instance class."""
-    kind = size.removeprefix("db.")
-    return GIB.get(kind, GIB.get(kind.partition(".")[2], 0))
+def _memory_gib(instance_class: str) -> int:
+    """Return the memory of an instance class, or 0 if the class is unknown."""
+    name = instance_class.removeprefix("db.")
+    return MEMORY_GIB.get(name, MEMORY_GIB.get(name.partition(".")[2], 0))

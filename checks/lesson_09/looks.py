@@ -1,3 +1,5 @@
+"""Prices, comparisons of amounts and queries that the checks of lesson 09 share."""
+
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from fractions import Fraction
@@ -10,107 +12,115 @@ from aurora_lab.models.plan import read_plan
 from aurora_lab.models.price_book import price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..looks import as_number, cluster_of, rows_of, writer_of
+from ..looks import parse_number, query_instance, require_cluster, require_writer
 
 CLUSTER = "parcels"
 DATABASE = "parcels"
-MONTH = 730
-"""Hours."""
-MONTH_SECONDS = MONTH * 3600
+MONTH_HOURS = 730
+MONTH_SECONDS = MONTH_HOURS * 3600
 MILLION = 1_000_000
-NEAR = 0.01
-"""How far off an amount may be, as a share: learners round."""
-PLACES = 15
-"""As many as a float has."""
-RIGHT, OTHER = "right", "other-amount"
-PAIR = 2
-"""Page reads and log writes, as `billed` returns them."""
-SMALL_BYTES = 8_000_000
-"""The loaded table has three times as much."""
+TOLERANCE = 0.01
+"""The relative error that an amount may have, because learners round."""
+MAX_DECIMALS = 15
+"""The precision of a float."""
+CORRECT, OTHER_AMOUNT = "right", "other-amount"
+IO_KINDS = 2
+"""The notebook's `billed` returns two numbers: page reads and log writes."""
+SMALL_TABLE_BYTES = 8_000_000
+"""The loaded table is three times this size."""
 
 
-def price(item: str) -> float:
-    """Dollars, of the price book's unit."""
+def unit_price(item: str) -> float:
+    """Return the price of an item in dollars, per the unit that the price book uses."""
     return float(price_book().get(item).price)
 
 
 def io_price() -> float:
-    """Dollars of one I/O."""
-    return price("io.standard") / MILLION
+    """Return the price of one I/O in dollars."""
+    return unit_price("io.standard") / MILLION
 
 
-def near(found: float, right: float, share: float = NEAR) -> bool:
-    """Whether two amounts are the same, but for rounding."""
-    return abs(found - right) <= share * max(abs(right), 1e-12)
+def is_close(value: float, target: float, tolerance: float = TOLERANCE) -> bool:
+    """Return whether `value` is within a relative tolerance of `target`."""
+    return abs(value - target) <= tolerance * max(abs(target), 1e-12)
 
 
-def rounded(found: float, amount: float) -> bool:
-    """Whether a number is this amount, rounded or cut off after the places that it shows. 0 says nothing, and isn't."""
-    places = next((places for places in range(PLACES) if round(found, places) == found), PLACES)
-    step = 10.0**-places
-    return found != 0 and -step / 2 <= amount - found < step
+def is_rounded_from(value: float, amount: float) -> bool:
+    """Return whether `value` is `amount`, rounded or truncated to as many decimals as `value` has.
 
-
-def stands_for(found: float, right: float, slips: Mapping[str, float]) -> str:
-    """What a number stands for: RIGHT, the name of a slip, or OTHER.
-
-    A slip can be within NEAR of the right amount, as a forgotten ten minutes on a long bill. So the nearer one counts.
+    Zero never matches, since it says nothing about the amount.
     """
-    if rounded(found, right):
-        return RIGHT
-    known = {RIGHT: right, **slips}
-    fitting = [name for name, amount in known.items() if near(found, amount) or rounded(found, amount)]
-    return min(fitting, key=lambda name: abs(found - known[name]), default=OTHER)
+    decimals = next(
+        (decimals for decimals in range(MAX_DECIMALS) if round(value, decimals) == value), MAX_DECIMALS
+    )
+    step = 10.0**-decimals
+    return value != 0 and -step / 2 <= amount - value < step
 
 
-def dollars(amount: float) -> str:
-    """As `$1,234.50`; below a dollar with six places."""
+def classify_amount(value: float, correct: float, known_errors: Mapping[str, float]) -> str:
+    """Return CORRECT, the name of the known error that gives `value`, or OTHER_AMOUNT.
+
+    The closest match wins, because an error can be within TOLERANCE of the correct amount: for example, ten forgotten
+    minutes on a long bill.
+    """
+    if is_rounded_from(value, correct):
+        return CORRECT
+    candidates = {CORRECT: correct, **known_errors}
+    matches = [
+        name
+        for name, amount in candidates.items()
+        if is_close(value, amount) or is_rounded_from(value, amount)
+    ]
+    return min(matches, key=lambda name: abs(value - candidates[name]), default=OTHER_AMOUNT)
+
+
+def format_dollars(amount: float) -> str:
+    """Format an amount as `$1,234.50`, or with six decimals if it is below a dollar."""
     return format_money(Fraction(amount), fine=abs(amount) < 1)
 
 
-def metered(evidence: Evidence, name: str) -> float:
-    """One of the two numbers that `billed` returns. Raises Mistake."""
+def read_io_count(evidence: Evidence, name: str) -> float:
+    """Return the page reads or log writes in a notebook variable. Raise Mistake unless it holds one number."""
     value = need(evidence, name)
-    if isinstance(value, list | tuple) and len(value) == PAIR:
+    if isinstance(value, list | tuple) and len(value) == IO_KINDS:
         raise Mistake(
             "not-a-number",
             f"`{name}` holds {str(value)[:100]}, which is two numbers.",
             "One of them.",
             "`billed` returns page reads and log writes, in that order: `reads, writes = billed(...)`.",
         )
-    return as_number(value, name)
+    return parse_number(value, name)
 
 
 @contextmanager
-def advising(how: str) -> Iterator[None]:
-    """Inside, a card about the form of a list or dictionary also says how to get the right one."""
+def add_advice(advice: str) -> Iterator[None]:
+    """Append `advice` to the explanation of a `not-numbers` or `not-a-dictionary` mistake from the block."""
     try:
         yield
     except Mistake as mistake:
         if mistake.name in ("not-numbers", "not-a-dictionary"):
-            mistake.explanation = f"{mistake.explanation} {how}".strip()
+            mistake.explanation = f"{mistake.explanation} {advice}".strip()
         raise
 
 
-def rows(region: RegionView, query: str) -> list[tuple[Any, ...]]:
-    """Rows of a query on the writer."""
-    return rows_of(region, writer_of(cluster_of(region, CLUSTER)), DATABASE, query)
+def query_writer(region: RegionView, query: str) -> list[tuple[Any, ...]]:
+    return query_instance(region, require_writer(require_cluster(region, CLUSTER)), DATABASE, query)
 
 
-def indexes(region: RegionView) -> dict[str, str]:
-    """The indexes of the table `parcel`: what each is on, by its name."""
-    found = rows(region, "select indexname, indexdef from pg_indexes where tablename = 'parcel'")
-    return {str(name): str(made).partition(" USING ")[2] for name, made in found}
+def parcel_indexes(region: RegionView) -> dict[str, str]:
+    """Return the method and columns of each index of `parcel`, keyed by index name."""
+    rows = query_writer(region, "select indexname, indexdef from pg_indexes where tablename = 'parcel'")
+    return {str(name): str(definition).partition(" USING ")[2] for name, definition in rows}
 
 
-def rebuilt(region: RegionView) -> bool:
-    """Whether 09.5 has made a new table by now, without the indexes of the exercises before it."""
-    ((size,),) = rows(region, "select pg_relation_size('parcel')")
-    return bool(size < SMALL_BYTES)
+def is_table_rebuilt(region: RegionView) -> bool:
+    """Return whether 09.5 has replaced `parcel` with a small table, which lacks the earlier exercises' indexes."""
+    ((size,),) = query_writer(region, "select pg_relation_size('parcel')")
+    return bool(size < SMALL_TABLE_BYTES)
 
 
-def too_small(seen: str) -> Mistake:
-    """The card for a measurement that can't be repeated, now that the table is `rebuilt`."""
+def too_small_mistake(seen: str) -> Mistake:
+    """Return the Mistake for a measurement that can't be repeated after 09.5 has shrunk the table."""
     return Mistake(
         "too-small",
         f"{seen} The table is small by now.",
@@ -119,7 +129,8 @@ def too_small(seen: str) -> Mistake:
     )
 
 
-def cluster(text: str) -> ClusterUsage:
+def parse_cluster_plan(text: str) -> ClusterUsage:
+    """Parse the TOML lines of a plan's `[cluster]` section."""
     usage = read_plan(f"[cluster]\n{text}\n").cluster
     assert usage is not None
     return usage

@@ -1,26 +1,38 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, names
-from .looks import IRELAND, NO_IRELAND, at_home, members, nearby, need_oregon, rows, the_world, writer_of
+from ..looks import count_connections, format_names, require_cluster
+from .looks import (
+    CREATE_IRELAND,
+    DELETE_IRELAND,
+    cluster_region,
+    global_members,
+    ireland_hosts,
+    primary_cluster_name,
+    query_cluster,
+    require_global_cluster,
+    require_oregon_up,
+)
 
-SIZE = "db.r6g.large"
+INSTANCE_CLASS = "db.r6g.large"
 
-_GLOBAL = (
+_CREATE_GLOBAL = (
     'rds["oregon"].create_global_cluster(GlobalClusterIdentifier="tickets",\n'
     '    SourceDBClusterIdentifier=oregon.about()["DBClusterArn"])\n'
 )
-_OWN = 'DatabaseName="tickets", MasterUsername="clerk", MasterUserPassword="two-for-tonight-10"'
-_OWN_IRELAND = (
-    'rds["ireland"].create_db_cluster(DBClusterIdentifier="ireland", Engine="aurora-postgresql",\n'
-    f"    {_OWN})\n"
+_STANDALONE_ARGUMENTS = (
+    'DatabaseName="tickets", MasterUsername="clerk", MasterUserPassword="two-for-tonight-10"'
 )
-_ALONE = (
+_CREATE_STANDALONE_IRELAND = (
+    'rds["ireland"].create_db_cluster(DBClusterIdentifier="ireland", Engine="aurora-postgresql",\n'
+    f"    {_STANDALONE_ARGUMENTS})\n"
+)
+_DETACH_OREGON = (
     'rds["oregon"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
     '    DbClusterIdentifier=oregon.about()["DBClusterArn"])\n'
     "oregon.settle()\n"
 )
-_NO_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="tickets")\n'
+_DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="tickets")\n'
 
 
 @exercise(
@@ -40,33 +52,35 @@ _NO_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="tick
     ],
     wrong={
         "headless": Wrong(
-            _GLOBAL + IRELAND,
+            _CREATE_GLOBAL + CREATE_IRELAND,
             "The copy is there, but nobody can read it: a cluster created through the API has no instance. Give it one "
             'with `ireland.add(size="db.r6g.large")`.',
-            NO_IRELAND + _ALONE + _NO_GLOBAL,
+            DELETE_IRELAND + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "other-class": Wrong(
-            _GLOBAL + IRELAND + 'ireland.add()\nattempt(ireland.about()["ReaderEndpoint"], "Aoife")\n',
+            _CREATE_GLOBAL
+            + CREATE_IRELAND
+            + 'ireland.add()\nattempt(ireland.about()["ReaderEndpoint"], "Aoife")\n',
             "One day, this instance has to do the work of Oregon's, so it should be just as large. Delete it with "
             '`ireland.remove(*ireland.instances())`, then run `ireland.add(size="db.r6g.large")`.',
-            NO_IRELAND + _ALONE + _NO_GLOBAL,
+            DELETE_IRELAND + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "own-shop": Wrong(
-            _GLOBAL
-            + _OWN_IRELAND
+            _CREATE_GLOBAL
+            + _CREATE_STANDALONE_IRELAND
             + 'ireland.add(size="db.r6g.large")\nattempt(ireland.about()["ReaderEndpoint"], "Aoife")\n',
             "This `ireland` is a separate shop that doesn't follow Oregon. Was it created without "
             "`GlobalClusterIdentifier`? Delete it with `ireland.delete()`, then repeat steps 2 to 4. A copy doesn't "
             "need a user and password.",
-            NO_IRELAND + _ALONE + _NO_GLOBAL,
+            DELETE_IRELAND + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "two-shops": Wrong(
             'rds["oregon"].create_global_cluster(\n'
             '    GlobalClusterIdentifier="tickets", Engine="aurora-postgresql")\n'
-            + IRELAND.replace(")\n", f",\n    {_OWN})\n"),
+            + CREATE_IRELAND.replace(")\n", f",\n    {_STANDALONE_ARGUMENTS})\n"),
             "The first member of a global database becomes its writer, and here that's Ireland, without a single sale. "
             "Delete both with `ireland.delete()`, and start again with `SourceDBClusterIdentifier`.",
-            NO_IRELAND,  # and with it the global database, whose only member it was
+            DELETE_IRELAND,  # also deletes the global database, since Ireland is its only member
         ),
     },
     prediction=Prediction(
@@ -77,15 +91,15 @@ _NO_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="tick
         ask="What if two people buy the same seat, one in each Region?",
     ),
 )
-def check_copy(region: RegionView, _evidence: Evidence) -> Passed:
-    """ireland follows oregon, has an instance, and somebody has tried to buy there."""
-    need_oregon(region)
-    cluster_of(region, "oregon")
-    there = at_home(region, "ireland")
-    world = the_world(region)
-    found = members(world)
+def check_secondary_cluster(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that Ireland is a secondary of Oregon, has an instance, and has received a connection."""
+    require_oregon_up(region)
+    require_cluster(region, "oregon")
+    ireland_region = cluster_region(region, "ireland")
+    global_cluster = require_global_cluster(region)
+    members = global_members(global_cluster)
     expected = "A global database with both: `oregon` writes, `ireland` follows."
-    if not found:
+    if not members:
         raise Mistake(
             "no-source",
             "The global database `tickets` has no members.",
@@ -93,26 +107,32 @@ def check_copy(region: RegionView, _evidence: Evidence) -> Passed:
             'Delete it with `rds["oregon"].delete_global_cluster(GlobalClusterIdentifier="tickets")`, and create it '
             "again with `SourceDBClusterIdentifier`.",
         )
-    copy = cluster_of(
-        there,
+    secondary = require_cluster(
+        ireland_region,
         "ireland",
         'Create it with `rds["ireland"].create_db_cluster`, the second step. Run only the steps that are missing: '
         "the first can't be done twice.",
     )
-    if "oregon" not in found:
-        raise Mistake("two-shops", f"Members of `tickets`: {names(found)}.", expected)
-    if "ireland" not in found:
-        raise Mistake("own-shop", f"Members of `tickets`: {names(found)}. `ireland` is on its own.", expected)
-    instances = there.instances("ireland")
+    if "oregon" not in members:
+        raise Mistake("two-shops", f"Members of `tickets`: {format_names(members)}.", expected)
+    if "ireland" not in members:
+        raise Mistake(
+            "own-shop", f"Members of `tickets`: {format_names(members)}. `ireland` is on its own.", expected
+        )
+    instances = ireland_region.instances("ireland")
     if not instances:
         raise Mistake(
             "headless", "`ireland` follows, but has no instance.", "An instance that can answer queries."
         )
-    if SIZE not in (classes := {item["DBInstanceClass"] for item in instances.values()}):
-        raise Mistake("other-class", f"The instance in Ireland is a {names(classes)}.", f"A {SIZE}.")
-    ((sales,),) = rows(region, "ireland", "select count(*) from sales")
-    # An earlier `ireland` had the same host names.
-    if not any(led_to(region, host, copy["ClusterCreateTime"]) for host in nearby(region)):
+    if INSTANCE_CLASS not in (classes := {item["DBInstanceClass"] for item in instances.values()}):
+        raise Mistake(
+            "other-class", f"The instance in Ireland is a {format_names(classes)}.", f"A {INSTANCE_CLASS}."
+        )
+    ((sales,),) = query_cluster(region, "ireland", "select count(*) from sales")
+    # Count only connections since the cluster's creation: an earlier one had the same host names.
+    if not any(
+        count_connections(region, host, secondary["ClusterCreateTime"]) for host in ireland_hosts(region)
+    ):
         raise Mistake(
             "never-tried",
             "No connection has reached the instance in Ireland yet.",
@@ -121,6 +141,6 @@ def check_copy(region: RegionView, _evidence: Evidence) -> Passed:
             "was that with another host, or before the instance was there?",
         )
     return Passed(
-        f"`{writer_of(world)}` is the writer. `ireland` has a copy of its sales ({sales} so far), and only the "
-        "writer can add to them."
+        f"`{primary_cluster_name(global_cluster)}` is the writer. `ireland` has a copy of its sales ({sales} so "
+        "far), and only the writer can add to them."
     )

@@ -5,21 +5,26 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, mapping, moment
-from .looks import nearby, need_oregon, rows, the_world, writer_of
+from ..looks import count_connections, from_epoch, read_dict, require_cluster
+from .looks import (
+    ireland_hosts,
+    primary_cluster_name,
+    query_cluster,
+    require_global_cluster,
+    require_oregon_up,
+)
 
-SOON = 0.9
-"""A page that took fewer seconds than this didn't wait for the ocean, which takes one."""
+MAX_PAGE_SECONDS = 0.9
+"""A faster page can't have waited for replication to Ireland, which takes one second."""
 
 _BUY = "def buy(fan):\n    return sell(WORLD, fan)\n\n"
-_RUN = "visits = evening()\n"
+_RUN_EVENING = "visits = evening()\n"
+
+_READ_FROM_IRELAND = "return seats_of(fan, NEAR)"
 
 
-def _page(*lines: str) -> str:
-    return _BUY + "".join(["def my_seats(fan):\n", *(f"    {line}\n" for line in lines), "\n", _RUN])
-
-
-_FROM_NEAR = "return seats_of(fan, NEAR)"
+def _page_cell(*lines: str) -> str:
+    return _BUY + "".join(["def my_seats(fan):\n", *(f"    {line}\n" for line in lines), "\n", _RUN_EVENING])
 
 
 @exercise(
@@ -36,29 +41,29 @@ _FROM_NEAR = "return seats_of(fan, NEAR)"
     ],
     wrong={
         "no-ticket": Wrong(
-            _page("time.sleep(0.2)", _FROM_NEAR),
+            _page_cell("time.sleep(0.2)", _READ_FROM_IRELAND),
             "Does the page still ask the copy? It doesn't have the sale yet. Waiting a little is a guess, and on a bad "
             "day it's wrong. Who is sure to have the sale?",
         ),
         "everybody-waits": Wrong(
-            _page("time.sleep(1.2)", _FROM_NEAR),
+            _page_cell("time.sleep(1.2)", _READ_FROM_IRELAND),
             "That's the time of `buy` and `my_seats` together. Does one of them wait for the copy to catch up? The "
             "writer has the seat right away, so ask it. If neither waits, the machine may have been busy: run the "
             "evening again.",
         ),
         "everybody-crosses": Wrong(
-            _page("return seats_of(fan, WORLD)"),
+            _page_cell("return seats_of(fan, WORLD)"),
             "Does the page call `seats_of(fan, NEAR)` for them? If all of Ireland asks Oregon, it's slow for everyone. "
             "Only the fans who just bought a ticket need the writer. Does the shop still remember the buyers of an "
             "earlier evening? Then forget them in this cell.",
         ),
         "both-asked": Wrong(
-            _page("return seats_of(fan, NEAR) + seats_of(fan, WORLD)"),
+            _page_cell("return seats_of(fan, NEAR) + seats_of(fan, WORLD)"),
             "The copy is asked, but fans who are just looking wait for the ocean anyway. Decide first who to ask: the "
             "shop knows who has just bought a ticket.",
         ),
         "no-seat-number": Wrong(
-            _page(_FROM_NEAR).replace("return sell", "sell"),
+            _page_cell(_READ_FROM_IRELAND).replace("return sell", "sell"),
             "The check has to know which seat to look for on the page. Have `buy` return what `sell` returns.",
         ),
     },
@@ -73,17 +78,17 @@ _FROM_NEAR = "return seats_of(fan, NEAR)"
         "has just paid for a seat. The next thing she sees is her page, which comes from Ireland. What's on it?",
     ),
 )
-def check_page(region: RegionView, evidence: Evidence) -> Passed:
-    """Buyers saw their seats at once, and those who looked around were answered by the copy."""
-    need_oregon(region)
-    world = the_world(region)
-    visits = mapping(evidence, "visits")
+def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that buyers saw their seats at once, and that the secondary served the fans who only browsed."""
+    require_oregon_up(region)
+    global_cluster = require_global_cluster(region)
+    visits = read_dict(evidence, "visits")
     try:
-        began, looked = moment(visits["began"]), moment(visits.get("looked", visits["began"]))
+        began, browsing_ended = from_epoch(visits["began"]), from_epoch(visits.get("looked", visits["began"]))
         pages = [(page["bought"], page["shown"]) for page in visits["pages"]]
         seconds = [float(page["seconds"]) for page in visits["pages"]]
-        # With a second more: on a busy machine, the fans don't all set out at once.
-        quickest, ended = min(seconds), looked + timedelta(seconds=max(seconds) + 1)
+        # Allow one more second: on a busy machine, the fans don't all start at once.
+        quickest, ended = min(seconds), browsing_ended + timedelta(seconds=max(seconds) + 1)
     except (KeyError, TypeError, ValueError, OverflowError, OSError):
         raise Mistake(
             "no-evening",
@@ -91,66 +96,82 @@ def check_page(region: RegionView, evidence: Evidence) -> Passed:
             "`visits = evening()`, as the last line of your answer cell.",
             "Put that line back, and run the cell again.",
         ) from None
-    sold = {seat for (seat,) in rows(region, writer_of(world), "select seat from sales")}
-    for bought, shown in pages:
-        if not _seats(bought) & sold:
+    sold = {
+        seat
+        for (seat,) in query_cluster(region, primary_cluster_name(global_cluster), "select seat from sales")
+    }
+    for bought, displayed in pages:
+        if not _extract_seats(bought) & sold:
             raise Mistake(
                 "no-seat-number",
                 f"`buy` returned {str(bought)[:60]}.",
                 "The number of a seat that it has sold.",
             )
-        if shown is None:
+        if displayed is None:
             raise Mistake(
                 "no-page",
                 "`my_seats` returned None.",
                 "The fan's seats.",
                 "Does every branch have a `return`?",
             )
-    if missed := sum(not _seats(bought) & _seats(shown) for bought, shown in pages):
+    if missed := sum(not _extract_seats(bought) & _extract_seats(displayed) for bought, displayed in pages):
         raise Mistake(
             "no-ticket",
             f"{missed} of {len(pages)} fans didn't see the seat they had just bought.",
             "Everyone sees it right away.",
         )
-    looks = sum(led_to(region, host, began).total() for host in nearby(region))
-    oregon = cluster_of(region, "oregon")
-    far = (world["Endpoint"], oregon["Endpoint"], oregon["ReaderEndpoint"])
-    crossings = [item.at for host in far for item in region.connections(host) if began <= item.at < ended]
-    # Each looks once before buying. A slow machine alone makes nobody wait for the copy.
-    if quickest > SOON and looks >= 2 * len(pages) and not _writer_was_read(region, world, crossings, ended):
+    ireland_connections = sum(
+        count_connections(region, host, began).total() for host in ireland_hosts(region)
+    )
+    oregon = require_cluster(region, "oregon")
+    oregon_hosts = (global_cluster["Endpoint"], oregon["Endpoint"], oregon["ReaderEndpoint"])
+    oregon_connection_times = [
+        item.at for host in oregon_hosts for item in region.connections(host) if began <= item.at < ended
+    ]
+    # Each fan reads one page before buying. A slow machine alone must not count as waiting for the secondary.
+    if (
+        quickest > MAX_PAGE_SECONDS
+        and ireland_connections >= 2 * len(pages)
+        and not _was_page_read_from_writer(region, global_cluster, oregon_connection_times, ended)
+    ):
         raise Mistake(
             "everybody-waits",
             f"Even the fastest fan waited {quickest:.1f} s, from buying the ticket to seeing it.",
             "The seat is there right away: nobody waits for the copy.",
         )
     expected = "Fans who haven't bought anything get their answer from Ireland."
-    crossed = sum(at < looked for at in crossings)
-    if looks < len(pages):
+    early_oregon_connections = sum(at < browsing_ended for at in oregon_connection_times)
+    if ireland_connections < len(pages):
         raise Mistake(
             "everybody-crosses",
-            f"{len(pages)} fans looked around before they bought, with {looks} new connections to Ireland.",
+            f"{len(pages)} fans looked around before they bought, with {ireland_connections} new connections to "
+            "Ireland.",
             expected,
         )
-    if crossed >= len(pages):
+    if early_oregon_connections >= len(pages):
         raise Mistake(
             "both-asked",
-            f"Before anyone had bought a ticket, {crossed} connections went to Oregon.",
+            f"Before anyone had bought a ticket, {early_oregon_connections} connections went to Oregon.",
             expected,
         )
     return Passed(
-        f"All {len(pages)} fans saw their seats, the first after {quickest:.2f} s. {looks} pages were read in Ireland."
+        f"All {len(pages)} fans saw their seats, the first after {quickest:.2f} s. {ireland_connections} pages "
+        "were read in Ireland."
     )
 
 
-def _writer_was_read(
-    region: RegionView, world: dict[str, Any], crossings: list[datetime], ended: datetime
+def _was_page_read_from_writer(
+    region: RegionView, global_cluster: dict[str, Any], connection_times: list[datetime], ended: datetime
 ) -> bool:
-    """Whether a page came from Oregon. Sales connect there, too, but none of them after the evening's last one."""
+    """Return whether a page was read from Oregon.
+
+    Sales connect to Oregon too, so only connections after the evening's last sale count.
+    """
     query = "select extract(epoch from max(at))::float8 from sales where at < %s::timestamptz"
-    ((last,),) = rows(region, writer_of(world), query, ended.isoformat())
-    return last is not None and any(at > moment(last) for at in crossings)
+    ((last_sale,),) = query_cluster(region, primary_cluster_name(global_cluster), query, ended.isoformat())
+    return last_sale is not None and any(at > from_epoch(last_sale) for at in connection_times)
 
 
-def _seats(shown: Any) -> set[int]:
-    """The numbers that a fan reads on a page, be it a list, rows or text."""
-    return {int(digits) for digits in re.findall(r"[0-9]{1,9}", str(shown))}
+def _extract_seats(page: Any) -> set[int]:
+    """Return the seat numbers on a page, which may be a list, rows or text."""
+    return {int(digits) for digits in re.findall(r"[0-9]{1,9}", str(page))}

@@ -4,18 +4,26 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import moment
-from .looks import Move, at_home, moves, need_oregon, rows, the_world, writer_of
+from ..looks import from_epoch
+from .looks import (
+    PrimaryChange,
+    cluster_region,
+    primary_changes,
+    primary_cluster_name,
+    query_cluster,
+    require_global_cluster,
+    require_oregon_up,
+)
 
-SHUT = re.compile(r"Old primary DB cluster \S+ in Region \S+ successfully shut down\.")
+SHUTDOWN_EVENT = re.compile(r"Old primary DB cluster \S+ in Region \S+ successfully shut down\.")
 
-_MOVE = """def move(to):
+_DEFINE_MOVE = """def move(to):
     rds[to.name].switchover_global_cluster(GlobalClusterIdentifier="tickets",
         TargetDbClusterIdentifier=to.about()["DBClusterArn"])
 
 """
-_THERE = "offices(lambda: move(ireland), bend=OREGON, cork=WORLD)\n"
-_BACK = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
+_MOVE_TO_IRELAND = "offices(lambda: move(ireland), bend=OREGON, cork=WORLD)\n"
+_MOVE_TO_OREGON = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
 
 
 @exercise(
@@ -34,22 +42,32 @@ _BACK = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
     ],
     wrong={
         "never-moved": Wrong(
-            "def move(to):\n    rds[to.name].failover_db_cluster(DBClusterIdentifier=to.name)\n\n" + _THERE,
+            "def move(to):\n    rds[to.name].failover_db_cluster(DBClusterIdentifier=to.name)\n\n"
+            + _MOVE_TO_IRELAND,
             "Does `move` call `switchover_global_cluster`, and was that refused? (`failover_db_cluster`, from lesson "
             "08, only chooses among the instances of one cluster.)",
         ),
         "one-closed": Wrong(
-            _MOVE + _THERE + 'offices(lambda: move(oregon), bend=ireland.about()["Endpoint"], cork=WORLD)\n',
+            _DEFINE_MOVE
+            + _MOVE_TO_IRELAND
+            + 'offices(lambda: move(oregon), bend=ireland.about()["Endpoint"], cork=WORLD)\n',
             "Which host did you give it? The name of a single cluster leads to the writer only while that cluster "
             "writes. One name follows the writer. Move there and back once more.",
         ),
         "closed-abroad": Wrong(
-            _MOVE + _THERE.replace("OREGON", "WORLD") + _BACK.replace("bend=WORLD", "bend=OREGON"),
+            _DEFINE_MOVE
+            + _MOVE_TO_IRELAND.replace("OREGON", "WORLD")
+            + _MOVE_TO_OREGON.replace("bend=WORLD", "bend=OREGON"),
             "Did `bend` still use the name of `oregon`? Then it was closed until the writer came home. Which name does "
             "`cork` use? Move there and back once more.",
         ),
         "nothing-moved": Wrong(
-            _MOVE + _THERE + _BACK + "def move(to): ...\n\n" + _THERE + _BACK,
+            _DEFINE_MOVE
+            + _MOVE_TO_IRELAND
+            + _MOVE_TO_OREGON
+            + "def move(to): ...\n\n"
+            + _MOVE_TO_IRELAND
+            + _MOVE_TO_OREGON,
             "An earlier trip doesn't count for the cell as it is now. Does `move` still call "
             "`switchover_global_cluster`, and was that refused? Move there and back once more.",
         ),
@@ -57,8 +75,8 @@ _BACK = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
             "def move(to):\n"
             '    rds[to.name].failover_global_cluster(GlobalClusterIdentifier="tickets",\n'
             '        TargetDbClusterIdentifier=to.about()["DBClusterArn"], AllowDataLoss=True)\n\n'
-            + _THERE
-            + _BACK,
+            + _MOVE_TO_IRELAND
+            + _MOVE_TO_OREGON,
             "A failover waits for no one: whatever was on its way across the ocean is lost. For a planned move, use "
             "`switchover_global_cluster`. Go there and back once more.",
         ),
@@ -75,13 +93,15 @@ _BACK = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
         "still sell afterward?",
     ),
 )
-def check_move(region: RegionView, _evidence: Evidence) -> Passed:
-    """The writer moved to Ireland and back, each time by a switchover, and both offices sold after it."""
-    need_oregon(region)
-    world, every = the_world(region), moves(region)
-    made = planned(every)
-    last = {move.to: move for move in made}
-    if world["Status"] == "switching-over" and not (made and made[-1].to == "oregon"):
+def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that switchovers moved the writer to Ireland and back, and that both offices kept selling."""
+    require_oregon_up(region)
+    global_cluster, all_changes = require_global_cluster(region), primary_changes(region)
+    planned_changes = _exclude_outage_changes(all_changes)
+    latest_by_target = {change.new_primary: change for change in planned_changes}
+    if global_cluster["Status"] == "switching-over" and not (
+        planned_changes and planned_changes[-1].new_primary == "oregon"
+    ):
         raise Pending(
             "on-the-way",
             "The writer is being moved right now.",
@@ -89,34 +109,34 @@ def check_move(region: RegionView, _evidence: Evidence) -> Passed:
             "Until that's done, any other move is refused. Run `ireland.settle()`, which waits for it. Then continue "
             "with `offices`.",
         )
-    if "ireland" not in last:
+    if "ireland" not in latest_by_target:
         raise Mistake(
             "never-moved",
             "There has been no planned move to `ireland` yet.",
             "The writer moved to `ireland`, then back to `oregon`.",
         )
-    if made[-1].to != "oregon":
+    if planned_changes[-1].new_primary != "oregon":
         raise Mistake(
             "still-away",
-            f"`{made[-1].to}` writes.",
+            f"`{planned_changes[-1].new_primary}` writes.",
             "`oregon` is the writer again.",
             "That was the trip there. Now call `offices` with a move to `oregon`.",
         )
-    if any(move.kind == "failover" for move in last.values()):
+    if any(change.kind == "failover" for change in latest_by_target.values()):
         raise Mistake("lossy", "The writer was moved by a failover.", "One switchover there, and one back.")
-    back, writes = last["oregon"].at, writer_of(world)
-    shifts = _shifts(region, writes)
-    if shifts and shifts[-1] > every[-1].at:
+    returned_at, primary = latest_by_target["oregon"].at, primary_cluster_name(global_cluster)
+    openings = _office_opening_times(region, primary)
+    if openings and openings[-1] > all_changes[-1].at:
         raise Mistake(
             "nothing-moved",
             "The last time that the offices were open, the writer didn't move.",
             "It moves back to `oregon` while they sell.",
         )
-    sold = rows(
+    sold = query_cluster(
         region,
-        writes,
+        primary,
         "select fan, count(*) from sales where fan in ('bend', 'cork') and at > %s::timestamptz group by fan",
-        back.isoformat(),
+        returned_at.isoformat(),
     )
     if not sold:
         raise Mistake(
@@ -126,20 +146,20 @@ def check_move(region: RegionView, _evidence: Evidence) -> Passed:
             "Did `offices` make that move, with these two names, and with hosts that follow the writer? Move there "
             "and back once more.",
         )
-    if closed := {"bend", "cork"} - {fan for fan, _ in sold}:
+    if closed_offices := {"bend", "cork"} - {fan for fan, _ in sold}:
         raise Mistake(
             "one-closed",
-            f"No sales since the move back: {closed.pop()}.",
+            f"No sales since the move back: {closed_offices.pop()}.",
             "Both offices sell after the move.",
         )
-    ((abroad,),) = rows(
+    ((sales_in_ireland,),) = query_cluster(
         region,
-        writes,
+        primary,
         "select count(*) from sales where fan = 'bend' and at between %s::timestamptz and %s::timestamptz",
-        max([last["ireland"].at, *(at for at in shifts if at < back)]).isoformat(),
-        shut(region, "ireland", back).isoformat(),
+        max([latest_by_target["ireland"].at, *(at for at in openings if at < returned_at)]).isoformat(),
+        _writes_stopped_at(region, "ireland", returned_at).isoformat(),
     )
-    if not abroad:
+    if not sales_in_ireland:
         raise Mistake(
             "closed-abroad",
             "On the way back, `bend` sold nothing while `ireland` was still the writer.",
@@ -149,25 +169,25 @@ def check_move(region: RegionView, _evidence: Evidence) -> Passed:
     return Passed(f"There and back with two switchovers. Since then: {counts}.")
 
 
-def planned(every: list[Move]) -> list[Move]:
-    """The moves of this exercise: without the rescue in part 4, and without the way home after it."""
+def _exclude_outage_changes(changes: list[PrimaryChange]) -> list[PrimaryChange]:
+    """Return the changes without the failover of part 4 and the switchover back that follows it."""
     return [
-        move
-        for before, move in zip([None, *every], every, strict=False)
-        if not move.rescue and not (before and before.rescue)
+        change
+        for previous, change in zip([None, *changes], changes, strict=False)
+        if not change.is_outage_failover and not (previous and previous.is_outage_failover)
     ]
 
 
-def shut(region: RegionView, cluster: str, until: datetime) -> datetime:
-    """When a cluster stopped writing for the switchover that ended at this moment."""
-    told = at_home(region, cluster).events(cluster)
-    stops = [event["Date"] for event in told if SHUT.fullmatch(event["Message"])]
-    return max((at for at in stops if at <= until), default=until)
+def _writes_stopped_at(region: RegionView, cluster: str, switchover_end: datetime) -> datetime:
+    """Return when a cluster stopped writing for the switchover that ended at `switchover_end`."""
+    events = cluster_region(region, cluster).events(cluster)
+    stops = [event["Date"] for event in events if SHUTDOWN_EVENT.fullmatch(event["Message"])]
+    return max((at for at in stops if at <= switchover_end), default=switchover_end)
 
 
-def _shifts(region: RegionView, cluster: str) -> list[datetime]:
-    """When `offices` was called, oldest first. The notebooks of earlier releases don't note that."""
-    if rows(region, cluster, "select to_regclass('shifts')::text") == [(None,)]:
+def _office_opening_times(region: RegionView, cluster: str) -> list[datetime]:
+    """Return when the notebook called `offices`, oldest first. Notebooks of earlier releases don't record this."""
+    if query_cluster(region, cluster, "select to_regclass('shifts')::text") == [(None,)]:
         return []
-    found = rows(region, cluster, "select extract(epoch from at)::float8 from shifts order by at")
-    return [moment(at) for (at,) in found]
+    rows = query_cluster(region, cluster, "select extract(epoch from at)::float8 from shifts order by at")
+    return [from_epoch(at) for (at,) in rows]

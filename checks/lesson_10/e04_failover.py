@@ -4,27 +4,29 @@ from datetime import timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import led_to
+from ..looks import count_connections
 from .looks import (
-    IRELAND,
-    LIGHTS_ON,
-    NO_IRELAND,
-    answers,
-    at_home,
-    members,
-    outages,
-    rescue,
-    rows,
-    the_world,
-    writer_of,
+    CREATE_IRELAND,
+    DELETE_IRELAND,
+    END_OUTAGE_COMMAND,
+    cluster_region,
+    global_members,
+    is_region_up,
+    latest_outage_failover,
+    oregon_outage_times,
+    primary_cluster_name,
+    query_cluster,
+    require_global_cluster,
 )
 
-OTHERS = re.compile(r"fan \d+|Oisin|Sean|Tadhg|Una")
-"""The fans to whom the lesson's own cells sell. Any other buyer is Niamh, however her name is spelled."""
+SCRIPTED_FANS = re.compile(r"fan \d+|Oisin|Sean|Tadhg|Una")
+"""The fans that the lesson's own cells sell to. Any other buyer counts as Niamh, however it is spelled."""
 
-_TARGET = 'GlobalClusterIdentifier="tickets",\n    TargetDbClusterIdentifier=ireland.about()["DBClusterArn"]'
-_UNDO = 'lab.fault("region", "us-west-2", "undo")\n'
-_AGAIN = "receipts = scenes.saturday(ireland, sell)\n"
+_FAILOVER_ARGUMENTS = (
+    'GlobalClusterIdentifier="tickets",\n    TargetDbClusterIdentifier=ireland.about()["DBClusterArn"]'
+)
+_END_OUTAGE = 'lab.fault("region", "us-west-2", "undo")\n'
+_REPLAY_SATURDAY = "receipts = scenes.saturday(ireland, sell)\n"
 
 
 @exercise(
@@ -53,25 +55,29 @@ attempt(WORLD, "Niamh")
     ],
     wrong={
         "still-closed": Wrong(
-            f'rds["ireland"].failover_global_cluster({_TARGET})\nireland.settle()\n',
+            f'rds["ireland"].failover_global_cluster({_FAILOVER_ARGUMENTS})\nireland.settle()\n',
             'No failover has begun. What did the cell say? If it couldn\'t connect: `rds["oregon"]` and `oregon` are '
             "dark, too, so ask Ireland. If it was refused: a switchover needs the old writer [9.7], and so does a "
             "failover with just two arguments. Call `failover_global_cluster`, and add the one the error names.",
         ),
         "brought-back": Wrong(
-            _UNDO + 'oregon.settle()\nattempt(WORLD, "Niall")\n',
+            _END_OUTAGE + 'oregon.settle()\nattempt(WORLD, "Niall")\n',
             "The lights came back on before Ireland took over. AWS has no call for that: an outage ends when it ends. "
             "Run the cell with `saturday` again, then open the shop in Ireland.",
-            _AGAIN,
+            _REPLAY_SATURDAY,
         ),
         "alone": Wrong(
             'rds["ireland"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
             '    DbClusterIdentifier=ireland.about()["DBClusterArn"])\n'
             'rds["ireland"].get_waiter("db_cluster_available").wait(DBClusterIdentifier="ireland")\n',
             "That's the old, manual way [9.9]. `ireland` can write now, but the global endpoint still leads to Oregon, "
-            f"and two shops would sell the same seats. Bring Oregon back with {LIGHTS_ON}, run `ireland.delete()`, "
-            "repeat steps 2 and 3 of 10.1, and then Saturday.",
-            _UNDO + NO_IRELAND + IRELAND + 'ireland.add(size="db.r6g.large")\noregon.settle()\n' + _AGAIN,
+            f"and two shops would sell the same seats. Bring Oregon back with {END_OUTAGE_COMMAND}, run "
+            "`ireland.delete()`, repeat steps 2 and 3 of 10.1, and then Saturday.",
+            _END_OUTAGE
+            + DELETE_IRELAND
+            + CREATE_IRELAND
+            + 'ireland.add(size="db.r6g.large")\noregon.settle()\n'
+            + _REPLAY_SATURDAY,
         ),
     },
     prediction=Prediction(
@@ -84,42 +90,46 @@ attempt(WORLD, "Niamh")
         "fine. Who makes it the writer?",
     ),
 )
-def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """After an outage of Oregon, Ireland writes by a failover, and has sold a seat."""
-    world = the_world(region)
+def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that Ireland became the writer by a failover during an outage of Oregon, and has sold a seat."""
+    global_cluster = require_global_cluster(region)
     expected = "`ireland` is the writer of `tickets`, and Niamh has a seat."
-    if "ireland" not in members(world):
+    if "ireland" not in global_members(global_cluster):
         raise Mistake("alone", "`ireland` has left `tickets`, and is on its own.", expected)
-    if world["Status"] != "available":
+    if global_cluster["Status"] != "available":
         raise Pending(
             "on-the-way",
             "The writer is being moved right now.",
             expected,
             'Wait until that\'s done (`ireland.settle()`), then run `attempt(WORLD, "Niamh")`.',
         )
-    writes, taken = writer_of(world), rescue(region)
-    if not answers(region, "oregon"):
-        if writes != "ireland":
+    primary, failover = primary_cluster_name(global_cluster), latest_outage_failover(region)
+    if not is_region_up(region, "oregon"):
+        if primary != "ireland":
             raise Mistake(
                 "still-closed", "Oregon is dark, and `oregon` is still supposed to be the writer.", expected
             )
-    elif writes == "oregon" and (dark := outages(region)) and (taken is None or taken.at < dark[-1]):
+    elif (
+        primary == "oregon"
+        and (outage_times := oregon_outage_times(region))
+        and (failover is None or failover.at < outage_times[-1])
+    ):
         raise Mistake("brought-back", "Oregon is back, and is the writer.", expected)
-    if taken is None:
-        home = "Move the writer back to Oregon, as in 10.3. Then run" if writes != "oregon" else "Run"
+    if failover is None:
+        first_step = "Move the writer back to Oregon, as in 10.3. Then run" if primary != "oregon" else "Run"
         raise Mistake(
             "no-outage",
-            f"`{writes}` is the writer, and Ireland has never had to take over from a dark Oregon.",
+            f"`{primary}` is the writer, and Ireland has never had to take over from a dark Oregon.",
             expected,
-            f"{home} the cell with `saturday`, which turns out the lights.",
+            f"{first_step} the cell with `saturday`, which turns out the lights.",
         )
-    # The event is written a moment after the shop has opened.
-    since = taken.at - timedelta(seconds=1)
+    # The event is emitted shortly after Ireland starts to accept writes.
+    since = failover.at - timedelta(seconds=1)
     query = "select seat, fan from sales where at > %s::timestamptz order by seat"
     sold = [
         (seat, fan)
-        for seat, fan in rows(region, "ireland", query, since.isoformat())
-        if not OTHERS.fullmatch(str(fan))
+        for seat, fan in query_cluster(region, "ireland", query, since.isoformat())
+        if not SCRIPTED_FANS.fullmatch(str(fan))
     ]
     if not sold:
         raise Mistake(
@@ -131,7 +141,8 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     seat, fan = sold[0]
     seen = f"Ireland has taken over, and {fan} has seat {seat}."
     # Notebooks of earlier releases name no host, so a sale through Ireland's own endpoint counts, too.
-    if not led_to(region, world["Endpoint"], since).keys() & at_home(region, "ireland").instances("ireland"):
+    reached = count_connections(region, global_cluster["Endpoint"], since).keys()
+    if not reached & cluster_region(region, "ireland").instances("ireland"):
         seen += (
             " But the lab has seen no connection reach Ireland through the global endpoint since then, and that's "
             "the only name that follows the writer. Use `WORLD` for your next sale."

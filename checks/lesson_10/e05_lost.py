@@ -1,10 +1,10 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import holds, mapping
-from .looks import LIGHTS_ON, need_rescue, rows, some
+from ..looks import describe_variable, read_dict
+from .looks import END_OUTAGE_COMMAND, format_seats, query_cluster, require_outage_failover
 
-_IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
+_READ_IRELAND_SALES = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
 
 
 @exercise(
@@ -17,24 +17,26 @@ _IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
     ],
     wrong={
         "by-seat": Wrong(
-            _IN_IRELAND + "lost = {seat: fan for seat, fan in receipts.items() if seat not in there}\n",
+            _READ_IRELAND_SALES
+            + "lost = {seat: fan for seat, fan in receipts.items() if seat not in there}\n",
             "These are the seats that nobody has in Ireland. But some of the lost seats have been sold again, and "
             "someone else is sitting there. Compare the fans, too.",
         ),
         "only-doubles": Wrong(
-            _IN_IRELAND
+            _READ_IRELAND_SALES
             + "lost = {seat: fan for seat, fan in receipts.items() if there.get(seat, fan) != fan}\n",
             "These are the seats with two owners. There are more receipts without a sale: the ones whose seats are "
             "still free.",
         ),
         "other-fans": Wrong(
-            _IN_IRELAND
+            _READ_IRELAND_SALES
             + "lost = {seat: there.get(seat) for seat, fan in receipts.items() if there.get(seat) != fan}\n",
             "The seats are right, but not all of the fans. For each seat, `lost` needs the fan on the receipt: "
             "`receipts[seat]`.",
         ),
         "the-others": Wrong(
-            _IN_IRELAND + "lost = {seat: fan for seat, fan in there.items() if receipts.get(seat) != fan}\n",
+            _READ_IRELAND_SALES
+            + "lost = {seat: fan for seat, fan in there.items() if receipts.get(seat) != fan}\n",
             "These fans have these seats in Ireland's table, so they're fine. Go through the receipts, and keep those "
             "for which Ireland has another fan, or nobody.",
         ),
@@ -50,40 +52,45 @@ _IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
         "30 fans have a receipt from this evening. Whose sales does Ireland have?",
     ),
 )
-def check_lost(region: RegionView, evidence: Evidence) -> Passed:
-    """Every receipt from the first one on that Ireland doesn't have: 10.6 gives some of the later seats back."""
-    receipts, lost = receipts_of(evidence), receipts_of(evidence, "lost")
-    need_rescue(region)
-    there = dict(rows(region, "ireland", "select seat, fan from sales"))
-    first = min((seat for seat, fan in receipts.items() if there.get(seat) != fan), default=None)
-    truth = {seat: fan for seat, fan in receipts.items() if first is not None and seat >= first}
-    if not truth:
+def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that `lost` holds the receipts of the sales that never reached Ireland.
+
+    Every receipt from the first missing one onward counts as lost, because 10.6 restores some of the later seats.
+    """
+    receipts, lost = _read_receipts(evidence), _read_receipts(evidence, "lost")
+    require_outage_failover(region)
+    ireland_sales = dict(query_cluster(region, "ireland", "select seat, fan from sales"))
+    first_lost = min((seat for seat, fan in receipts.items() if ireland_sales.get(seat) != fan), default=None)
+    actually_lost = {
+        seat: fan for seat, fan in receipts.items() if first_lost is not None and seat >= first_lost
+    }
+    if not actually_lost:
         raise Mistake(
             "nothing-was-lost",
             f"All {len(receipts)} sales on the receipts made it to Ireland.",
             "An evening when the copy was a second behind.",
-            f"To play it again, bring Oregon back with {LIGHTS_ON}, run `oregon.settle()` and `move(oregon)`, and go "
-            "back to part 4.",
+            f"To play it again, bring Oregon back with {END_OUTAGE_COMMAND}, run `oregon.settle()` and "
+            "`move(oregon)`, and go back to part 4.",
         )
-    seen = f"`lost` has {len(lost)} seats: {some(lost)}."
+    seen = f"`lost` has {len(lost)} seats: {format_seats(lost)}."
     expected = "Every fan who has a receipt, but not that seat in Ireland's `sales`."
-    doubles = {seat for seat, fan in truth.items() if there.get(seat, fan) != fan}
-    if lost == truth:
+    resold = {seat for seat, fan in actually_lost.items() if ireland_sales.get(seat, fan) != fan}
+    if lost == actually_lost:
         return Passed(
-            f"{len(lost)} of {len(receipts)} confirmed sales are lost, and {len(doubles)} of those seats have been "
+            f"{len(lost)} of {len(receipts)} confirmed sales are lost, and {len(resold)} of those seats have been "
             "sold again."
         )
-    if lost and lost.items() <= there.items():
+    if lost and lost.items() <= ireland_sales.items():
         raise Mistake("the-others", seen, expected)
-    if lost and doubles and set(lost) == set(truth) - doubles:
+    if lost and resold and set(lost) == set(actually_lost) - resold:
         raise Mistake("by-seat", seen, expected)
-    if lost and set(lost) == doubles != set(truth):
+    if lost and set(lost) == resold != set(actually_lost):
         raise Mistake("only-doubles", seen, expected)
-    seat = min(seat for seat in {*lost, *truth} if lost.get(seat) != truth.get(seat))
-    told = {"`receipts`": receipts, "Ireland": there, "`lost`": lost}
-    has = ", ".join(f"{name} has {each.get(seat, 'nobody')}" for name, each in told.items())
-    seen = f"{seen} For seat {seat}, {has}."
-    if set(lost) == set(truth):
+    seat = min(seat for seat in {*lost, *actually_lost} if lost.get(seat) != actually_lost.get(seat))
+    sources = {"`receipts`": receipts, "Ireland": ireland_sales, "`lost`": lost}
+    owners = ", ".join(f"{name} has {sales.get(seat, 'nobody')}" for name, sales in sources.items())
+    seen = f"{seen} For seat {seat}, {owners}."
+    if set(lost) == set(actually_lost):
         raise Mistake("other-fans", seen, expected)
     raise Mistake(
         "not-all",
@@ -93,15 +100,15 @@ def check_lost(region: RegionView, evidence: Evidence) -> Passed:
     )
 
 
-def receipts_of(evidence: Evidence, name: str = "receipts") -> dict[int, str]:
-    """Seats and their fans, as the notebook has them. Raises Mistake `not-receipts`."""
-    value = mapping(evidence, name)
+def _read_receipts(evidence: Evidence, name: str = "receipts") -> dict[int, str]:
+    """Return the fans by seat that a notebook variable holds. Raise Mistake `not-receipts`."""
+    value = read_dict(evidence, name)
     try:
         return {int(seat): str(fan) for seat, fan in value.items()}
     except ValueError:
         raise Mistake(
             "not-receipts",
-            holds(name, value),
+            describe_variable(name, value),
             "A dictionary of seats and fans, like `receipts`.",
             "`{seat: fan for seat, fan in receipts.items() if ...}` keeps that form.",
         ) from None

@@ -1,11 +1,17 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import number
-from .looks import at_home, need_oregon, need_rescue, the_world, writer_of
+from ..looks import read_number
+from .looks import (
+    cluster_region,
+    primary_cluster_name,
+    require_global_cluster,
+    require_oregon_up,
+    require_outage_failover,
+)
 
-GB, MILLIONS, HOURS = 100, 300, 730
-STORAGE, WRITES, INSTANCE = 0.10, 0.20, 0.26
+STORAGE_GB, MILLION_WRITES, MONTH_HOURS = 100, 300, 730
+GB_MONTH_PRICE, MILLION_WRITES_PRICE, INSTANCE_HOUR_PRICE = 0.10, 0.20, 0.26
 
 
 @exercise(
@@ -52,64 +58,68 @@ STORAGE, WRITES, INSTANCE = 0.10, 0.20, 0.26
         "the only instance in Oregon. What happens to the copy?",
     ),
 )
-def check_home(region: RegionView, evidence: Evidence) -> Passed:
-    """Both prices of the copy, and the writer in Oregon."""
-    full, headless = number(evidence, "full"), number(evidence, "headless")
-    storage, writes, instance = GB * STORAGE, MILLIONS * WRITES, HOURS * INSTANCE
+def check_headless_price_and_failback(region: RegionView, evidence: Evidence) -> Passed:
+    """Check the secondary's price with and without an instance, and that Oregon is the writer again."""
+    full, headless = read_number(evidence, "full"), read_number(evidence, "headless")
+    storage_cost, writes_cost, instance_cost = (
+        STORAGE_GB * GB_MONTH_PRICE,
+        MILLION_WRITES * MILLION_WRITES_PRICE,
+        MONTH_HOURS * INSTANCE_HOUR_PRICE,
+    )
     seen = f"`full` is {full:,.2f}, and `headless` is {headless:,.2f}."
     expected = "Dollars a month, just for the copy in Oregon."
-    copy = storage + writes
+    headless_cost = storage_cost + writes_cost
 
-    def are(for_full: float, for_headless: float) -> bool:
-        return abs(full - for_full) <= 1 and abs(headless - for_headless) <= 1
+    def answers_match(full_dollars: float, headless_dollars: float) -> bool:
+        return abs(full - full_dollars) <= 1 and abs(headless - headless_dollars) <= 1
 
-    if are(storage + instance, storage):
+    if answers_match(storage_cost + instance_cost, storage_cost):
         raise Mistake("free-writes", seen, expected)
-    if are(instance, 0) or are(copy + instance, 0):
+    if answers_match(instance_cost, 0) or answers_match(headless_cost + instance_cost, 0):
         raise Mistake("only-the-instance", seen, expected)
-    if abs(headless - copy) <= 1 and abs(full - headless - INSTANCE) < 0.01:
+    if abs(headless - headless_cost) <= 1 and abs(full - headless - INSTANCE_HOUR_PRICE) < 0.01:
         raise Mistake("one-hour", seen, expected)
-    if are(12 * (copy + instance), 12 * copy):
+    if answers_match(12 * (headless_cost + instance_cost), 12 * headless_cost):
         raise Mistake("a-year", seen, expected, "That's what it costs in a whole year. Divide both by 12.")
-    if are(copy, copy + instance):
+    if answers_match(headless_cost, headless_cost + instance_cost):
         raise Mistake(
             "swapped", seen, expected, "The two are swapped: `headless` is the one without an instance."
         )
-    if abs(headless - copy) > 1:
+    if abs(headless - headless_cost) > 1:
         raise Mistake(
             "other-headless",
             seen,
             expected,
-            f"`headless` isn't right yet. It has two parts: {GB} GB of storage, and {MILLIONS} million writes, which "
-            "are priced by the million. What does each come to?",
+            f"`headless` isn't right yet. It has two parts: {STORAGE_GB} GB of storage, and {MILLION_WRITES} "
+            "million writes, which are priced by the million. What does each come to?",
         )
-    if abs(full - copy - instance) > 1:
+    if abs(full - headless_cost - instance_cost) > 1:
         raise Mistake(
             "other-price",
             seen,
             expected,
-            f"`headless` is right. `full` is all of that, plus one instance for {HOURS} hours.",
+            f"`headless` is right. `full` is all of that, plus one instance for {MONTH_HOURS} hours.",
         )
-    need_oregon(region)
-    need_rescue(region)
-    world = the_world(region)
-    now = writer_of(world)
-    home = at_home(region, "oregon").cluster("oregon")
-    if now != "oregon" and world["Status"] != "available":
+    require_oregon_up(region)
+    require_outage_failover(region)
+    global_cluster = require_global_cluster(region)
+    primary = primary_cluster_name(global_cluster)
+    oregon = cluster_region(region, "oregon").cluster("oregon")
+    if primary != "oregon" and global_cluster["Status"] != "available":
         raise Pending(
             "on-the-way",
-            f"{seen} `{now}` is the writer, and a move is in progress.",
+            f"{seen} `{primary}` is the writer, and a move is in progress.",
             "`oregon` is the writer again.",
             "Run `oregon.settle()`, which waits until it's done. Then check again.",
         )
-    if now != "oregon" and home and home["DBClusterMembers"]:
+    if primary != "oregon" and oregon and oregon["DBClusterMembers"]:
         raise Mistake(
             "not-moved",
-            f"{seen} `{now}` writes.",
+            f"{seen} `{primary}` writes.",
             "`oregon` is the writer again.",
             "The prices are right, and `oregon` has an instance. Now it can take over: run `move(oregon)`, "
             "without adding another one.",
         )
-    if now != "oregon":
-        raise Mistake("still-in-ireland", f"{seen} `{now}` writes.", "`oregon` is the writer again.")
+    if primary != "oregon":
+        raise Mistake("still-in-ireland", f"{seen} `{primary}` writes.", "`oregon` is the writer again.")
     return Passed(f"{seen} `oregon` is the writer again.")

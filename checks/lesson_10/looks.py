@@ -1,3 +1,5 @@
+"""Helpers that the checks of lesson 10 share to inspect the global database and its event logs."""
+
 import re
 from dataclasses import dataclass
 from datetime import datetime
@@ -6,112 +8,125 @@ from typing import Any
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionGoneError, RegionView
 
-from ..looks import cluster_of, rows_of
+from ..looks import query_instance, require_cluster
 
-WORLD = "tickets"
+GLOBAL_CLUSTER = "tickets"
 DATABASE = "tickets"
-HOMES = {"oregon": "us-west-2", "ireland": "eu-west-1", "saturday": "us-west-2"}
-"""The clusters, and the Region of each."""
-MOVED = {
+REGION_BY_CLUSTER = {"oregon": "us-west-2", "ireland": "eu-west-1", "saturday": "us-west-2"}
+PROMOTION_EVENTS = {
     "switchover": re.compile(r"New primary DB cluster (\S+) in Region \S+ was successfully promoted\."),
     "failover": re.compile(r"Global failover to DB cluster (\S+) in Region \S+ completed\."),
 }
-AZ = re.compile(r"AZ \S+ is (out|back)")
-LIGHTS_ON = '`lab.fault("region", "us-west-2", "undo")`'
+AZ_EVENT = re.compile(r"AZ \S+ is (out|back)")
+END_OUTAGE_COMMAND = '`lab.fault("region", "us-west-2", "undo")`'
+
+# Notebook code for the known wrong answers.
+CREATE_IRELAND = (
+    'rds["ireland"].create_db_cluster(DBClusterIdentifier="ireland", Engine="aurora-postgresql",\n'
+    '    GlobalClusterIdentifier="tickets")\n'
+)
+DELETE_IRELAND = "ireland.delete()\n"
 
 
 @dataclass(frozen=True, slots=True)
-class Move:
-    """One change of the writer's Region, as the event log tells it."""
+class PrimaryChange:
+    """A switchover or failover of the global database, read from the event log."""
 
     at: datetime
     kind: str
-    to: str
-    rescue: bool
-    """Whether it was a failover while Oregon was dark."""
+    new_primary: str
+    is_outage_failover: bool
+    """Whether it was a failover while Oregon was down."""
 
 
-def at_home(region: RegionView, cluster: str) -> RegionView:
-    """The Region in which a cluster of the lesson is."""
-    return region.in_region(HOMES[cluster])
+def cluster_region(region: RegionView, cluster: str) -> RegionView:
+    """Return a view of the Region that hosts one of the lesson's clusters."""
+    return region.in_region(REGION_BY_CLUSTER[cluster])
 
 
-def the_world(region: RegionView) -> Document:
-    """The global database, as Ireland tells it: Oregon may be down. Raises Mistake `no-global`."""
-    found = at_home(region, "ireland").global_cluster(WORLD)
-    if found is None:
+def require_global_cluster(region: RegionView) -> Document:
+    """Return the global cluster from Ireland's API, since Oregon may be down. Raise Mistake `no-global`."""
+    global_cluster = cluster_region(region, "ireland").global_cluster(GLOBAL_CLUSTER)
+    if global_cluster is None:
         raise Mistake(
             "no-global",
-            f"There is no global database `{WORLD}`.",
-            f"`{WORLD}`, with `oregon` and `ireland` in it.",
+            f"There is no global database `{GLOBAL_CLUSTER}`.",
+            f"`{GLOBAL_CLUSTER}`, with `oregon` and `ireland` in it.",
             "`create_global_cluster` creates it: that's the first step of 10.1.",
         )
-    return found
+    return global_cluster
 
 
-def members(world: Document) -> dict[str, bool]:
-    """The clusters of a global database, and whether each is the writer's."""
-    return {item["DBClusterArn"].split(":")[-1]: item["IsWriter"] for item in world["GlobalClusterMembers"]}
+def global_members(global_cluster: Document) -> dict[str, bool]:
+    """Map the name of each member cluster to whether it is the primary."""
+    return {
+        item["DBClusterArn"].split(":")[-1]: item["IsWriter"]
+        for item in global_cluster["GlobalClusterMembers"]
+    }
 
 
-def writer_of(world: Document) -> str:
-    """The cluster that writes; empty where there is none."""
-    return next((name for name, writes in members(world).items() if writes), "")
+def primary_cluster_name(global_cluster: Document) -> str:
+    """Return the name of the primary cluster, or '' if there is none."""
+    return next((name for name, is_primary in global_members(global_cluster).items() if is_primary), "")
 
 
-def answers(region: RegionView, cluster: str) -> bool:
-    """Whether the Region of a cluster is there."""
+def is_region_up(region: RegionView, cluster: str) -> bool:
+    """Return whether the API of the cluster's Region responds."""
     try:
-        at_home(region, cluster).cluster(cluster)
+        cluster_region(region, cluster).cluster(cluster)
     except RegionGoneError:
         return False
     return True
 
 
-def need_oregon(region: RegionView) -> None:
-    """Raises Mistake `oregon-is-dark`."""
-    if not answers(region, "oregon"):
-        the_world(region)  # if Ireland doesn't answer either, it's the lab that is gone
+def require_oregon_up(region: RegionView) -> None:
+    """Raise Mistake `oregon-is-dark` if Oregon is down."""
+    if not is_region_up(region, "oregon"):
+        require_global_cluster(region)  # raises if Ireland is down too: then the whole lab has stopped
         raise Mistake(
             "oregon-is-dark",
             "Oregon is dark, and this check has to look there.",
             "Both Regions answer.",
             f"Part 4 turns out the lights. If that's where you are, carry on there. To work on this exercise instead, "
-            f"turn them back on with {LIGHTS_ON}, and wait with `oregon.settle()`.",
+            f"turn them back on with {END_OUTAGE_COMMAND}, and wait with `oregon.settle()`.",
         )
 
 
-def moves(region: RegionView) -> list[Move]:
-    """Every change of the writer's Region, oldest first, of the Regions that answer."""
-    logs = {
-        name: at_home(region, name).events(name) for name in ("oregon", "ireland") if answers(region, name)
+def primary_changes(region: RegionView) -> list[PrimaryChange]:
+    """Return all switchovers and failovers that the reachable Regions have logged, oldest first."""
+    event_logs = {
+        name: cluster_region(region, name).events(name)
+        for name in ("oregon", "ireland")
+        if is_region_up(region, name)
     }
-    zones = [
-        (event["Date"], told[1]) for event in logs.get("oregon", ()) if (told := AZ.match(event["Message"]))
+    states = [
+        (event["Date"], match[1])
+        for event in event_logs.get("oregon", ())
+        if (match := AZ_EVENT.match(event["Message"]))
     ]
 
-    def dark(at: datetime) -> bool:
-        return "oregon" not in logs or [state for since, state in zones if since <= at][-1:] == ["out"]
+    def was_oregon_down(at: datetime) -> bool:
+        return "oregon" not in event_logs or [state for since, state in states if since <= at][-1:] == ["out"]
 
-    found = [
-        Move(event["Date"], kind, told[1], kind == "failover" and dark(event["Date"]))
-        for log in logs.values()
-        for event in log
-        for kind, words in MOVED.items()
-        if (told := words.fullmatch(event["Message"]))
+    changes = [
+        PrimaryChange(event["Date"], kind, match[1], kind == "failover" and was_oregon_down(event["Date"]))
+        for events in event_logs.values()
+        for event in events
+        for kind, pattern in PROMOTION_EVENTS.items()
+        if (match := pattern.fullmatch(event["Message"]))
     ]
-    return sorted(found, key=lambda move: move.at)
+    return sorted(changes, key=lambda change: change.at)
 
 
-def rescue(region: RegionView) -> Move | None:
-    """The last time that Ireland took over while Oregon was dark."""
-    return next((move for move in reversed(moves(region)) if move.rescue), None)
+def latest_outage_failover(region: RegionView) -> PrimaryChange | None:
+    """Return the latest failover to Ireland while Oregon was down, or None."""
+    return next((change for change in reversed(primary_changes(region)) if change.is_outage_failover), None)
 
 
-def need_rescue(region: RegionView) -> None:
-    """Raises Mistake `not-open`."""
-    the_world(region)
-    if rescue(region) is None:
+def require_outage_failover(region: RegionView) -> None:
+    """Raise Mistake `not-open` unless Ireland has taken over during an outage of Oregon."""
+    require_global_cluster(region)
+    if latest_outage_failover(region) is None:
         raise Mistake(
             "not-open",
             "Ireland hasn't taken over from a dark Oregon yet.",
@@ -120,20 +135,22 @@ def need_rescue(region: RegionView) -> None:
         )
 
 
-def outages(region: RegionView) -> list[datetime]:
-    """When it was dark in Oregon, oldest first. Raises RegionGoneError while it is."""
-    told = at_home(region, "oregon").events("oregon")
-    return [event["Date"] for event in told if (zone := AZ.match(event["Message"])) and zone[1] == "out"]
+def oregon_outage_times(region: RegionView) -> list[datetime]:
+    """Return when Oregon's AZs went down, oldest first. Raise RegionGoneError while Oregon is down."""
+    events = cluster_region(region, "oregon").events("oregon")
+    return [
+        event["Date"] for event in events if (match := AZ_EVENT.match(event["Message"])) and match[1] == "out"
+    ]
 
 
-def rows(region: RegionView, cluster: str, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
-    """Rows of a query on an instance of a cluster, whatever it's called. Raises Mistake `not-available`."""
-    there = at_home(region, cluster)
-    statuses = {name: item["DBInstanceStatus"] for name, item in there.instances(cluster).items()}
+def query_cluster(region: RegionView, cluster: str, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
+    """Run a query on any available instance of a cluster. Raise Mistake `no-instance` or `not-available`."""
+    view = cluster_region(region, cluster)
+    statuses = {name: item["DBInstanceStatus"] for name, item in view.instances(cluster).items()}
     for name, status in statuses.items():
         if status == "available":
-            return rows_of(there, name, DATABASE, query, *parameters)
-    cluster_of(there, cluster)
+            return query_instance(view, name, DATABASE, query, *parameters)
+    require_cluster(view, cluster)
     if not statuses:
         raise Mistake(
             "no-instance",
@@ -149,23 +166,17 @@ def rows(region: RegionView, cluster: str, query: str, *parameters: Any) -> list
     )
 
 
-def nearby(region: RegionView) -> list[str]:
-    """The host names that lead to the copy in Ireland."""
-    there = at_home(region, "ireland")
-    own = [item["Endpoint"]["Address"] for item in there.instances("ireland").values() if "Endpoint" in item]
-    return [cluster_of(there, "ireland")["ReaderEndpoint"], *own]
+def ireland_hosts(region: RegionView) -> list[str]:
+    """Return the reader endpoint and the instance endpoints of the secondary in Ireland."""
+    view = cluster_region(region, "ireland")
+    instance_hosts = [
+        item["Endpoint"]["Address"] for item in view.instances("ireland").values() if "Endpoint" in item
+    ]
+    return [require_cluster(view, "ireland")["ReaderEndpoint"], *instance_hosts]
 
 
-def some(seats: dict[int, str] | set[int] | list[int]) -> str:
-    """A few seats as a sentence has them."""
-    found = sorted(seats)
-    shown = ", ".join(map(str, found[:4]))
-    return f"{shown} …" if len(found) > 4 else shown or "none"
-
-
-# What wrong answers are made of.
-IRELAND = (
-    'rds["ireland"].create_db_cluster(DBClusterIdentifier="ireland", Engine="aurora-postgresql",\n'
-    '    GlobalClusterIdentifier="tickets")\n'
-)
-NO_IRELAND = "ireland.delete()\n"
+def format_seats(seats: dict[int, str] | set[int] | list[int]) -> str:
+    """Format the first four seat numbers for a message."""
+    ordered = sorted(seats)
+    text = ", ".join(map(str, ordered[:4]))
+    return f"{text} …" if len(ordered) > 4 else text or "none"

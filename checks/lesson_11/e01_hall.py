@@ -1,12 +1,12 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import SEATS, rows
+from .looks import SEATS, query_dsql
 
-INDEXES = """select count(*) from pg_index join pg_attribute on attrelid = indrelid and attnum = any (indkey)
+BUYER_INDEX_QUERY = """select count(*) from pg_index join pg_attribute on attrelid = indrelid and attnum = any (indkey)
   where indrelid = 'seat'::regclass and attname = 'buyer'"""
 
-_NO_HALL = 'with connect(autocommit=True) as session:\n    session.execute("drop table seat")\n'
+_DROP_TABLE = 'with connect(autocommit=True) as session:\n    session.execute("drop table seat")\n'
 
 
 @exercise(
@@ -31,13 +31,13 @@ _NO_HALL = 'with connect(autocommit=True) as session:\n    session.execute("drop
             "run(*HALL)\n",
             "The table and the seats are there, and they'll stay. Only the index is missing. If it was refused, the "
             "error tells you how to create one here. Run only that.",
-            _NO_HALL,
+            _DROP_TABLE,
         ),
         "empty-hall": Wrong(
             "session = connect()\nsession.execute(HALL[0])\nsession.commit()\nsession.execute(HALL[1])\n",
             "The seats are written, but not committed, so nobody else can see them. Use `session.commit()`, or start "
             "over with `run`.",
-            "session.close()\n" + _NO_HALL,
+            "session.close()\n" + _DROP_TABLE,
         ),
     },
     prediction=Prediction(
@@ -51,11 +51,13 @@ _NO_HALL = 'with connect(autocommit=True) as session:\n    session.execute("drop
         "and the third creates an index. Which one does Aurora DSQL stop at?",
     ),
 )
-def check_hall(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table is there, with its seats and an index on the buyer."""
+def check_seat_table(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the table exists, with all seats and an index on the buyer."""
     query = "select count(*), count(distinct number) from seat"
-    ((seats, _),) = rows(region, query, "A refused transaction leaves nothing behind, not even the table.")
-    ((indexes,),) = rows(region, INDEXES)
+    ((seats, _),) = query_dsql(
+        region, query, "A refused transaction leaves nothing behind, not even the table."
+    )
+    ((indexes,),) = query_dsql(region, BUYER_INDEX_QUERY)
     seen = f"`seat` has {seats} rows, and {indexes or 'no'} index on `buyer`."
     expected = f"{SEATS} seats, and an index on `buyer`."
     if seats < SEATS:

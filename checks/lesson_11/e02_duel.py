@@ -1,11 +1,11 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import COMMITTED, CONFLICT, rows, transactions
+from .looks import COMMITTED, CONFLICT, query_dsql, recent_transactions
 
-DUEL = 7
+CONTESTED_SEAT = 7
 
-_DUEL = "ann, ben = connect(), connect()\nduel(ann, ben)\n"
+_START_DUEL = "ann, ben = connect(), connect()\nduel(ann, ben)\n"
 
 
 @exercise(
@@ -18,18 +18,18 @@ _DUEL = "ann, ben = connect(), connect()\nduel(ann, ben)\n"
     ],
     wrong={
         "ann-won": Wrong(
-            _DUEL + 'commit("Ann", ann)\ncommit("Ben", ben)\n',
+            _START_DUEL + 'commit("Ann", ann)\ncommit("Ben", ben)\n',
             "Ann committed first, so the seat is hers. Run the cell again, in the other order.",
         ),
         "one-after-another": Wrong(
-            _DUEL
+            _START_DUEL
             + 'commit("Ann", ann)\nben.rollback()\n'
             + 'ben.execute("update seat set buyer = \'Ben\' where number = 7")\ncommit("Ben", ben)\n',
             "Did Ann commit, too? Until she does, she doesn't find out anything. Or was she done before Ben started? "
             "Then he took her seat away, and nobody told her. Let both of them write, then let both commit.",
         ),
         "ann-gave-up": Wrong(
-            _DUEL + 'ann.rollback()\ncommit("Ben", ben)\n',
+            _START_DUEL + 'ann.rollback()\ncommit("Ben", ben)\n',
             "If you roll back, you don't find out anything: Ann may think she could have had the seat. Let her commit, "
             "too.",
         ),
@@ -44,40 +44,40 @@ _DUEL = "ann, ben = connect(), connect()\nduel(ann, ben)\n"
         "Ann. What happens on DSQL, while Ann hasn't committed yet?",
     ),
 )
-def check_duel(region: RegionView, _evidence: Evidence) -> Passed:
-    """Seat 7 is Ben's, and a transaction that had begun before his was refused after it."""
-    ((buyer,),) = rows(region, f"select max(buyer) from seat where number = {DUEL}")
-    seen = f"Seat {DUEL} belongs to {buyer or 'nobody'}."
+def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that Ben has seat 7, and that a transaction that overlapped with his failed with a conflict."""
+    ((buyer,),) = query_dsql(region, f"select max(buyer) from seat where number = {CONTESTED_SEAT}")
+    seen = f"Seat {CONTESTED_SEAT} belongs to {buyer or 'nobody'}."
     expected = "Ben has it, and Ann got `OC000`."
-    if buyer not in ("Ann", "Ben") and _was_bens(region):
+    if buyer not in ("Ann", "Ben") and _has_past_duel(region):
         return Passed("Ben had the seat, and Ann got `OC000`. The rush has since cleared the hall.")
     if buyer != "Ben":
         name = "ann-won" if buyer == "Ann" else "no-duel"
         raise Mistake(name, seen, expected, "Run your answer cell again: both write, then both commit.")
-    found = transactions(region)
-    ben = next((item for item in reversed(found) if item.outcome == COMMITTED), None)
-    met = [item for item in found if ben and item.meets(ben) and item.rows]
-    lost = [item for item in met if item.outcome == CONFLICT]
-    if ben is None or not met:
+    transactions = recent_transactions(region)
+    ben = next((item for item in reversed(transactions) if item.outcome == COMMITTED), None)
+    overlapping = [item for item in transactions if ben and item.overlaps(ben) and item.rows]
+    conflicts = [item for item in overlapping if item.outcome == CONFLICT]
+    if ben is None or not overlapping:
         raise Mistake(
             "one-after-another", f"{seen} No transaction that overlapped with his has ended.", expected
         )
-    if not lost:
-        raise Mistake("ann-gave-up", f"{seen} The other transaction was {met[-1].outcome}.", expected)
+    if not conflicts:
+        raise Mistake("ann-gave-up", f"{seen} The other transaction was {overlapping[-1].outcome}.", expected)
     return Passed(
-        f"{seen} The transaction that started {ben.began - lost[-1].began:.2f} s before his got `OC000`."
+        f"{seen} The transaction that started {ben.began - conflicts[-1].began:.2f} s before his got `OC000`."
     )
 
 
-def _was_bens(region: RegionView) -> bool:
-    """Whether a transaction that changed one row was refused because of one that had begun after it: as Ann's.
+def _has_past_duel(region: RegionView) -> bool:
+    """Return whether a one-row transaction (Ann's) lost a conflict to one that began later (Ben's).
 
-    Sales of a rush change more rows, and of two guards the one that began later is refused.
+    Other exercises don't match: a sale in a rush changes more rows, and of the two guards the later one loses.
     """
     try:
-        single = [item for item in transactions(region) if item.rows == 1]
+        single_row = [item for item in recent_transactions(region) if item.rows == 1]
     except Mistake:
-        return False  # the region has forgotten, or there was none
-    won = [item for item in single if item.outcome == COMMITTED]
-    lost = [item for item in single if item.outcome == CONFLICT]
-    return any(ann.meets(ben) and ann.began < ben.began for ann in lost for ben in won)
+        return False  # the region has restarted, or there was no transaction
+    committed = [item for item in single_row if item.outcome == COMMITTED]
+    conflicts = [item for item in single_row if item.outcome == CONFLICT]
+    return any(ann.overlaps(ben) and ann.began < ben.began for ann in conflicts for ben in committed)

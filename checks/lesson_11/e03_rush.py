@@ -3,19 +3,19 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import as_number, mapping, number
-from .looks import CONFLICT, CUSTOMERS, crowd, last_rush, rows
+from ..looks import parse_number, read_dict, read_number
+from .looks import CONFLICT, CUSTOMERS, latest_rush_transactions, max_concurrency, query_dsql
 
-_RUSH = "happy, tries = rush(sale)\n"
+_RUN_RUSH = "happy, tries = rush(sale)\n"
 
 
-def _loop(caught: str, *then: str) -> str:
-    """A `sell` that tries until it is committed."""
-    after = "".join(f"            {line}\n" for line in ("session.rollback()", *then))
+def _retry_cell(exception: str, *handler_lines: str) -> str:
+    """Return a cell whose `sell` retries on `exception` until it commits."""
+    handler = "".join(f"            {line}\n" for line in ("session.rollback()", *handler_lines))
     return (
         "def sell(session, sale, customer):\n    while True:\n        try:\n"
         "            sale(session, customer)\n            return session.commit()\n"
-        f"        except {caught}:\n{after}{_RUSH}"
+        f"        except {exception}:\n{handler}{_RUN_RUSH}"
     )
 
 
@@ -48,7 +48,7 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
             "            session.commit()\n"
             "            return\n"
             "        except OC000:\n"
-            "            time.sleep(0.01)\n" + _RUSH,
+            "            time.sleep(0.01)\n" + _RUN_RUSH,
             "They went home happy, but without a seat. Did you give up after a few tries, and return? Or use `commit` "
             "from 11.2, which only prints the error? Or try only the `commit` again? After `OC000`, the whole "
             "transaction is gone, so a second `commit` has nothing left to commit, and always succeeds. Do the sale "
@@ -63,7 +63,7 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
             "        except OC000 as error:\n"
             "            session.rollback()\n"
             "            says = error\n"
-            "    raise says\n" + _RUSH,
+            "    raise says\n" + _RUN_RUSH,
             "There were seats for everyone, and some customers were turned away. With 8 offices, one or two tries "
             "aren't enough: keep going until the `commit` succeeds.",
         ),
@@ -75,7 +75,7 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
             "            take(session, customer, seat)\n"
             "            return session.commit()\n"
             "        except OC000:\n"
-            "            session.rollback()\n" + _RUSH,
+            "            session.rollback()\n" + _RUN_RUSH,
             "You chose the seat once, and then wrote it again and again. By the second try, it already belonged to "
             "someone else. Read again on every try: redo all of `sale`.",
         ),
@@ -84,12 +84,12 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
             "def sell(session, sale, customer):\n"
             "    with till:\n"
             "        sale(session, customer)\n"
-            "        session.commit()\n" + _RUSH,
+            "        session.commit()\n" + _RUN_RUSH,
             "A Python lock makes them wait for each other. That works within one program, but an office in Boston "
             "doesn't have this lock. Leave it out, and try again after `OC000`.",
         ),
         "catches-everything": Wrong(
-            _loop("Exception", "time.sleep(random.random() / 50)"),
+            _retry_cell("Exception", "time.sleep(random.random() / 50)"),
             "Your `sell` also tries again after errors that will never go away. With a real typo, it would go on "
             "forever, and nobody would know why. Catch `OC000`, and nothing else.",
         ),
@@ -106,11 +106,11 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
         "home with a ticket?",
     ),
 )
-def check_rush(region: RegionView, evidence: Evidence) -> Passed:
-    """Each customer has paid once, for a seat of their own, while several offices were selling."""
-    rush = last_rush(region)
-    paid = rows(region, "select customer, seat from payment")
-    taken = rows(region, "select buyer, number from seat where buyer is not null")
+def check_retry_on_conflict(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that each customer paid once for a different seat, while several offices sold concurrently."""
+    rush = latest_rush_transactions(region)
+    paid = query_dsql(region, "select customer, seat from payment")
+    taken = query_dsql(region, "select buyer, number from seat where buyer is not null")
     payments, seats = Counter(name for name, _ in paid), Counter(seat for _, seat in paid)
     seen = f"{len(payments)} customers have paid, for {len(seats)} seats, and {len(taken)} seats are taken."
     expected = f"{CUSTOMERS} customers, {CUSTOMERS} payments, {CUSTOMERS} seats."
@@ -118,7 +118,7 @@ def check_rush(region: RegionView, evidence: Evidence) -> Passed:
         seat, times = seats.most_common(1)[0]
         raise Mistake("sold-twice", f"{seen} Seat {seat} was sold {times} times.", expected)
     if len(payments) < CUSTOMERS:
-        happy = number(evidence, "happy")
+        happy = read_number(evidence, "happy")
         name = "empty-handed" if happy > len(payments) else "went-away"
         raise Mistake(name, f"`rush` counted {happy:g} happy customers. {seen}", expected)
     if len(paid) > CUSTOMERS or set(paid) != set(taken):
@@ -128,33 +128,35 @@ def check_rush(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "The payment and the seat belong in one transaction, and each customer buys once.",
         )
-    if crowd(rush) < 2:
+    if max_concurrency(rush) < 2:
         raise Mistake("one-at-a-time", f"{seen} No two sales ran at the same time.", expected)
-    trial = mapping(evidence, "trial") if evidence.get("trial") else {}
+    trial = read_dict(evidence, "trial") if evidence.get("trial") else {}
     if trial.get("hidden"):
         raise Mistake(
             "catches-everything",
             f"{seen} But one sale had a typo in its SQL, and nobody saw the error.",
             "`sell` tries again after `OC000`. Any other error is passed on.",
         )
-    often = _rehearsed(region, int(as_number(trial.get("sales", 0), 'trial["sales"]')))
-    vain = sum(item.outcome == CONFLICT for item in rush)
-    return Passed(f"{seen} {vain} tries ended in `OC000`, and no customer noticed. {often}".rstrip())
+    trial_summary = _verify_rival_trials(region, int(parse_number(trial.get("sales", 0), 'trial["sales"]')))
+    conflicts = sum(item.outcome == CONFLICT for item in rush)
+    return Passed(
+        f"{seen} {conflicts} tries ended in `OC000`, and no customer noticed. {trial_summary}".rstrip()
+    )
 
 
-def _rehearsed(region: RegionView, sales: int) -> str:
-    """How the customers fared whose seat a rival bought first, as a sentence. Earlier notebooks have none.
+def _verify_rival_trials(region: RegionView, sales: int) -> str:
+    """Verify the trials in which a rival bought the seat first, and return a sentence about them.
 
-    Raises Mistake `not-each-time`.
+    Return '' for an earlier notebook, which has no trials. Raise Mistake `not-each-time` if a trial failed.
     """
     if not sales:
         return ""
-    found = rows(region, "select customer, seat, buyer from trial")
-    paid = Counter(str(customer) for customer, _, _ in found)
-    own = {str(customer) for customer, _, buyer in found if customer == buyer}
+    rows = query_dsql(region, "select customer, seat, buyer from trial")
+    paid = Counter(str(customer) for customer, _, _ in rows)
+    seated = {str(customer) for customer, _, buyer in rows if customer == buyer}
     for seed in range(1, sales + 1):
         customer = f"trial {seed}"
-        if paid[customer] != 1 or customer not in own:
+        if paid[customer] != 1 or customer not in seated:
             raise Mistake(
                 "not-each-time",
                 f"The rush went well. But before that, a rival bought the seat first, and {customer} paid "

@@ -1,14 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import COMMITTED, crowd, last_rush, rows
+from .looks import COMMITTED, latest_rush_transactions, max_concurrency, query_dsql
 
-MOST_TRIES = 1.6
-"""Per sale, when 8 offices take any free seat: usually 1.1."""
+MAX_TRIES_PER_SALE = 1.6
+"""When 8 offices take any free seat, a sale usually needs 1.1 tries."""
 
-_APART = "def apart(session, customer):\n"
-_COUNT = 'run("create or replace view lobby as select count(*) as total from payment")\n'
-_BACK = 'run("create or replace view lobby as select sold as total from counter")\n'
+_DEFINE_APART = "def apart(session, customer):\n"
+_VIEW_FROM_PAYMENTS = 'run("create or replace view lobby as select count(*) as total from payment")\n'
+_VIEW_FROM_COUNTER = 'run("create or replace view lobby as select sold as total from counter")\n'
 
 
 @exercise(
@@ -25,7 +25,7 @@ _BACK = 'run("create or replace view lobby as select sold as total from counter"
     ],
     wrong={
         "still-meet": Wrong(
-            _APART
+            _DEFINE_APART
             + '    session.execute("update counter set sold = sold + 1")\n'
             + "    anywhere(session, customer)\nprint(rush(apart))\n",
             "The counter is still one row for everyone, and changing it earlier doesn't help. Look for a number that "
@@ -33,30 +33,30 @@ _BACK = 'run("create or replace view lobby as select sold as total from counter"
         ),
         "same-seat": Wrong(
             'run("create or replace view lobby as select count(*) as total from payment")\n'
-            + _APART
+            + _DEFINE_APART
             + "    sale(session, customer)\nprint(rush(apart))\n",
             "Nobody changes `counter` anymore, but the sales still want the same row. If it's the first free seat, let "
             "each office take any free one, as `anywhere` does.",
-            _BACK,
+            _VIEW_FROM_COUNTER,
         ),
         "screen-stands-still": Wrong(
-            _APART + "    anywhere(session, customer)\nprint(rush(apart))\n",
+            _DEFINE_APART + "    anywhere(session, customer)\nprint(rush(apart))\n",
             "Nobody changes the counter anymore, but the screen still reads it. Make the view `lobby` count something "
             "that every sale inserts.",
         ),
         "other-number": Wrong(
             'run("create or replace view lobby as select count(*) as total from seat")\n'
-            + _APART
+            + _DEFINE_APART
             + "    anywhere(session, customer)\nprint(rush(apart))\n",
             "The screen no longer needs the counter, but what it counts isn't the tickets sold. Free seats are rows in "
             "`seat`, too. What does every sale insert?",
-            _BACK,
+            _VIEW_FROM_COUNTER,
         ),
         "one-office": Wrong(
-            _COUNT + "print(rush(counted, 1))\n",
+            _VIEW_FROM_PAYMENTS + "print(rush(counted, 1))\n",
             "With just one office, there's nobody to collide with, whatever the tables look like. Open all eight: "
             "`rush(apart)`.",
-            _BACK,
+            _VIEW_FROM_COUNTER,
         ),
     },
     prediction=Prediction(
@@ -71,22 +71,22 @@ _BACK = 'run("create or replace view lobby as select sold as total from counter"
         "now?",
     ),
 )
-def check_screen(region: RegionView, _evidence: Evidence) -> Passed:
-    """The view tells the number of tickets sold, and of the newest rush few transactions were refused."""
-    rush = last_rush(region)
-    ((total, sold),) = rows(
+def check_no_hot_row(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the view shows the number of tickets sold, and that the latest rush had few conflicts."""
+    rush = latest_rush_transactions(region)
+    ((total, sold),) = query_dsql(
         region, "select (select sum(total)::int from lobby), (select count(*)::int from payment)"
     )
-    done = sum(item.outcome == COMMITTED for item in rush)
-    tries = len(rush) / max(1, done)
+    committed = sum(item.outcome == COMMITTED for item in rush)
+    tries = len(rush) / max(1, committed)
     seen = f"The screen shows {total}, {sold} tickets are sold, and a sale took {tries:.1f} tries."
     expected = "The right number on the screen, and barely more than one try per sale with 8 offices."
-    if tries > MOST_TRIES:
+    if tries > MAX_TRIES_PER_SALE:
         # Each rush begins with a counter of 0.
-        ((counted,),) = rows(region, "select coalesce(sum(sold), 0)::int from counter")
-        raise Mistake("still-meet" if counted else "same-seat", seen, expected)
+        ((counter_value,),) = query_dsql(region, "select coalesce(sum(sold), 0)::int from counter")
+        raise Mistake("still-meet" if counter_value else "same-seat", seen, expected)
     if total != sold:
         raise Mistake("other-number" if total else "screen-stands-still", seen, expected)
-    if crowd(rush) < 2:
+    if max_concurrency(rush) < 2:
         raise Mistake("one-office", f"{seen} One office was open.", expected)
-    return Passed(f"{seen} Up to {crowd(rush)} sales ran at once.")
+    return Passed(f"{seen} Up to {max_concurrency(rush)} sales ran at once.")

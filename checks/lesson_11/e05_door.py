@@ -3,12 +3,14 @@ from collections.abc import Sequence
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import COMMITTED, CONFLICT, Transaction, rows, transactions
+from ..looks import format_names
+from .looks import COMMITTED, CONFLICT, Transaction, query_dsql, recent_transactions
 
-_ASKS = "def may_leave(session, me, other):\n"
-_LOOK = '    (stays,) = session.execute("select on_duty from guard where name = %s", [other]).fetchone()\n'
-_EVENING = "    return stays\nevening()\n"
+_DEFINE_MAY_LEAVE = "def may_leave(session, me, other):\n"
+_READ_OTHER_GUARD = (
+    '    (stays,) = session.execute("select on_duty from guard where name = %s", [other]).fetchone()\n'
+)
+_RUN_EVENING = "    return stays\nevening()\n"
 
 
 @exercise(
@@ -27,20 +29,20 @@ _EVENING = "    return stays\nevening()\n"
     ],
     wrong={
         "own-row": Wrong(
-            _ASKS
+            _DEFINE_MAY_LEAVE
             + '    session.execute("select from guard where name = %s for update", [me])\n'
-            + _LOOK
-            + _EVENING,
+            + _READ_OTHER_GUARD
+            + _RUN_EVENING,
             "You protected your own row, which you're changing anyway. The row that must not change is the other "
             "guard's.",
         ),
         "both-left": Wrong(
-            _ASKS + _LOOK + _EVENING,
+            _DEFINE_MAY_LEAVE + _READ_OTHER_GUARD + _RUN_EVENING,
             "However you ask, both see the evening as it was at their `begin`. The row you rely on has to be compared "
             "at `commit`: read it `for update`.",
         ),
         "last-one-left": Wrong(
-            _ASKS
+            _DEFINE_MAY_LEAVE
             + '    session.execute("select from guard where name = %s for update", [other])\n'
             + "    return True\nevening()\n",
             "At first, one of them had to stay. An hour later, the same one asked again and was allowed to leave, "
@@ -48,10 +50,10 @@ _EVENING = "    return stays\nevening()\n"
             "answer.",
         ),
         "both-stay": Wrong(
-            _ASKS
+            _DEFINE_MAY_LEAVE
             + '    session.execute("set transaction isolation level serializable")\n'
-            + _LOOK
-            + _EVENING,
+            + _READ_OTHER_GUARD
+            + _RUN_EVENING,
             "Nobody could leave: `may_leave` was never true. Did you ask for `serializable`? That would've worked in "
             "PostgreSQL, but DSQL has only one isolation level [10.7]. Did you use `for update` on a count? It has "
             "to read the rows themselves. Read the other guard's row.",
@@ -68,26 +70,27 @@ _EVENING = "    return stays\nevening()\n"
         "happens?",
     ),
 )
-def check_door(region: RegionView, _evidence: Evidence) -> Passed:
-    """One guard is on duty, because the other's transaction, which had read with FOR UPDATE, came first."""
-    guards = rows(region, "select name, on_duty from guard")
+def check_no_write_skew(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that one guard is still on duty, because FOR UPDATE made the two transactions conflict."""
+    guards = query_dsql(region, "select name, on_duty from guard")
     on_duty = [name for name, stays in guards if stays]
-    found = transactions(region)
-    evening = found[-3:]
-    seen = f"On duty: {names(on_duty) if on_duty else 'nobody'}."
+    transactions = recent_transactions(region)
+    latest = transactions[-3:]
+    seen = f"On duty: {format_names(on_duty) if on_duty else 'nobody'}."
     expected = "One of the two."
     if not guards:
         raise Mistake("no-guards", "There are no guards yet.", expected, "Run the cell with `evening()`.")
     if len(on_duty) > 1:
         raise Mistake("both-stay", seen, expected)
     if not on_duty:
-        # Where both left at once, nobody asked an hour later.
-        locked = any(item.locked for item in found[-2:])
+        # If both guards left at once, there was no third transaction an hour later.
+        locked = any(item.locked for item in transactions[-2:])
         raise Mistake(
-            "last-one-left" if _refused(evening) else "own-row" if locked else "both-left", seen, expected
+            "last-one-left" if _has_conflict(latest) else "own-row" if locked else "both-left", seen, expected
         )
-    # Who writes the other's row instead of reading it FOR UPDATE is right, too: then it is among the newest.
-    if not _refused([item for item in found if item.locked] + evening):
+    # Updating the other guard's row instead of reading it FOR UPDATE is correct too. Such a transaction isn't marked
+    # as locked, but it is among the latest.
+    if not _has_conflict([item for item in transactions if item.locked] + latest):
         raise Mistake(
             "by-hand",
             f"{seen} But nobody got `OC000`.",
@@ -98,11 +101,11 @@ def check_door(region: RegionView, _evidence: Evidence) -> Passed:
     return Passed(f"{seen} The other one left first, and this one's `commit` got `OC000`.")
 
 
-def _refused(found: Sequence[Transaction]) -> bool:
-    """Whether one was refused because of another that was committed."""
+def _has_conflict(transactions: Sequence[Transaction]) -> bool:
+    """Return whether one of the transactions failed with a conflict and overlaps one that committed."""
     return any(
-        item.outcome == CONFLICT and item.meets(other)
-        for item in found
-        for other in found
+        item.outcome == CONFLICT and item.overlaps(other)
+        for item in transactions
+        for other in transactions
         if other.outcome == COMMITTED
     )

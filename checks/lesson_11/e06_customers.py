@@ -1,14 +1,16 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import rows
+from .looks import query_dsql
 
 CUSTOMERS = 10_000
-AS_IN_THE_OLD_SHOP = (
+CUSTOMER_COUNTS_QUERY = (
     "select count(*), count(*) filter (where name = 'customer ' || md5(id::text)), max(id) from customer"
 )
 
-_NOBODY = "".join(f'run("delete from customer where id <= {last}")\n' for last in range(2500, 10001, 2500))
+_DELETE_CUSTOMERS = "".join(
+    f'run("delete from customer where id <= {last}")\n' for last in range(2500, 10001, 2500)
+)
 
 
 @exercise(
@@ -37,7 +39,7 @@ _NOBODY = "".join(f'run("delete from customer where id <= {last}")\n' for last i
             "        load(session, customers[start : start + 3000])\n",
             "The last part is missing. The customers who are already there stay, and would be refused a second time. "
             "Start your loop where it stopped, not at 0.",
-            _NOBODY,
+            _DELETE_CUSTOMERS,
         ),
         "gaps": Wrong(
             "for start in range(0, 10000, 2500):\n"
@@ -46,14 +48,14 @@ _NOBODY = "".join(f'run("delete from customer where id <= {last}")\n' for last i
             "Some are missing in between: each part has to begin where the last one ended. `customers[0:2500]` stops "
             'just before position 2500, so the next part starts there. To start over, `run("drop table customer")`, '
             "and create the table again.",
-            _NOBODY,
+            _DELETE_CUSTOMERS,
         ),
         "other-people": Wrong(
             "for start in range(1, 10001, 2500):\n"
             "    run(f\"insert into customer select n, 'customer' from generate_series({start}, {start + 2499}) n\")\n",
             "The number is right, but the names are made up. Delete these rows, at most 3,000 at a time, and `load` "
             "the real ones.",
-            _NOBODY,
+            _DELETE_CUSTOMERS,
         ),
     },
     prediction=Prediction(
@@ -66,15 +68,15 @@ _NOBODY = "".join(f'run("delete from customer where id <= {last}")\n' for last i
         "DSQL?",
     ),
 )
-def check_customers(region: RegionView, _evidence: Evidence) -> Passed:
-    """All customers of the old shop are there."""
-    ((there, right, last),) = rows(region, AS_IN_THE_OLD_SHOP)
-    seen = f"`customer` has {there:,} rows."
+def check_customers_loaded(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that all customers of the old shop were loaded."""
+    ((total, original, max_id),) = query_dsql(region, CUSTOMER_COUNTS_QUERY)
+    seen = f"`customer` has {total:,} rows."
     expected = f"All {CUSTOMERS:,} customers from the old shop."
-    if not there:
+    if not total:
         raise Mistake("nothing-came", seen, expected)
-    if there < CUSTOMERS:
-        raise Mistake("some-missing" if last == there else "gaps", seen, expected)
-    if right != CUSTOMERS or there != CUSTOMERS:
-        raise Mistake("other-people", f"{seen} {right:,} of them are from the old shop.", expected)
+    if total < CUSTOMERS:
+        raise Mistake("some-missing" if max_id == total else "gaps", seen, expected)
+    if original != CUSTOMERS or total != CUSTOMERS:
+        raise Mistake("other-people", f"{seen} {original:,} of them are from the old shop.", expected)
     return Passed(f"{seen} They all made it.")

@@ -1,17 +1,16 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import number
+from ..looks import read_number
 
 MILLION = 1_000_000
-DPUS = 0.005 + 2_048 * 0.00000183105 + 1_024 * 0.00004883
+DPUS_PER_SALE = 0.005 + 2_048 * 0.00000183105 + 1_024 * 0.00004883
 """For a sale that uses 5 ms of compute, reads 600 bytes and writes 300 (FACTS 10.34)."""
-UNROUNDED = 0.005 + 600 * 0.00000183105 + 300 * 0.00004883
-UNREAD = 0.005 + 600 * 0.00000183105 + 1_024 * 0.00004883
-"""With the billing minimum applied to writes only."""
+DPUS_WITHOUT_MINIMUMS = 0.005 + 600 * 0.00000183105 + 300 * 0.00004883
+DPUS_WITHOUT_READ_MINIMUM = 0.005 + 600 * 0.00000183105 + 1_024 * 0.00004883
 DPU_PRICE = 8 / MILLION
-HOURLY, HOURS = 0.26, 730
-SALES = HOURLY * HOURS / DPU_PRICE / DPUS
+INSTANCE_HOUR_PRICE, MONTH_HOURS = 0.26, 730
+BREAK_EVEN_SALES = INSTANCE_HOUR_PRICE * MONTH_HOURS / DPU_PRICE / DPUS_PER_SALE
 
 
 @exercise(
@@ -54,35 +53,35 @@ SALES = HOURLY * HOURS / DPU_PRICE / DPUS
         "these sales cost?",
     ),
 )
-def check_price(_region: RegionView, evidence: Evidence) -> Passed:
-    """The DPUs of a sale, with the least that is counted, and the number of sales that cost as much as an instance."""
-    dpus, sales = number(evidence, "dpus"), number(evidence, "sales")
+def check_dsql_break_even(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check the DPUs of a sale, with billing minimums, and the number of sales that cost as much as an instance."""
+    dpus, sales = read_number(evidence, "dpus"), read_number(evidence, "sales")
     seen = f"`dpus` is {dpus:.4g}, and `sales` is {sales:,.0f}."
     expected = "The DPUs for one sale, and the sales in a month."
-    if _near(dpus, UNROUNDED):
+    if _is_close(dpus, DPUS_WITHOUT_MINIMUMS):
         raise Mistake("no-minimum", seen, expected)
-    if abs(dpus - UNREAD) < min(abs(dpus - DPUS), UNREAD / 50):
+    if abs(dpus - DPUS_WITHOUT_READ_MINIMUM) < min(abs(dpus - DPUS_PER_SALE), DPUS_WITHOUT_READ_MINIMUM / 50):
         raise Mistake("no-read-minimum", seen, expected)
-    if not _near(dpus, DPUS):
+    if not _is_close(dpus, DPUS_PER_SALE):
         raise Mistake(
             "other-dpus",
             seen,
             expected,
             "There are three parts: seconds, bytes read, bytes written. Is the time in seconds? Watch the minimums.",
         )
-    if _near(sales, SALES / HOURS):
+    if _is_close(sales, BREAK_EVEN_SALES / MONTH_HOURS):
         raise Mistake("one-hour", seen, expected)
-    if _near(sales, SALES / MILLION):
+    if _is_close(sales, BREAK_EVEN_SALES / MILLION):
         raise Mistake("dear-dpus", seen, expected)
-    if not _near(sales, SALES):
+    if not _is_close(sales, BREAK_EVEN_SALES):
         raise Mistake(
             "other-sales",
             seen,
             expected,
             "What the instance costs a month, divided by the price of one DPU, divided by the DPUs for one sale.",
         )
-    return Passed(f"{seen} That's {sales / HOURS / 3600:.0f} sales every second of the month.")
+    return Passed(f"{seen} That's {sales / MONTH_HOURS / 3600:.0f} sales every second of the month.")
 
 
-def _near(value: float, wanted: float) -> bool:
-    return abs(value - wanted) < wanted / 20
+def _is_close(value: float, target: float) -> bool:
+    return abs(value - target) < target / 20

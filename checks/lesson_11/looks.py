@@ -1,3 +1,5 @@
+"""Helpers that the checks of lesson 11 share to query the DSQL cluster and inspect its transactions."""
+
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -6,7 +8,7 @@ from typing import Any
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import RegionView, SqlError
 
-SHOP = "tickets"
+CLUSTER_TAG = "tickets"
 CONFLICT = "OC000"
 COMMITTED = "committed"
 UNDEFINED_TABLE = "42P01"
@@ -15,7 +17,7 @@ SEATS, CUSTOMERS = 50, 24
 
 @dataclass(frozen=True, slots=True)
 class Transaction:
-    """A BEGIN … COMMIT of the cluster."""
+    """An explicit transaction (BEGIN … COMMIT) on the DSQL cluster."""
 
     began: float
     """Seconds since the epoch."""
@@ -23,34 +25,34 @@ class Transaction:
     outcome: str
     rows: int
     locked: bool
-    """Whether it had read rows with FOR UPDATE."""
+    """Whether it read rows with FOR UPDATE."""
 
-    def meets(self, other: "Transaction") -> bool:
-        """Whether each began before the other had ended."""
+    def overlaps(self, other: "Transaction") -> bool:
+        """Return whether the two transactions were open at the same time."""
         return self is not other and self.began < other.ended and other.began < self.ended
 
 
-def the_shop(region: RegionView) -> str:
-    """The identifier of the newest DSQL cluster with the lesson's tag. Raises Mistake `no-shop`."""
-    found = [
+def require_dsql_cluster_id(region: RegionView) -> str:
+    """Return the identifier of the newest active DSQL cluster with the lesson's tag. Raise Mistake `no-shop`."""
+    clusters = [
         item
         for item in region.dsql_clusters().values()
-        if item.get("tags", {}).get("Name") == SHOP and item["status"] == "ACTIVE"
+        if item.get("tags", {}).get("Name") == CLUSTER_TAG and item["status"] == "ACTIVE"
     ]
-    if not found:
+    if not clusters:
         raise Mistake(
             "no-shop",
-            f"No DSQL cluster with the tag `{SHOP}` is active.",
+            f"No DSQL cluster with the tag `{CLUSTER_TAG}` is active.",
             "The cluster from section 1.",
             "Run the cells at the top of the lesson: they create it.",
         )
-    return str(max(found, key=lambda item: item["creationTime"])["identifier"])
+    return str(max(clusters, key=lambda item: item["creationTime"])["identifier"])
 
 
-def rows(region: RegionView, query: str, explanation: str = "") -> list[tuple[Any, ...]]:
-    """Rows of a query on the shop's cluster. Raises Mistake `no-table`."""
+def query_dsql(region: RegionView, query: str, explanation: str = "") -> list[tuple[Any, ...]]:
+    """Run a query on the lesson's DSQL cluster. Raise Mistake `no-table`, with `explanation`, if a table is missing."""
     try:
-        return region.query_dsql(the_shop(region), query)
+        return region.query_dsql(require_dsql_cluster_id(region), query)
     except SqlError as error:
         if error.sqlstate != UNDEFINED_TABLE:
             raise
@@ -62,12 +64,12 @@ def rows(region: RegionView, query: str, explanation: str = "") -> list[tuple[An
         ) from error
 
 
-def transactions(region: RegionView) -> list[Transaction]:
-    """The newest blocks of the shop's cluster that changed or locked something, by their end.
+def recent_transactions(region: RegionView) -> list[Transaction]:
+    """Return the recent explicit transactions that changed or locked rows, ordered by end time.
 
-    Raises Mistake `forgotten` where the region knows of none: it keeps them only while it runs.
+    Raise Mistake `forgotten` if there are none: the region keeps them only until it restarts.
     """
-    found = [
+    transactions = [
         Transaction(
             datetime.fromisoformat(item["began"]).timestamp(),
             datetime.fromisoformat(item["ended"]).timestamp(),
@@ -75,23 +77,23 @@ def transactions(region: RegionView) -> list[Transaction]:
             int(item["rows"]),
             bool(item["locked"]),
         )
-        for item in region.dsql_transactions(the_shop(region))
+        for item in region.dsql_transactions(require_dsql_cluster_id(region))
         if item["block"]
     ]
-    if not found:
+    if not transactions:
         raise Mistake(
             "forgotten",
             "The lab doesn't know of any transactions on this cluster.",
             "The transactions from your answer cell.",
             "Run your answer cell again. The lab forgets transactions when it restarts.",
         )
-    return sorted((item for item in found if item.rows or item.locked), key=lambda item: item.ended)
+    return sorted((item for item in transactions if item.rows or item.locked), key=lambda item: item.ended)
 
 
-def last_rush(region: RegionView) -> list[Transaction]:
-    """The transactions of the newest rush: the payments that are there say when it was. Raises Mistake `no-rush`."""
+def latest_rush_transactions(region: RegionView) -> list[Transaction]:
+    """Return the transactions within the time span of the stored payments. Raise Mistake `no-rush`."""
     query = "select extract(epoch from min(at))::float8, extract(epoch from max(at))::float8 from payment"
-    ((first, last),) = rows(region, query)
+    ((first, last),) = query_dsql(region, query)
     if first is None:
         raise Mistake(
             "no-rush",
@@ -99,9 +101,12 @@ def last_rush(region: RegionView) -> list[Transaction]:
             "A rush, with `rush(...)`.",
             "Does `sell` make any sales? It has to call `sale` and commit, and `rush` opens the offices.",
         )
-    return [item for item in transactions(region) if item.ended > first and item.began <= last + 0.05]
+    return [item for item in recent_transactions(region) if item.ended > first and item.began <= last + 0.05]
 
 
-def crowd(found: Sequence[Transaction]) -> int:
-    """How many transactions were open at once, at most."""
-    return max((sum(item.began <= at.began < item.ended for item in found) for at in found), default=0)
+def max_concurrency(transactions: Sequence[Transaction]) -> int:
+    """Return the highest number of transactions that were open at once."""
+    return max(
+        (sum(item.began <= current.began < item.ended for item in transactions) for current in transactions),
+        default=0,
+    )

@@ -3,10 +3,21 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, writer_of
-from .looks import ADD_FRIDAY, BEFORE, FRIDAY, LIBRARY, loans, mistake_of_pat, remove, restore, rows, span
+from ..looks import require_cluster, require_writer
+from .looks import (
+    ADD_RESTORED_INSTANCE,
+    DELETED_LOANS,
+    LIBRARY,
+    RESTORED_CLUSTER,
+    accidental_delete_time,
+    build_delete_cell,
+    build_restore_cell,
+    format_loan_range,
+    loan_times,
+    query_writer,
+)
 
-_PAT = "((deleted,),) = library.ask(\"select at from diary where who = 'Pat'\")\n"
+_READ_DELETE_TIME = "((deleted,),) = library.ask(\"select at from diary where who = 'Pat'\")\n"
 
 
 @exercise(
@@ -40,25 +51,28 @@ friday.add()
     ],
     wrong={
         "too-late": Wrong(
-            restore("library-friday", "UseLatestRestorableTime=True") + ADD_FRIDAY,
+            build_restore_cell("library-friday", "UseLatestRestorableTime=True") + ADD_RESTORED_INSTANCE,
             "The restored cluster includes Pat's mistake: you restored to the latest time, or to one after the "
             "`delete`. Remove it with `friday.delete()`, and restore to a moment before the line in the diary.",
-            remove("friday"),
+            build_delete_cell("friday"),
         ),
         "too-early": Wrong(
-            _PAT + restore("library-friday", "RestoreToTime=deleted - timedelta(seconds=2.6)") + ADD_FRIDAY,
+            _READ_DELETE_TIME
+            + build_restore_cell("library-friday", "RestoreToTime=deleted - timedelta(seconds=2.6)")
+            + ADD_RESTORED_INSTANCE,
             "At that moment, Kim hadn't lent out all 60 books yet. Pat came two seconds after the last one. Remove the "
             "cluster with `friday.delete()`, and don't go back as far.",
-            remove("friday"),
+            build_delete_cell("friday"),
         ),
         "no-instance": Wrong(
-            _PAT + restore("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)"),
+            _READ_DELETE_TIME
+            + build_restore_cell("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)"),
             "The volume is restored, but nothing can run queries: a restored cluster has no instance [11.3]. Give it "
             "one with `friday.add()`.",
-            ADD_FRIDAY + remove("friday"),
+            ADD_RESTORED_INSTANCE + build_delete_cell("friday"),
         ),
     },
-    copied=mistake_of_pat,
+    copied=accidental_delete_time,
     prediction=Prediction(
         "abc",
         "c",
@@ -69,34 +83,38 @@ friday.add()
         "cluster `library` to the second before Pat's mistake. Where will the 60 loans be?",
     ),
 )
-def check_restore(region: RegionView, _evidence: Evidence) -> Passed:
-    """library-friday has all loans that were made before Pat's mistake, and none that came later."""
-    deleted = mistake_of_pat(region)
-    if region.cluster(FRIDAY) is None and _brought_back(region, deleted):
-        return Passed(f"`{FRIDAY}` has done its job, and is gone. Its {BEFORE} loans are back in `library`.")
-    restored = cluster_of(
-        region, FRIDAY, f"Restore `library` under this name: `DBClusterIdentifier` is `{FRIDAY}`."
+def check_point_in_time_restore(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the restored cluster has all loans from before Pat's `delete`, and none from after it."""
+    deleted_at = accidental_delete_time(region)
+    if region.cluster(RESTORED_CLUSTER) is None and _has_recovered_loans(region, deleted_at):
+        return Passed(
+            f"`{RESTORED_CLUSTER}` has done its job, and is gone. Its {DELETED_LOANS} loans are back in `library`."
+        )
+    restored = require_cluster(
+        region,
+        RESTORED_CLUSTER,
+        f"Restore `library` under this name: `DBClusterIdentifier` is `{RESTORED_CLUSTER}`.",
     )
-    expected = f"The {BEFORE} loans that existed shortly before Pat's mistake."
-    writer_of(restored)
+    expected = f"The {DELETED_LOANS} loans that existed shortly before Pat's mistake."
+    require_writer(restored)
     try:
-        found = loans(region, restored)
+        loans = loan_times(region, restored)
     except Mistake as error:
         raise Mistake("too-early", error.seen, expected) from error
-    seen = f"`{FRIDAY}` has {span(found)}."
-    ((visits,),) = rows(region, restored, "select count(*) from diary")
-    if visits:
+    seen = f"`{RESTORED_CLUSTER}` has {format_loan_range(loans)}."
+    ((diary_entries,),) = query_writer(region, restored, "select count(*) from diary")
+    if diary_entries:
         raise Mistake("too-late", seen, expected)
-    if len(found) < BEFORE:
+    if len(loans) < DELETED_LOANS:
         raise Mistake("too-early", seen, expected)
-    newest = max(found.values())
+    newest = max(loans.values())
     return Passed(
-        f"{seen} The newest was made {(deleted - newest).total_seconds():.1f} s before Pat's `delete`, and `library` "
-        "has kept going in the meantime."
+        f"{seen} The newest was made {(deleted_at - newest).total_seconds():.1f} s before Pat's `delete`, and "
+        "`library` has kept going in the meantime."
     )
 
 
-def _brought_back(region: RegionView, deleted: datetime) -> bool:
-    """Whether the library has the loans of a restored cluster, which 12.3 deletes."""
-    found = loans(region, cluster_of(region, LIBRARY))
-    return sum(name <= BEFORE and at < deleted for name, at in found.items()) == BEFORE
+def _has_recovered_loans(region: RegionView, deleted_at: datetime) -> bool:
+    """Return whether `library` has the deleted loans again. 12.3 deletes the restored cluster that they came from."""
+    loans = loan_times(region, require_cluster(region, LIBRARY))
+    return sum(number <= DELETED_LOANS and at < deleted_at for number, at in loans.items()) == DELETED_LOANS

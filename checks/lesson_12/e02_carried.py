@@ -1,11 +1,20 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
-from .looks import BEFORE, FRIDAY, LAST, LIBRARY, loans, mistake_of_pat, psql, span
+from ..looks import require_cluster
+from .looks import (
+    DELETED_LOANS,
+    LIBRARY,
+    RESTORED_CLUSTER,
+    TOTAL_LOANS,
+    accidental_delete_time,
+    build_psql_cell,
+    format_loan_range,
+    loan_times,
+)
 
-_FRIDAY = 'os.environ["FRIDAY"] = friday.about()["Endpoint"]\n'
-_POUR = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" -c "copy loans from stdin"\n'
+_EXPORT_FRIDAY_HOST = 'os.environ["FRIDAY"] = friday.about()["Endpoint"]\n'
+_COPY_LOANS = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" -c "copy loans from stdin"\n'
 
 
 @exercise(
@@ -19,26 +28,26 @@ _POUR = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" -c "co
     ],
     wrong={
         "new-ones-lost": Wrong(
-            _FRIDAY + psql("WRITER", "truncate loans") + _POUR,
+            _EXPORT_FRIDAY_HOST + build_psql_cell("WRITER", "truncate loans") + _COPY_LOANS,
             "Now Friday is complete, but the 20 loans after Pat's mistake are gone. Luckily, you have a backup of "
             "those, too: restore `library` to a moment shortly before your own mistake, under another name, and copy "
             "them over.",
-            psql("WRITER", "truncate loans") + "lend(61, 80)\n",
+            build_psql_cell("WRITER", "truncate loans") + "lend(61, 80)\n",
         ),
         "wrong-way": Wrong(
-            _FRIDAY
+            _EXPORT_FRIDAY_HOST
             + '!psql -h "$WRITER" -c "copy loans to stdout" | psql -h "$FRIDAY" -c "copy loans from stdin"\n',
             "You copied in the wrong direction: the restored cluster now has all 80, and the desk still works with 20. "
             "Delete the extra ones there (`delete from loans where number > 60`). Then copy from the cluster that has "
             "the missing loans: that's where `to stdout` goes.",
-            psql("FRIDAY", "delete from loans where number > 60"),
+            build_psql_cell("FRIDAY", "delete from loans where number > 60"),
         ),
         "made-up": Wrong(
-            psql("WRITER", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
+            build_psql_cell("WRITER", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
             "The numbers are right, but these aren't the original rows: their times are later than Pat's mistake, and "
             "their books may be made up, too. Delete these rows, and copy whole rows from the restored cluster, times "
             "included.",
-            psql("WRITER", "delete from loans where number <= 60"),
+            build_psql_cell("WRITER", "delete from loans where number <= 60"),
         ),
     },
     prediction=Prediction(
@@ -52,19 +61,22 @@ _POUR = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" -c "co
         "restore to, to have all 80 loans in one cluster?",
     ),
 )
-def check_carried(region: RegionView, _evidence: Evidence) -> Passed:
-    """The library has all 80 loans, and the first 60 are those that were made before the mistake."""
-    deleted = mistake_of_pat(region)
-    found = loans(region, cluster_of(region, LIBRARY))
-    old = {name for name in found if name <= BEFORE}
-    new = {name for name in found if BEFORE < name <= LAST}
-    seen = f"`library` has {span(found)}."
-    expected = f"All {LAST}: {BEFORE} from before Pat's mistake, and {LAST - BEFORE} from after it."
-    if len(new) < LAST - BEFORE:
+def check_loans_copied_back(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that `library` has all 80 loans, and that the first 60 date from before Pat's `delete`."""
+    deleted_at = accidental_delete_time(region)
+    loans = loan_times(region, require_cluster(region, LIBRARY))
+    old = {number for number in loans if number <= DELETED_LOANS}
+    new = {number for number in loans if DELETED_LOANS < number <= TOTAL_LOANS}
+    seen = f"`library` has {format_loan_range(loans)}."
+    expected = (
+        f"All {TOTAL_LOANS}: {DELETED_LOANS} from before Pat's mistake, and {TOTAL_LOANS - DELETED_LOANS} from "
+        "after it."
+    )
+    if len(new) < TOTAL_LOANS - DELETED_LOANS:
         raise Mistake("new-ones-lost", seen, expected)
     if not old:
-        friday = region.cluster(FRIDAY)
-        if friday is not None and len(loans(region, friday)) > BEFORE:
+        friday = region.cluster(RESTORED_CLUSTER)
+        if friday is not None and len(loan_times(region, friday)) > DELETED_LOANS:
             raise Mistake("wrong-way", seen, expected)
         raise Mistake(
             "nothing-came",
@@ -72,13 +84,13 @@ def check_carried(region: RegionView, _evidence: Evidence) -> Passed:
             expected,
             "Nothing has been copied yet. Did psql print an error? It comes from one side of the `|`.",
         )
-    if len(old) < BEFORE:
+    if len(old) < DELETED_LOANS:
         raise Mistake("too-few", seen, expected, "Copy over the whole table from the restored cluster.")
-    late = [name for name in old if found[name] >= deleted]
+    late = [number for number in old if loans[number] >= deleted_at]
     if late:
         raise Mistake(
             "made-up",
-            f"The times of {len(late)} of the first {BEFORE} loans are later than Pat's `delete`.",
+            f"The times of {len(late)} of the first {DELETED_LOANS} loans are later than Pat's `delete`.",
             "The original loans, with their books and times.",
         )
     return Passed(f"{seen} Nothing is missing, from Friday or from later.")

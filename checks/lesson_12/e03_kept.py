@@ -1,15 +1,21 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import ADD_FRIDAY, FRIDAY, remove, restore, take_snapshot
+from .looks import (
+    ADD_RESTORED_INSTANCE,
+    RESTORED_CLUSTER,
+    build_delete_cell,
+    build_restore_cell,
+    build_snapshot_cell,
+)
 
-EVIDENCE = "friday-evidence"
+FINAL_SNAPSHOT = "friday-evidence"
 
-_NO_EVIDENCE = (
+_DELETE_SNAPSHOT = (
     'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="friday-evidence")\n'
     'rds.get_waiter("db_cluster_snapshot_deleted").wait(DBClusterSnapshotIdentifier="friday-evidence")\n'
 )
-_FRIDAY_AGAIN = restore("library-friday", "RestoreToTime=moment") + ADD_FRIDAY
+_RESTORE_FRIDAY = build_restore_cell("library-friday", "RestoreToTime=moment") + ADD_RESTORED_INSTANCE
 
 
 @exercise(
@@ -23,23 +29,23 @@ _FRIDAY_AGAIN = restore("library-friday", "RestoreToTime=moment") + ADD_FRIDAY
     ],
     wrong={
         "still-there": Wrong(
-            take_snapshot("friday-evidence", "library-friday"),
+            build_snapshot_cell("friday-evidence", "library-friday"),
             "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Remove it. A "
             "final snapshot would need a different name, and you already have one, so use `SkipFinalSnapshot=True`.",
-            _NO_EVIDENCE,
+            _DELETE_SNAPSHOT,
         ),
         "nothing-left": Wrong(
-            remove("friday"),
+            build_delete_cell("friday"),
             "Nothing is left of it. But `library` has backups of its own, and as long as they go back to Friday, you "
             "can restore again: repeat 12.1, then delete the cluster with a final snapshot.",
-            _FRIDAY_AGAIN,
+            _RESTORE_FRIDAY,
         ),
         "other-cluster": Wrong(
-            take_snapshot("friday-evidence", "library") + remove("friday"),
+            build_snapshot_cell("friday-evidence", "library") + build_delete_cell("friday"),
             "The evidence should show that Friday, but this snapshot shows `library` as it is now. Delete it with "
             "`rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=...)`, repeat 12.1, and delete the cluster "
             "with a final snapshot.",
-            _NO_EVIDENCE + _FRIDAY_AGAIN,
+            _DELETE_SNAPSHOT + _RESTORE_FRIDAY,
         ),
     },
     prediction=Prediction(
@@ -51,34 +57,38 @@ _FRIDAY_AGAIN = restore("library-friday", "RestoreToTime=moment") + ADD_FRIDAY
         question="You delete a cluster with `SkipFinalSnapshot=True` and no other options. What's left of it?",
     ),
 )
-def check_kept(region: RegionView, _evidence: Evidence) -> Passed:
-    """library-friday is gone, and a snapshot of it is there."""
-    snapshot = region.snapshots().get(EVIDENCE)
-    lives = region.cluster(FRIDAY)
-    if lives is not None and lives["Status"] != "deleting":
+def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the restored cluster was deleted, and that a snapshot of it exists."""
+    snapshot = region.snapshots().get(FINAL_SNAPSHOT)
+    cluster = region.cluster(RESTORED_CLUSTER)
+    if cluster is not None and cluster["Status"] != "deleting":
         expected = "The cluster is gone, and its final snapshot exists."
         if snapshot is not None:
             raise Mistake(
-                "still-there", f"`{FRIDAY}` is {lives['Status']}, and `{EVIDENCE}` exists.", expected
+                "still-there",
+                f"`{RESTORED_CLUSTER}` is {cluster['Status']}, and `{FINAL_SNAPSHOT}` exists.",
+                expected,
             )
         raise Mistake(
             "not-deleted",
-            f"`{FRIDAY}` is {lives['Status']}, and there is no snapshot `{EVIDENCE}`.",
+            f"`{RESTORED_CLUSTER}` is {cluster['Status']}, and there is no snapshot `{FINAL_SNAPSHOT}`.",
             expected,
             "Did AWS refuse to delete it? It wants to know whether to keep a final snapshot. Call `friday.delete` "
             "again, with that argument. It doesn't matter that some of it is already deleted.",
         )
     if snapshot is None:
-        others = ", ".join(region.snapshots()) or "none"
+        snapshot_names = ", ".join(region.snapshots()) or "none"
         raise Mistake(
             "nothing-left",
-            f"`{FRIDAY}` is gone. Manual snapshots: {others}.",
-            f"A snapshot `{EVIDENCE}`.",
+            f"`{RESTORED_CLUSTER}` is gone. Manual snapshots: {snapshot_names}.",
+            f"A snapshot `{FINAL_SNAPSHOT}`.",
         )
-    if snapshot["DBClusterIdentifier"] != FRIDAY:
+    if snapshot["DBClusterIdentifier"] != RESTORED_CLUSTER:
         raise Mistake(
             "other-cluster",
-            f"`{EVIDENCE}` is a snapshot of `{snapshot['DBClusterIdentifier']}`.",
-            f"A snapshot of `{FRIDAY}`.",
+            f"`{FINAL_SNAPSHOT}` is a snapshot of `{snapshot['DBClusterIdentifier']}`.",
+            f"A snapshot of `{RESTORED_CLUSTER}`.",
         )
-    return Passed(f"`{FRIDAY}` is gone. `{EVIDENCE}` is {snapshot['Status']}, for as long as you keep it.")
+    return Passed(
+        f"`{RESTORED_CLUSTER}` is gone. `{FINAL_SNAPSHOT}` is {snapshot['Status']}, for as long as you keep it."
+    )

@@ -1,9 +1,9 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import number
+from ..looks import read_number
 
-GB, PRICE = 200, 0.021
+SNAPSHOT_GB, GB_MONTH_PRICE = 200, 0.021
 NIGHTS, MONTHS = 365, 12
 
 
@@ -42,21 +42,27 @@ NIGHTS, MONTHS = 365, 12
         ask="How many snapshots do you have, and who needs the oldest one?",
     ),
 )
-def check_price(_region: RegionView, evidence: Evidence) -> Passed:
-    """365 and 12 full snapshots; those within the retention period are free, so a few less are right, too."""
-    nightly, monthly = number(evidence, "nightly"), number(evidence, "monthly")
-    one = GB * PRICE
+def check_snapshot_price(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check the monthly price of 365 and of 12 full snapshots.
+
+    Slightly less is accepted too, because snapshots within the retention period are free.
+    """
+    nightly, monthly = read_number(evidence, "nightly"), read_number(evidence, "monthly")
+    snapshot_cost = SNAPSHOT_GB * GB_MONTH_PRICE
     seen = f"`nightly` is {nightly:,.2f}, and `monthly` is {monthly:,.2f}."
     expected = "Dollars a month, once there's a year's worth of snapshots."
-    if abs(nightly - (GB + NIGHTS) * PRICE) < one / 2:
+    if abs(nightly - (SNAPSHOT_GB + NIGHTS) * GB_MONTH_PRICE) < snapshot_cost / 2:
         raise Mistake("increments", seen, expected)
-    if abs(nightly - 12 * NIGHTS * one) < 12 * one or abs(monthly - 12 * MONTHS * one) < 2 * one:
+    if (
+        abs(nightly - 12 * NIGHTS * snapshot_cost) < 12 * snapshot_cost
+        or abs(monthly - 12 * MONTHS * snapshot_cost) < 2 * snapshot_cost
+    ):
         raise Mistake("a-year", seen, expected)
-    if abs(nightly - one) < one / 2 or abs(monthly - one) < one / 2:
+    if abs(nightly - snapshot_cost) < snapshot_cost / 2 or abs(monthly - snapshot_cost) < snapshot_cost / 2:
         raise Mistake("one-snapshot", seen, expected)
-    if not (NIGHTS - 1.5) * one < nightly < (NIGHTS + 1.5) * one:
+    if not (NIGHTS - 1.5) * snapshot_cost < nightly < (NIGHTS + 1.5) * snapshot_cost:
         raise Mistake("other-price", seen, expected, "Snapshots × GB × price: which of the three is off?")
-    if not (MONTHS - 1.5) * one < monthly < (MONTHS + 1.5) * one:
+    if not (MONTHS - 1.5) * snapshot_cost < monthly < (MONTHS + 1.5) * snapshot_cost:
         raise Mistake("other-price", seen, expected, "Twelve snapshots × GB × price.")
     return Passed(
         f"{seen} One a month costs a thirtieth as much, and gives you a thirtieth of the moments to go back to."

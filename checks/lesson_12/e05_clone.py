@@ -1,17 +1,29 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, deleted_cluster, number
-from .looks import LIBRARY, TRY, psql, remove, restore, rows
+from ..looks import read_number, require_cluster, was_cluster_deleted
+from .looks import (
+    CLONE_CLUSTER,
+    LIBRARY,
+    build_delete_cell,
+    build_psql_cell,
+    build_restore_cell,
+    query_writer,
+)
 
-UP_TO = 2000
-SHOUTING = "select count(*) filter (where number <= %s), count(*) from catalogue where text <> lower(text)"
-SIZE = "select pg_table_size('catalogue') / 1e6::float8"
+LAST_CHANGED_NUMBER = 2000
+UPPERCASE_COUNTS_QUERY = (
+    "select count(*) filter (where number <= %s), count(*) from catalogue where text <> lower(text)"
+)
+TABLE_MB_QUERY = "select pg_table_size('catalogue') / 1e6::float8"
 
-_CLONE = restore("library-try", 'RestoreType="copy-on-write", UseLatestRestorableTime=True') + "clone.add()\n"
-_TRY = 'os.environ["TRY"] = clone.about()["Endpoint"]\n'
-_SHOUT = "update catalogue set text = upper(text) where number <= 2000"
-_FRESH, _CHANGED = "fresh = size(clone)\n", "changed = size(clone)\n"
+_CREATE_CLONE = (
+    build_restore_cell("library-try", 'RestoreType="copy-on-write", UseLatestRestorableTime=True')
+    + "clone.add()\n"
+)
+_EXPORT_CLONE_HOST = 'os.environ["TRY"] = clone.about()["Endpoint"]\n'
+_UPPERCASE_SQL = "update catalogue set text = upper(text) where number <= 2000"
+_MEASURE_FRESH, _MEASURE_CHANGED = "fresh = size(clone)\n", "changed = size(clone)\n"
 
 
 @exercise(
@@ -32,38 +44,43 @@ _FRESH, _CHANGED = "fresh = size(clone)\n", "changed = size(clone)\n"
     ],
     wrong={
         "on-the-original": Wrong(
-            _CLONE + _FRESH + psql("WRITER", _SHOUT) + _CHANGED,
+            _CREATE_CLONE + _MEASURE_FRESH + build_psql_cell("WRITER", _UPPERCASE_SQL) + _MEASURE_CHANGED,
             "`$WRITER` leads to the library itself, and now its readers see a catalog in uppercase. Fix that with "
             "`lower(text)`, and send the update to the clone's endpoint.",
-            psql("WRITER", "update catalogue set text = lower(text) where number <= 2000") + remove("clone"),
+            build_psql_cell("WRITER", "update catalogue set text = lower(text) where number <= 2000")
+            + build_delete_cell("clone"),
         ),
         "full-copy": Wrong(
-            restore("library-try", "UseLatestRestorableTime=True")
+            build_restore_cell("library-try", "UseLatestRestorableTime=True")
             + "clone.add()\n"
-            + _FRESH
-            + _TRY
-            + psql("TRY", _SHOUT)
-            + _CHANGED,
+            + _MEASURE_FRESH
+            + _EXPORT_CLONE_HOST
+            + build_psql_cell("TRY", _UPPERCASE_SQL)
+            + _MEASURE_CHANGED,
             "This is a full copy: it has its own copy of every page, and you pay for all of them. `RestoreType` makes "
             "the difference. Remove the cluster, and create it again.",
-            remove("clone"),
+            build_delete_cell("clone"),
         ),
         "too-much": Wrong(
-            _CLONE
-            + _FRESH
-            + _TRY
-            + psql("TRY", "update catalogue set text = upper(text)")
-            + psql("TRY", "update catalogue set text = lower(text) where number > 2000")
-            + _CHANGED,
+            _CREATE_CLONE
+            + _MEASURE_FRESH
+            + _EXPORT_CLONE_HOST
+            + build_psql_cell("TRY", "update catalogue set text = upper(text)")
+            + build_psql_cell("TRY", "update catalogue set text = lower(text) where number > 2000")
+            + _MEASURE_CHANGED,
             "The right texts are in uppercase now, but every row was rewritten on the way, so the clone has a copy of "
             "every page. Remove it with `clone.delete()`, create another one, and only touch the texts up to 2000.",
-            remove("clone"),
+            build_delete_cell("clone"),
         ),
         "not-measured-apart": Wrong(
-            _CLONE + _TRY + psql("TRY", _SHOUT) + _FRESH + _CHANGED,
+            _CREATE_CLONE
+            + _EXPORT_CLONE_HOST
+            + build_psql_cell("TRY", _UPPERCASE_SQL)
+            + _MEASURE_FRESH
+            + _MEASURE_CHANGED,
             "You measured both after the update, so there's nothing to compare. Remove the clone with "
             "`clone.delete()`, create another one, and measure it before you write.",
-            remove("clone"),
+            build_delete_cell("clone"),
         ),
     },
     variables=("fresh", "changed"),
@@ -77,55 +94,58 @@ _FRESH, _CHANGED = "fresh = size(clone)\n", "changed = size(clone)\n"
         "volume, before anyone writes to it?",
     ),
 )
-def check_clone(region: RegionView, evidence: Evidence) -> Passed:
-    """The clone has the change, the library has not, and CloudWatch counted little before and more after."""
-    library = cluster_of(region, LIBRARY)
-    ((_, there),) = rows(region, library, SHOUTING, UP_TO)
-    if there:
+def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that only the clone was updated, and that its volume was small before the update and grew with it."""
+    library = require_cluster(region, LIBRARY)
+    ((_, changed_in_source),) = query_writer(region, library, UPPERCASE_COUNTS_QUERY, LAST_CHANGED_NUMBER)
+    if changed_in_source:
         raise Mistake(
             "on-the-original",
-            f"In `library`, {there} texts are in uppercase.",
-            f"Only `{TRY}` has changed.",
+            f"In `library`, {changed_in_source} texts are in uppercase.",
+            f"Only `{CLONE_CLUSTER}` has changed.",
         )
-    ((size,),) = rows(region, library, SIZE)
-    if region.cluster(TRY) is None and deleted_cluster(region, TRY):
-        # The lesson deletes it, and leaves what was measured.
-        fresh, changed = number(evidence, "fresh"), number(evidence, "changed")
-        if fresh < size / 2 and size / 40 <= changed - fresh < size / 2:
+    ((table_mb,),) = query_writer(region, library, TABLE_MB_QUERY)
+    if region.cluster(CLONE_CLUSTER) is None and was_cluster_deleted(region, CLONE_CLUSTER):
+        # The lesson deletes the clone later, so only the measurements are left to check.
+        fresh, changed = read_number(evidence, "fresh"), read_number(evidence, "changed")
+        if fresh < table_mb / 2 and table_mb / 40 <= changed - fresh < table_mb / 2:
             return Passed(
                 f"The clone is gone. It used {fresh:g} MB at first, and {changed:g} MB after the update."
             )
-    clone = cluster_of(
+    clone = require_cluster(
         region,
-        TRY,
-        f"Create it with `restore_db_cluster_to_point_in_time`, as `{TRY}`. Did you already remove it?",
+        CLONE_CLUSTER,
+        f"Create it with `restore_db_cluster_to_point_in_time`, as `{CLONE_CLUSTER}`. Did you already remove it?",
     )
     if not clone.get("CloneGroupId") or clone["CloneGroupId"] != library.get("CloneGroupId"):
         raise Mistake(
-            "full-copy", f"`{TRY}` doesn't share any pages with `library`.", "A clone of `library`."
+            "full-copy", f"`{CLONE_CLUSTER}` doesn't share any pages with `library`.", "A clone of `library`."
         )
-    ((right, shouting),) = rows(region, clone, SHOUTING, UP_TO)
-    if (right, shouting) != (UP_TO, UP_TO):
+    ((uppercase_in_range, uppercase),) = query_writer(
+        region, clone, UPPERCASE_COUNTS_QUERY, LAST_CHANGED_NUMBER
+    )
+    if (uppercase_in_range, uppercase) != (LAST_CHANGED_NUMBER, LAST_CHANGED_NUMBER):
         raise Mistake(
             "other-books",
-            f"On `{TRY}`, {shouting} texts are in uppercase, {right} of them up to number {UP_TO}.",
-            f"All of them up to {UP_TO}, and no others.",
+            f"On `{CLONE_CLUSTER}`, {uppercase} texts are in uppercase, {uppercase_in_range} of them up to "
+            f"number {LAST_CHANGED_NUMBER}.",
+            f"All of them up to {LAST_CHANGED_NUMBER}, and no others.",
             "What does your `where` say? You can always delete the clone and create it again.",
         )
-    fresh, changed = number(evidence, "fresh"), number(evidence, "changed")
-    if changed - fresh < size / 40:
+    fresh, changed = read_number(evidence, "fresh"), read_number(evidence, "changed")
+    if changed - fresh < table_mb / 40:
         raise Mistake(
             "not-measured-apart",
             f"`fresh` is {fresh:g} MB, and `changed` is {changed:g} MB.",
             "One value from before the update, and one from after it.",
         )
-    if changed - fresh > size / 2:
+    if changed - fresh > table_mb / 2:
         raise Mistake(
             "too-much",
-            f"The clone used {fresh:g} MB, and {changed:g} MB after the update. The whole table is {size:.0f} MB.",
+            f"The clone used {fresh:g} MB, and {changed:g} MB after the update. The whole table is {table_mb:.0f} MB.",
             "A tenth of the texts are rewritten, and no more.",
         )
     return Passed(
         f"The clone used {fresh:g} MB of its own at first, and {changed:g} MB after the update. The whole table is "
-        f"{size:.0f} MB. In `library`, nothing has changed."
+        f"{table_mb:.0f} MB. In `library`, nothing has changed."
     )

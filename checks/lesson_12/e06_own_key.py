@@ -1,21 +1,29 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import cluster_of, word
-from .looks import LAST, LIBRARY, OWN, loans, remove, span, take_snapshot
+from ..looks import read_string, require_cluster
+from .looks import (
+    LIBRARY,
+    OWN_KEY_CLUSTER,
+    TOTAL_LOANS,
+    build_delete_cell,
+    build_snapshot_cell,
+    format_loan_range,
+    loan_times,
+)
 
-_MOVE = take_snapshot("library-move", "library")
-_NO_MOVE = (
+_CREATE_SNAPSHOT = build_snapshot_cell("library-move", "library")
+_DELETE_SNAPSHOT = (
     'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="library-move")\n'
     'rds.get_waiter("db_cluster_snapshot_deleted").wait(DBClusterSnapshotIdentifier="library-move")\n'
 )
 
 
-def _moved(key: str) -> str:
+def _snapshot_restore_cell(key_argument: str) -> str:
     return (
-        _MOVE
+        _CREATE_SNAPSHOT
         + "rds.restore_db_cluster_from_snapshot(\n"
-        + f'    DBClusterIdentifier="library-own", SnapshotIdentifier="library-move", {key}\n'
+        + f'    DBClusterIdentifier="library-own", SnapshotIdentifier="library-move", {key_argument}\n'
         + '    Engine="aurora-postgresql",\n'
         + ")\nmoved.add()\n"
     )
@@ -42,16 +50,16 @@ def _moved(key: str) -> str:
             "need a new cluster, from a snapshot.",
         ),
         "still-awss-key": Wrong(
-            _moved(""),
+            _snapshot_restore_cell(""),
             "A restore keeps the source's encryption, unless you name a key. Remove the cluster with "
             "`moved.delete()`, and restore the same snapshot with `KmsKeyId=key`.",
-            remove("moved") + _NO_MOVE,
+            build_delete_cell("moved") + _DELETE_SNAPSHOT,
         ),
         "managed-key": Wrong(
-            _moved('KmsKeyId="alias/aws/rds", '),
+            _snapshot_restore_cell('KmsKeyId="alias/aws/rds", '),
             "`alias/aws/rds` is a key in your account that AWS manages, so the library can't turn it off. Remove the "
             "cluster, and restore the same snapshot with `KmsKeyId=key`.",
-            remove("moved") + _NO_MOVE,
+            build_delete_cell("moved") + _DELETE_SNAPSHOT,
         ),
     },
     variables=("key",),
@@ -65,32 +73,35 @@ def _moved(key: str) -> str:
         "can turn off yourself?",
     ),
 )
-def check_own_key(region: RegionView, evidence: Evidence) -> Passed:
-    """library-own has the learner's key, and all loans."""
-    cluster = cluster_of(
-        region, OWN, f"The third call creates it: `restore_db_cluster_from_snapshot`, as `{OWN}`."
+def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that `library-own` is encrypted with the learner's KMS key, and has all loans."""
+    cluster = require_cluster(
+        region,
+        OWN_KEY_CLUSTER,
+        f"The third call creates it: `restore_db_cluster_from_snapshot`, as `{OWN_KEY_CLUSTER}`.",
     )
-    _with_key(cluster, evidence)
-    found = loans(region, cluster)
-    if len(found) < LAST:
+    _require_learner_key(cluster, evidence)
+    loans = loan_times(region, cluster)
+    if len(loans) < TOTAL_LOANS:
         raise Mistake(
             "fewer-loans",
-            f"`{OWN}` has {span(found)}.",
-            f"The {LAST} loans from `{LIBRARY}`.",
+            f"`{OWN_KEY_CLUSTER}` has {format_loan_range(loans)}.",
+            f"The {TOTAL_LOANS} loans from `{LIBRARY}`.",
             "Is it a snapshot of `library`, taken after 12.2?",
         )
     return Passed(
-        f"`{OWN}` is encrypted with your key ({cluster['StorageEncryptionType']}), and has {span(found)}."
+        f"`{OWN_KEY_CLUSTER}` is encrypted with your key ({cluster['StorageEncryptionType']}), and has "
+        f"{format_loan_range(loans)}."
     )
 
 
-def _with_key(cluster: Document, evidence: Evidence) -> None:
-    """Raises Mistake where the cluster's key is not the notebook's."""
-    seen = f"`{OWN}`: {cluster['StorageEncryptionType']}, KmsKeyId {cluster.get('KmsKeyId')}."
+def _require_learner_key(cluster: Document, evidence: Evidence) -> None:
+    """Raise Mistake unless the cluster is encrypted with the notebook's key."""
+    seen = f"`{OWN_KEY_CLUSTER}`: {cluster['StorageEncryptionType']}, KmsKeyId {cluster.get('KmsKeyId')}."
     expected = "The key in the variable `key`."
     if not cluster.get("KmsKeyId"):
         raise Mistake("still-awss-key", seen, expected)
-    key = word(evidence, "key") if evidence.get("key") else ""
+    key = read_string(evidence, "key") if evidence.get("key") else ""
     if str(cluster["KmsKeyId"]).endswith("alias/aws/rds"):
         raise Mistake("managed-key", seen, expected)
     if key and key != cluster["KmsKeyId"]:

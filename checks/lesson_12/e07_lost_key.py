@@ -1,15 +1,15 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, writer_of
-from .looks import OWN, loans, span
+from ..looks import require_cluster, require_writer
+from .looks import OWN_KEY_CLUSTER, format_loan_range, loan_times
 
-LOST = "inaccessible-encryption-credentials"
+INACCESSIBLE_STATUS = "inaccessible-encryption-credentials"
 
-_OFF = "kms.disable_key(KeyId=key)\n"
-_WAIT = 'moved.becomes("inaccessible")\n'
-_ON = "kms.enable_key(KeyId=key)\n"
-_START = 'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes("available")\n'
+_DISABLE_KEY = "kms.disable_key(KeyId=key)\n"
+_WAIT_UNTIL_INACCESSIBLE = 'moved.becomes("inaccessible")\n'
+_ENABLE_KEY = "kms.enable_key(KeyId=key)\n"
+_START_CLUSTER = 'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes("available")\n'
 
 
 @exercise(
@@ -30,19 +30,20 @@ _START = 'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes
     ],
     wrong={
         "never-lost": Wrong(
-            'rds.stop_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes("stopped")\n' + _START,
+            'rds.stop_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes("stopped")\n'
+            + _START_CLUSTER,
             "As far as the cluster knows, its key was never gone. Turn the key off, and wait until the cluster is "
             "inaccessible before you turn it on again. (Stopping the cluster is something else.)",
         ),
         "key-still-off": Wrong(
-            _OFF + _WAIT,
+            _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE,
             "The key is still turned off, so nobody can read the volume. Enable it, then start the cluster.",
-            _ON + _START,
+            _ENABLE_KEY + _START_CLUSTER,
         ),
         "not-started": Wrong(
-            _OFF + _WAIT + _ON,
+            _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE + _ENABLE_KEY,
             "The key is back, but a cluster that's down doesn't start on its own: use `rds.start_db_cluster`.",
-            _START,
+            _START_CLUSTER,
         ),
     },
     prediction=Prediction(
@@ -56,28 +57,33 @@ _START = 'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes
         "back on an hour later. Nobody touches the database. What state is the cluster in by then?",
     ),
 )
-def check_lost_key(region: RegionView, _evidence: Evidence) -> Passed:
-    """The event log tells of the lost key, and the cluster answers again."""
-    cluster = cluster_of(region, OWN, "12.6 creates it.")
-    made = cluster["ClusterCreateTime"]  # there may have been another one of this name
-    lost = [
+def check_disabled_key_recovery(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the event log reports the disabled key, and that the cluster is available again."""
+    cluster = require_cluster(region, OWN_KEY_CLUSTER, "12.6 creates it.")
+    created_at = cluster["ClusterCreateTime"]  # an earlier cluster may have had the same name
+    key_event_times = [
         event["Date"]
-        for event in region.events(OWN)
-        if "key" in event["Message"].lower() and event["Date"] >= made
+        for event in region.events(OWN_KEY_CLUSTER)
+        if "key" in event["Message"].lower() and event["Date"] >= created_at
     ]
     status = cluster["Status"]
-    if status.startswith(LOST):
+    if status.startswith(INACCESSIBLE_STATUS):
         state = region.key_state(str(cluster["KmsKeyId"]))
         name = "not-started" if state == "Enabled" else "key-still-off"
         raise Mistake(
-            name, f"`{OWN}` is {status}, and its key is {state}.", "The cluster is available again."
+            name,
+            f"`{OWN_KEY_CLUSTER}` is {status}, and its key is {state}.",
+            "The cluster is available again.",
         )
-    if not lost:
+    if not key_event_times:
         raise Mistake(
             "never-lost",
-            f"`{OWN}` is {status}, and its event log doesn't mention a lost key.",
+            f"`{OWN_KEY_CLUSTER}` is {status}, and its event log doesn't mention a lost key.",
             "A cluster that lost its key, and is back.",
         )
-    writer_of(cluster)
-    found = loans(region, cluster)
-    return Passed(f"The key was gone at {lost[-1]:%H:%M:%S}. `{OWN}` is back, with {span(found)}.")
+    require_writer(cluster)
+    loans = loan_times(region, cluster)
+    return Passed(
+        f"The key was gone at {key_event_times[-1]:%H:%M:%S}. `{OWN_KEY_CLUSTER}` is back, with "
+        f"{format_loan_range(loans)}."
+    )

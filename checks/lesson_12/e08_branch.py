@@ -1,25 +1,25 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
-from .looks import BRANCH, LIBRARY, branch_of, remove, restore
+from ..looks import require_cluster
+from .looks import BRANCH, LIBRARY, build_delete_cell, build_restore_cell, require_branch
 
-DAYS, DAY = 3, 24 * 60 * 60
+TTL_DAYS, DAY_SECONDS = 3, 24 * 60 * 60
 
-_GONE = (
+_DELETE_BRANCH = (
     'rds.delete_branch(BranchName="pr-7", DBClusterIdentifier="library")\n'
     'rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")\n'
 )
-_AGAIN = (
+_RECREATE_ADVICE = (
     "You can't change how long a branch lives once it exists. Delete it with "
     '`rds.delete_branch(BranchName="pr-7", DBClusterIdentifier="library")`, wait until it\'s gone '
     '(`rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")`), and create it again'
 )
 
 
-def _create(how: str) -> str:
+def _branch_cell(extra_arguments: str) -> str:
     return (
-        f'rds.create_branch(BranchName="pr-7", SourceDBClusterIdentifier="library"{how})\n'
+        f'rds.create_branch(BranchName="pr-7", SourceDBClusterIdentifier="library"{extra_arguments})\n'
         'rds.get_waiter("branch_available").wait(BranchName="pr-7", DBClusterIdentifier="library")\n'
     )
 
@@ -37,20 +37,20 @@ def _create(how: str) -> str:
     ],
     wrong={
         "a-day": Wrong(
-            _create(""),
-            f"Unless you say otherwise, a branch lives for 24 hours [17.2]. {_AGAIN}, with `TtlSeconds`.",
-            _GONE,
+            _branch_cell(""),
+            f"Unless you say otherwise, a branch lives for 24 hours [17.2]. {_RECREATE_ADVICE}, with `TtlSeconds`.",
+            _DELETE_BRANCH,
         ),
         "other-life": Wrong(
-            _create(", TtlSeconds=3 * 60 * 60"),
-            f"`TtlSeconds` takes seconds: 3 days × 24 hours × 60 × 60. {_AGAIN}.",
-            _GONE,
+            _branch_cell(", TtlSeconds=3 * 60 * 60"),
+            f"`TtlSeconds` takes seconds: 3 days × 24 hours × 60 × 60. {_RECREATE_ADVICE}.",
+            _DELETE_BRANCH,
         ),
         "a-clone": Wrong(
-            restore("pr-7", 'RestoreType="copy-on-write", UseLatestRestorableTime=True'),
+            build_restore_cell("pr-7", 'RestoreType="copy-on-write", UseLatestRestorableTime=True'),
             'That\'s a clone. Nobody deletes it for you. Remove it with `lab.cluster("pr-7").delete()`, and call '
             "`rds.create_branch`.",
-            remove('lab.cluster("pr-7")'),
+            build_delete_cell('lab.cluster("pr-7")'),
         ),
     },
     prediction=Prediction(
@@ -64,23 +64,23 @@ def _create(how: str) -> str:
         "pull request is merged on Friday, and everybody forgets about its branch. What happens to the branch?",
     ),
 )
-def check_branch(region: RegionView, _evidence: Evidence) -> Passed:
-    """The library has a branch pr-7 that lives for three days."""
-    cluster_of(region, LIBRARY)
+def check_branch_ttl(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that `library` has a branch `pr-7` that expires after three days."""
+    require_cluster(region, LIBRARY)
     if BRANCH not in region.branches(LIBRARY) and region.cluster(BRANCH):
         raise Mistake(
             "a-clone", f"`{BRANCH}` is a DB cluster of its own.", f"A branch `{BRANCH}` of `{LIBRARY}`."
         )
-    branch = branch_of(region)
-    life = branch["TtlSeconds"]
-    if life != DAYS * DAY:
+    branch = require_branch(region)
+    ttl_seconds = branch["TtlSeconds"]
+    if ttl_seconds != TTL_DAYS * DAY_SECONDS:
         raise Mistake(
-            "a-day" if life == DAY else "other-life",
-            f"`{BRANCH}` lives for {life:,} seconds, which is {life / DAY:.3g} days.",
-            f"{DAYS} days.",
+            "a-day" if ttl_seconds == DAY_SECONDS else "other-life",
+            f"`{BRANCH}` lives for {ttl_seconds:,} seconds, which is {ttl_seconds / DAY_SECONDS:.3g} days.",
+            f"{TTL_DAYS} days.",
         )
     hours = (branch["BranchExpiryTime"] - branch["BranchCreateTime"]).total_seconds() / 3600
     return Passed(
         f"`{BRANCH}` has an endpoint of its own, and all the data that `{LIBRARY}` had when you created it. It "
-        f"deletes itself after {DAYS} days: on the lab's clock, that's {hours:.1f} hours from now."
+        f"deletes itself after {TTL_DAYS} days: on the lab's clock, that's {hours:.1f} hours from now."
     )

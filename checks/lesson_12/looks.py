@@ -1,3 +1,5 @@
+"""Queries, and notebook code for known wrong answers, that the checks of lesson 12 share."""
+
 from collections.abc import Iterable
 from datetime import datetime
 from typing import Any
@@ -5,26 +7,29 @@ from typing import Any
 from aurora_lab.course.exercises import Mistake, Pending
 from aurora_lab.course.region_view import Document, Login, RegionView
 
-from ..looks import cluster_of, moment, rows_of, writer_of
+from ..looks import from_epoch, query_instance, require_cluster, require_writer
 
 LIBRARY = "library"
-FRIDAY = "library-friday"
+RESTORED_CLUSTER = "library-friday"
 DATABASE = "library"
-BEFORE, LAST = 60, 80
-"""The loans before Pat's mistake, and all of them."""
-TRY, OWN = "library-try", "library-own"
+DELETED_LOANS, TOTAL_LOANS = 60, 80
+"""The number of loans that Pat deleted, and the total with those that came later."""
+CLONE_CLUSTER, OWN_KEY_CLUSTER = "library-try", "library-own"
 BRANCH = "pr-7"
 LOGIN = Login("librarian", "quiet-please-12", DATABASE)
 
-
-def rows(region: RegionView, cluster: Document, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
-    """Rows of a query on a cluster's writer."""
-    return rows_of(region, writer_of(cluster), DATABASE, query, *parameters)
+ADD_RESTORED_INSTANCE = "friday.add()\n"
 
 
-def loans(region: RegionView, cluster: Document) -> dict[int, datetime]:
-    """When each loan that a cluster has was made, by its number. Raises Mistake where it has no such table."""
-    if cluster["DBClusterIdentifier"] != LIBRARY and not _has_loans(region, cluster):
+def query_writer(
+    region: RegionView, cluster: Document, query: str, *parameters: Any
+) -> list[tuple[Any, ...]]:
+    return query_instance(region, require_writer(cluster), DATABASE, query, *parameters)
+
+
+def loan_times(region: RegionView, cluster: Document) -> dict[int, datetime]:
+    """Return the time of each loan in a cluster, keyed by loan number. Raise Mistake if the table is missing."""
+    if cluster["DBClusterIdentifier"] != LIBRARY and not _has_loans_table(region, cluster):
         name = cluster["DBClusterIdentifier"]
         raise Mistake(
             "not-restored",
@@ -33,22 +38,22 @@ def loans(region: RegionView, cluster: Document) -> dict[int, datetime]:
             "Either it was created empty, or restored to a moment before there was a table. Remove it with "
             f'`lab.cluster("{name}").delete()`, and restore it again.',
         )
-    found = rows(region, cluster, "select number, extract(epoch from at)::float8 from loans")
-    return {int(number): moment(at) for number, at in found}
+    rows = query_writer(region, cluster, "select number, extract(epoch from at)::float8 from loans")
+    return {int(number): from_epoch(at) for number, at in rows}
 
 
-def _has_loans(region: RegionView, cluster: Document) -> bool:
+def _has_loans_table(region: RegionView, cluster: Document) -> bool:
     try:
-        return rows(region, cluster, "select to_regclass('loans') is not null") == [(True,)]
+        return query_writer(region, cluster, "select to_regclass('loans') is not null") == [(True,)]
     except Mistake as mistake:
-        # Without a database of this name, there is no table either.
+        # A missing database means that the table is missing too.
         if mistake.name == "no-table":
             return False
         raise
 
 
-def branch_of(region: RegionView) -> Document:
-    """The branch for the pull request. Raises Mistake where it isn't there, or not ready."""
+def require_branch(region: RegionView) -> Document:
+    """Return the branch for the pull request. Raise Mistake if it doesn't exist, or Pending if it isn't available."""
     branch = region.branches(LIBRARY).get(BRANCH) if region.cluster(LIBRARY) else None
     if branch is None:
         raise Mistake(
@@ -68,10 +73,10 @@ def branch_of(region: RegionView) -> Document:
     return branch
 
 
-def mistake_of_pat(region: RegionView) -> datetime:
-    """When Pat deleted the loans. Raises Mistake where it is still Friday morning."""
+def accidental_delete_time(region: RegionView) -> datetime:
+    """Return when Pat deleted the loans. Raise Mistake `no-friday` if that cell hasn't run yet."""
     query = "select extract(epoch from max(at))::float8 from diary where who = 'Pat'"
-    ((at,),) = rows(region, cluster_of(region, LIBRARY), query)
+    ((at,),) = query_writer(region, require_cluster(region, LIBRARY), query)
     if at is None:
         raise Mistake(
             "no-friday",
@@ -79,38 +84,36 @@ def mistake_of_pat(region: RegionView) -> datetime:
             "The Friday from section 1.",
             "Run the cell where Kim lends out 60 books and Pat cleans up.",
         )
-    return moment(at)
+    return from_epoch(at)
 
 
-def span(numbers: Iterable[int]) -> str:
-    """How many loans, and from which to which."""
-    found = sorted(numbers)
-    return f"{len(found)} loans ({found[0]} to {found[-1]})" if found else "no loans"
+def format_loan_range(numbers: Iterable[int]) -> str:
+    """Format loan numbers as in "60 loans (1 to 60)"."""
+    ordered = sorted(numbers)
+    return f"{len(ordered)} loans ({ordered[0]} to {ordered[-1]})" if ordered else "no loans"
 
 
-# What wrong answers are made of.
-
-
-def remove(cluster: str) -> str:
+def build_delete_cell(cluster: str) -> str:
+    """Return notebook code that deletes a cluster, given as a Python expression."""
     return f"{cluster}.delete()\n"
 
 
-def restore(cluster: str, how: str) -> str:
+def build_restore_cell(cluster: str, arguments: str) -> str:
+    """Return notebook code for a point-in-time restore of `library` into a new cluster."""
     return (
         "rds.restore_db_cluster_to_point_in_time(\n"
-        f'    DBClusterIdentifier="{cluster}", SourceDBClusterIdentifier="library", {how}\n'
+        f'    DBClusterIdentifier="{cluster}", SourceDBClusterIdentifier="library", {arguments}\n'
         ")\n"
     )
 
 
-def psql(cluster: str, statement: str) -> str:
-    return f'!psql -q -h "${cluster}" -c "{statement}"\n'
+def build_psql_cell(host_variable: str, statement: str) -> str:
+    """Return notebook code that runs a statement on the host that an environment variable names."""
+    return f'!psql -q -h "${host_variable}" -c "{statement}"\n'
 
 
-ADD_FRIDAY = "friday.add()\n"
-
-
-def take_snapshot(name: str, cluster: str) -> str:
+def build_snapshot_cell(name: str, cluster: str) -> str:
+    """Return notebook code that creates a cluster snapshot and waits for it."""
     return (
         f'rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="{name}", DBClusterIdentifier="{cluster}")\n'
         f'rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier="{name}")\n'

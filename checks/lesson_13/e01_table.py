@@ -1,18 +1,18 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import mapping, names
-from .looks import CANDIDATES, RULES, listed
+from ..looks import format_names, read_dict
+from .looks import CANDIDATES, RULES, parse_candidates
 
-WRONG_LINES = {
+MISTAKE_BY_LINE = {
     "foreign keys": "as-it-was",
     "sleeps by itself": "never-sleeps",
     "rewind in place": "backtrack-for-all",
     "outlives a Region": "one-region",
 }
-"""The lines of the colleague's table that are wrong, and the names of their mistakes."""
+"""The mistake's name for each line that is wrong in the colleague's table."""
 
-_AS_IT_WAS = {
+_ORIGINAL_LINES = {
     "foreign keys": "rds rds-mysql aurora aurora-mysql global global-mysql",
     "sleeps by itself": "dsql",
     "rewind in place": "aurora aurora-mysql",
@@ -20,10 +20,10 @@ _AS_IT_WAS = {
 }
 
 
-def _but(left: str) -> str:
-    """The table with all lines mended but one."""
-    right = {requirement: " ".join(sorted(rule.able)) for requirement, rule in RULES.items()}
-    return f"can = {right | {left: _AS_IT_WAS[left]}!r}\n"
+def _table_cell(unfixed_line: str) -> str:
+    """Return a cell in which all lines of the table are corrected except one."""
+    correct = {requirement: " ".join(sorted(rule.candidates)) for requirement, rule in RULES.items()}
+    return f"can = {correct | {unfixed_line: _ORIGINAL_LINES[unfixed_line]}!r}\n"
 
 
 @exercise(
@@ -38,21 +38,21 @@ def _but(left: str) -> str:
     ],
     wrong={
         "as-it-was": Wrong(
-            _but("foreign keys"),
+            _table_cell("foreign keys"),
             "All of them have foreign keys: DSQL was the last to get them, in August 2026 [10.20].",
         ),
         "never-sleeps": Wrong(
-            _but("sleeps by itself"),
+            _table_cell("sleeps by itself"),
             "Serverless v2 pauses when its minimum is 0 [5.14], with either engine [5.2], but not in a global database "
             "[5.18]. An idle DSQL cluster only costs its storage [10.34]. The two RDS candidates keep running.",
         ),
         "backtrack-for-all": Wrong(
-            _but("rewind in place"),
+            _table_cell("rewind in place"),
             "Rewinding in place is called Backtrack, and only Aurora MySQL has it [11.10]. It isn't offered in a "
             "global database [9.14].",
         ),
         "one-region": Wrong(
-            _but("outlives a Region"),
+            _table_cell("outlives a Region"),
             "A Global Database has a copy in another Region, with either engine [12.10], and so does DSQL [10.32]. "
             "The other candidates are in one Region. RDS can have a read replica in another [12.15], but the two RDS "
             "candidates only have a standby.",
@@ -68,10 +68,10 @@ def _but(left: str) -> str:
         ask="How do you find out whether a comparison is still true?",
     ),
 )
-def check_table(_region: RegionView, evidence: Evidence) -> Passed:
-    """Each line names those who can do it, by the facts."""
-    table = mapping(evidence, "can")
-    found: dict[str, set[str]] = {}
+def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check that each line of the table lists exactly the candidates that meet its requirement."""
+    table = read_dict(evidence, "can")
+    candidates: dict[str, set[str]] = {}
     for requirement in RULES:
         line = table.get(requirement)
         if not isinstance(line, str | list):
@@ -81,21 +81,23 @@ def check_table(_region: RegionView, evidence: Evidence) -> Passed:
                 "A dictionary with a line of names for each requirement.",
                 "Keep `can = right | {…}` as it was, and change only the names on its four lines.",
             )
-        found[requirement] = listed(line)
-        if unknown := found[requirement] - set(CANDIDATES):
+        candidates[requirement] = parse_candidates(line)
+        if unknown := candidates[requirement] - set(CANDIDATES):
             raise Mistake(
                 "no-candidate",
-                f"The line {requirement!r} has {names(unknown)}.",
+                f"The line {requirement!r} has {format_names(unknown)}.",
                 f"Only these names, spelled like this: {', '.join(CANDIDATES)}.",
                 "`choose` looks for exactly these names in the next section.",
             )
-    bad = [requirement for requirement, rule in RULES.items() if found[requirement] != rule.able]
-    if not bad:
+    wrong_lines = [
+        requirement for requirement, rule in RULES.items() if candidates[requirement] != rule.candidates
+    ]
+    if not wrong_lines:
         return Passed(f"All {len(RULES)} lines match the facts.")
-    first = bad[0]
+    first = wrong_lines[0]
     raise Mistake(
-        WRONG_LINES.get(first, "spoiled"),
-        f"Wrong lines: {len(bad)} of {len(RULES)}. One is {first!r}: it has {names(found[first])}.",
+        MISTAKE_BY_LINE.get(first, "spoiled"),
+        f"Wrong lines: {len(wrong_lines)} of {len(RULES)}. One is {first!r}: it has {format_names(candidates[first])}.",
         "On each line, every candidate that can do it, according to the facts above.",
-        f"This line was right before. {RULES[first].why}",
+        f"This line was right before. {RULES[first].explanation}",
     )

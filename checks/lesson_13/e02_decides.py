@@ -4,26 +4,26 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import mapping
-from .looks import CANDIDATES, RULES, listed
+from ..looks import read_dict
+from .looks import CANDIDATES, RULES, parse_candidates
 
-READS_TOO, BIG = "standby answers reads", "10,000 rows a transaction"
+STANDBY_READS, LARGE_TRANSACTIONS = "standby answers reads", "10,000 rows a transaction"
 CUSTOMERS = {
     "choir": ["foreign keys", "sleeps by itself", "PostgreSQL extensions"],
-    "shop": [BIG, "speaks MySQL", "foreign keys"],
-    "school": ["rewind in place", "foreign keys", BIG],
-    "radio": ["PostgreSQL extensions", "outlives a Region", READS_TOO],
-    "auction": ["outlives a Region", READS_TOO, "writers in 2 Regions"],
+    "shop": [LARGE_TRANSACTIONS, "speaks MySQL", "foreign keys"],
+    "school": ["rewind in place", "foreign keys", LARGE_TRANSACTIONS],
+    "radio": ["PostgreSQL extensions", "outlives a Region", STANDBY_READS],
+    "auction": ["outlives a Region", STANDBY_READS, "writers in 2 Regions"],
 }
 
 
-def _loop(condition: str, then: str) -> str:
+def _loop_cell(condition: str, value: str) -> str:
     return (
         "for customer, needs in CUSTOMERS.items():\n"
         "    for need in needs:\n"
         "        others = [other for other in needs if other != need]\n"
         f"        if {condition}:\n"
-        f"            decides[customer] = {then}\n"
+        f"            decides[customer] = {value}\n"
     )
 
 
@@ -49,7 +49,7 @@ def _loop(condition: str, then: str) -> str:
             "different answer?",
         ),
         "the-other-way": Wrong(
-            _loop("choose(others) == choose(needs)", "need"),
+            _loop_cell("choose(others) == choose(needs)", "need"),
             "Dropping these requirements changes nothing. Is the comparison in your loop backwards?",
         ),
         "rules-out-most": Wrong(
@@ -77,24 +77,26 @@ def _loop(condition: str, then: str) -> str:
         "rows. What's the plainest choice?",
     ),
 )
-def check_decides(_region: RegionView, evidence: Evidence) -> Passed:
-    """For each customer the one requirement without which the answer would be another."""
-    told = mapping(evidence, "decides")
-    right = {customer: deciding(requirements)[0] for customer, requirements in CUSTOMERS.items()}
-    found = {customer: _one(told.get(customer)) for customer in CUSTOMERS}
+def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check that `decides` names, for each customer, the requirement whose removal changes the choice."""
+    decides = read_dict(evidence, "decides")
+    correct = {
+        customer: _deciding_requirements(requirements)[0] for customer, requirements in CUSTOMERS.items()
+    }
+    answers = {customer: _normalize_requirement(decides.get(customer)) for customer in CUSTOMERS}
     expected = "For each customer, the requirement that changes the answer when you drop it."
-    if found != right and (line := _wrong_line(evidence.get("can"))):
+    if answers != correct and (line := _first_wrong_line(evidence.get("can"))):
         raise Mistake(
             "wrong-table",
             f"`decides` isn't right yet, and neither is the line {line!r} of your table.",
             expected,
             "`choose` goes by that table, so solve 13.1 first.",
         )
-    for customer, requirement in found.items():
+    for customer, requirement in answers.items():
         if requirement is None:
             raise Mistake(
                 "no-customer",
-                f"`decides` has nothing for {customer!r}. It holds {str(told)[:100]}.",
+                f"`decides` has nothing for {customer!r}. It holds {str(decides)[:100]}.",
                 expected,
                 "Give it an entry for each customer, with the name from `CUSTOMERS` as the key.",
             )
@@ -107,52 +109,63 @@ def check_decides(_region: RegionView, evidence: Evidence) -> Passed:
                 expected,
                 "Pick one of the customer's three requirements, spelled exactly as in `CUSTOMERS`.",
             )
-    bad = [customer for customer in CUSTOMERS if found[customer] != right[customer]]
-    if not bad:
+    wrong_customers = [customer for customer in CUSTOMERS if answers[customer] != correct[customer]]
+    if not wrong_customers:
         return Passed(
             "; ".join(
-                f"{each}: {choose(requirements)}, because of {right[each]!r}"
-                for each, requirements in CUSTOMERS.items()
+                f"{name}: {_simplest_candidate(requirements)}, because of {correct[name]!r}"
+                for name, requirements in CUSTOMERS.items()
             )
             + "."
         )
-    first = bad[0]
-    requirement, requirements = str(found[first]), CUSTOMERS[first]
+    first = wrong_customers[0]
+    requirement, requirements = str(answers[first]), CUSTOMERS[first]
     seen = (
-        f"Without {requirement!r}, the {first} would still get `{choose(set(requirements) - {requirement})}`."
+        f"Without {requirement!r}, the {first} would still get "
+        f"`{_simplest_candidate(set(requirements) - {requirement})}`."
     )
-    if len(bad) == len(CUSTOMERS):
+    if len(wrong_customers) == len(CUSTOMERS):
         raise Mistake("the-other-way", seen, expected)
-    if requirement == min(requirements, key=lambda each: len(RULES[each].able)):
+    if requirement == min(requirements, key=lambda name: len(RULES[name].candidates)):
         raise Mistake("rules-out-most", seen, expected)
     raise Mistake("already-out", seen, expected)
 
 
-def _wrong_line(table: Any) -> str:
-    """The first line of the learner's table that isn't as the facts say; empty if there's none, or no table."""
+def _first_wrong_line(table: Any) -> str:
+    """Return the first wrong line of the learner's table, or '' if there is no such line or no table."""
     lines = table if isinstance(table, Mapping) else {}
     return next(
-        (name for name, rule in RULES.items() if name in lines and listed(lines[name]) != rule.able), ""
+        (
+            name
+            for name, rule in RULES.items()
+            if name in lines and parse_candidates(lines[name]) != rule.candidates
+        ),
+        "",
     )
 
 
-def _one(told: Any) -> Any:
-    """What was told, also as a list's only item. A requirement is read whatever its capitals and blanks."""
-    found = told[0] if isinstance(told, list) and len(told) == 1 else told
-    typed = str(found).lower().split()
-    return next((requirement for requirement in RULES if requirement.lower().split() == typed), found)
+def _normalize_requirement(answer: Any) -> Any:
+    """Return the requirement that an answer names, ignoring case, spacing and a one-item list around it.
+
+    If it names none, return the value itself.
+    """
+    value = answer[0] if isinstance(answer, list) and len(answer) == 1 else answer
+    tokens = str(value).lower().split()
+    return next((requirement for requirement in RULES if requirement.lower().split() == tokens), value)
 
 
-def choose(requirements: Iterable[str]) -> str:
-    """The plainest candidate that can do all of it. Raises KeyError for a requirement without a rule."""
-    able = [RULES[requirement].able for requirement in requirements]
-    return next((name for name in CANDIDATES if all(name in each for each in able)), "nobody")
+def _simplest_candidate(requirements: Iterable[str]) -> str:
+    """Return the simplest candidate that meets all requirements. Raise KeyError for an unknown requirement."""
+    candidate_sets = [RULES[requirement].candidates for requirement in requirements]
+    return next(
+        (name for name in CANDIDATES if all(name in candidates for candidates in candidate_sets)), "nobody"
+    )
 
 
-def deciding(requirements: Collection[str]) -> list[str]:
-    """The requirements without which the choice would be another. Raises KeyError, as `choose`."""
+def _deciding_requirements(requirements: Collection[str]) -> list[str]:
+    """Return the requirements whose removal changes the choice. Raise KeyError for an unknown requirement."""
     return [
         requirement
         for requirement in requirements
-        if choose(set(requirements) - {requirement}) != choose(requirements)
+        if _simplest_candidate(set(requirements) - {requirement}) != _simplest_candidate(requirements)
     ]

@@ -6,27 +6,27 @@ from aurora_lab.models.money import format_money
 from aurora_lab.models.usage import ClusterUsage
 
 from .looks import (
-    ACU_GIB,
-    BUDGET,
-    DAYS,
+    BUDGET_DOLLARS,
     FIRST_DAY,
+    GIB_PER_ACU,
     LAST_DAY,
+    MONTHLY_READS,
+    MONTHLY_REPORTS,
     QUIET_GIB,
-    READS,
-    REPORTS,
+    RETENTION_DAYS,
     RUSH_GIB,
     STORAGE_GB,
-    counted,
-    enough,
-    planned,
-    the_plan,
-    too_low,
+    capacity_shortfalls,
+    format_instances,
+    has_enough_capacity,
+    planned_instances,
+    read_priced_plan,
 )
 
-_RUSH = "count = 2, repeat_hours = 24, capacity = [[0, 1], [7, 4], [9, 1], [16, 4], [19, 1]]"
+_RUSH_HOUR_CAPACITY = "count = 2, repeat_hours = 24, capacity = [[0, 1], [7, 4], [9, 1], [16, 4], [19, 1]]"
 
 
-def _plan(instances: str, days: int = 7) -> str:
+def _plan_cell(instances: str, days: int = 7) -> str:
     kind = "instances" if "class" in instances else "serverless"
     return (
         'plan = """\n[cluster]\nstorage_gb = 1000\npage_reads = 100_000_000\nlog_writes = 105_000_000\n'
@@ -52,32 +52,32 @@ def _plan(instances: str, days: int = 7) -> str:
     ],
     wrong={
         "test-class": Wrong(
-            _plan('class = "db.t4g.large", count = 2'),
+            _plan_cell('class = "db.t4g.large", count = 2'),
             "T classes are cheap. But AWS recommends them only for development, test and other "
             "servers that aren't in production [12.14].",
         ),
         "nobody-takes-over": Wrong(
-            _plan('class = "db.r6g.large", count = 1'),
+            _plan_cell('class = "db.r6g.large", count = 1'),
             "If your only instance fails, nobody can take over. When its AZ is down, Aurora doesn't create another one "
             "on its own [4.12], and the brief says that nobody gets woken up.",
         ),
         "too-small": Wrong(
-            _plan("count = 2, acu = 1"),
+            _plan_cell("count = 2, acu = 1"),
             "Both instances need the memory from the brief at every hour, since either may be the writer. 1 ACU has "
             "2 GiB [5.1].",
         ),
         "first-day-only": Wrong(
-            _plan(_RUSH.replace("repeat_hours = 24, ", "")),
+            _plan_cell(_RUSH_HOUR_CAPACITY.replace("repeat_hours = 24, ", "")),
             "There's enough memory on the first day, but not on every day. Does the plan say `repeat_hours = 24`? "
             "Without that, a curve stays at its last value for the rest of the month.",
         ),
         "one-day": Wrong(
-            _plan(_RUSH, days=1),
+            _plan_cell(_RUSH_HOUR_CAPACITY, days=1),
             "It may take a week until somebody notices a mistake, and by then, these backups are gone. You can keep "
             "them for up to 35 days [11.1].",
         ),
         "over-budget": Wrong(
-            _plan('class = "db.r6g.large", count = 2'),
+            _plan_cell('class = "db.r6g.large", count = 2'),
             "It would do the job, but it costs more than the budget allows. A provisioned instance has all its memory "
             "around the clock, and the bikes need 8 GiB for only five hours a day.",
         ),
@@ -94,19 +94,19 @@ def _plan(instances: str, days: int = 7) -> str:
         "hour, which is five hours a day, and 2 GiB otherwise. Which is the cheapest pair that will do?",
     ),
 )
-def check_design(_region: RegionView, evidence: Evidence) -> Passed:
-    """The plan has the load, takes over by itself, goes back a week, and is within the budget."""
-    usage, cost = the_plan(evidence)
-    sizes, fit = planned(usage)
+def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check the plan's load, memory, failover target, backup retention and cost against the brief."""
+    usage, cost = read_priced_plan(evidence)
+    sizes, large_enough = planned_instances(usage)
     load = {
-        f"page_reads ({READS:,})": (usage.reads, READS),
-        f"log_writes ({REPORTS:,})": (usage.writes, REPORTS),
+        f"page_reads ({MONTHLY_READS:,})": (usage.reads, MONTHLY_READS),
+        f"log_writes ({MONTHLY_REPORTS:,})": (usage.writes, MONTHLY_REPORTS),
         f"storage_gb ({STORAGE_GB:,})": (usage.volume, STORAGE_GB * 730),
     }
     lacking = [
         name
-        for name, (curve, least) in load.items()
-        if curve is None or curve.integral(0, 730) < least * 0.999
+        for name, (curve, minimum) in load.items()
+        if curve is None or curve.integral(0, 730) < minimum * 0.999
     ]
     if lacking:
         raise Mistake(
@@ -115,30 +115,30 @@ def check_design(_region: RegionView, evidence: Evidence) -> Passed:
             "The whole load.",
             "Put these numbers into the plan, below `[cluster]`.",
         )
-    seen = f"The plan has {counted(sizes)}."
-    if burstable(sizes):
+    seen = f"The plan has {format_instances(sizes)}."
+    if _burstable_classes(sizes):
         raise Mistake("test-class", seen, "Classes for production: customers' bills depend on these reports.")
-    if fit < 2:
+    if large_enough < 2:
         if sizes.total() < 2:
             raise Mistake(
                 "nobody-takes-over", seen, "If the writer fails, another instance takes over within a minute."
             )
-        if first_day_only(usage):
+        if _has_memory_on_first_day_only(usage):
             raise Mistake("first-day-only", seen, "Rush hour comes every day.")
         raise Mistake(
             "too-small",
-            seen + shortage(usage),
+            seen + _describe_memory_shortage(usage),
             f"Two instances with {RUSH_GIB} GiB from 7 to 9 and from 16 to 19, otherwise {QUIET_GIB} GiB, all month.",
         )
-    if usage.retention_days < DAYS:
+    if usage.retention_days < RETENTION_DAYS:
         raise Mistake(
             "one-day",
             f"`backup_retention_days` is {usage.retention_days}.",
-            f"Any second of the last {DAYS} days.",
+            f"Any second of the last {RETENTION_DAYS} days.",
         )
-    seen = f"{counted(sizes)}: {format_money(cost)} a month."
-    if cost > BUDGET:
-        expected = f"At most ${BUDGET} a month."
+    seen = f"{format_instances(sizes)}: {format_money(cost)} a month."
+    if cost > BUDGET_DOLLARS:
+        expected = f"At most ${BUDGET_DOLLARS} a month."
         if usage.io_optimized.at(0):
             raise Mistake(
                 "io-optimized",
@@ -152,29 +152,32 @@ def check_design(_region: RegionView, evidence: Evidence) -> Passed:
                 "too-many-acus",
                 seen,
                 expected,
-                f"1 ACU has {ACU_GIB} GiB [5.1]. How many do you need during rush hour, and how many otherwise? And "
-                "is there anything else in the plan that the brief doesn't ask for?",
+                f"1 ACU has {GIB_PER_ACU} GiB [5.1]. How many do you need during rush hour, and how many "
+                "otherwise? And is there anything else in the plan that the brief doesn't ask for?",
             )
         raise Mistake("over-budget", seen, expected)
-    return Passed(f"{seen} That's {format_money(BUDGET - cost)} under the budget.")
+    return Passed(f"{seen} That's {format_money(BUDGET_DOLLARS - cost)} under the budget.")
 
 
-def first_day_only(usage: ClusterUsage) -> bool:
-    """Whether a serverless instance has enough memory on the first day, and not later."""
+def _has_memory_on_first_day_only(usage: ClusterUsage) -> bool:
+    """Return whether a serverless instance has enough memory on the first day, but not on the last."""
     return any(
-        enough(item.capacity, FIRST_DAY) and not enough(item.capacity, LAST_DAY) for item in usage.serverless
+        has_enough_capacity(item.capacity, FIRST_DAY) and not has_enough_capacity(item.capacity, LAST_DAY)
+        for item in usage.serverless
     )
 
 
-def shortage(usage: ClusterUsage) -> str:
-    """When a serverless instance first has too little memory, as a further sentence; empty if none has."""
+def _describe_memory_shortage(usage: ClusterUsage) -> str:
+    """Return a sentence to append that says when a serverless instance first lacks memory, or ''."""
     for item in usage.serverless:
-        if item.capacity is not None and not enough(item.capacity, FIRST_DAY):
-            hour, acus = too_low(item.capacity, FIRST_DAY)[0]
-            return f" At {int(hour)}:{int(hour % 1 * 60):02}, an instance has {float(acus * ACU_GIB):g} GiB."
+        if item.capacity is not None and not has_enough_capacity(item.capacity, FIRST_DAY):
+            hour, acus = capacity_shortfalls(item.capacity, FIRST_DAY)[0]
+            return (
+                f" At {int(hour)}:{int(hour % 1 * 60):02}, an instance has {float(acus * GIB_PER_ACU):g} GiB."
+            )
     return ""
 
 
-def burstable(sizes: Counter[str]) -> list[str]:
-    """The T classes among them, which are for development and test (FACTS 12.14)."""
+def _burstable_classes(sizes: Counter[str]) -> list[str]:
+    """Return the T classes in `sizes`. They are meant for development and test (FACTS 12.14)."""
     return [size for size in sizes if size.startswith("db.t")]

@@ -5,42 +5,41 @@ from aurora_lab.course.region_view import Document, RegionView
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS
 from aurora_lab.models.usage import ClusterUsage
 
-from ..looks import cluster_of, names
+from ..looks import format_names, require_cluster
 from .looks import (
-    ACU_GIB,
-    BIKES,
-    DAYS,
+    CLUSTER,
     FIRST_DAY,
+    GIB_PER_ACU,
     QUIET_GIB,
+    RETENTION_DAYS,
     RUSH_GIB,
-    counted,
-    planned,
-    provisioned_fits,
-    steps,
-    the_plan,
+    acus_by_hour,
+    class_has_rush_memory,
+    format_instances,
+    planned_instances,
+    read_priced_plan,
 )
 
-SETTINGS = {"Engine": "aurora-postgresql", "DatabaseName": BIKES, "MasterUsername": "mechanic"}
+REQUIRED_SETTINGS = {"Engine": "aurora-postgresql", "DatabaseName": CLUSTER, "MasterUsername": "mechanic"}
+
+_DELETE_CLUSTER = "bikes.delete()\n"
 
 
-def _build(
+def _cluster_cell(
     size: str = "db.serverless",
     zones: str = "ab",
-    days: str = "BackupRetentionPeriod=7,",
-    least: int = 1,
-    most: int = 4,
+    retention_argument: str = "BackupRetentionPeriod=7,",
+    min_acus: int = 1,
+    max_acus: int = 4,
 ) -> str:
     return (
         "rds.create_db_cluster(\n"
         '    DBClusterIdentifier="bikes", Engine="aurora-postgresql", DatabaseName="bikes",\n'
-        f'    MasterUsername="mechanic", MasterUserPassword="two-wheels-13", {days}\n'
-        f'    ServerlessV2ScalingConfiguration={{"MinCapacity": {least}, "MaxCapacity": {most}}},\n)\n'
+        f'    MasterUsername="mechanic", MasterUserPassword="two-wheels-13", {retention_argument}\n'
+        f'    ServerlessV2ScalingConfiguration={{"MinCapacity": {min_acus}, "MaxCapacity": {max_acus}}},\n)\n'
         f'for number, zone in enumerate("{zones}", 1):\n'
         f'    bikes.add(f"bikes-{{number}}", f"us-west-2{{zone}}", size="{size}", wait=False)\nbikes.settle()\n'
     )
-
-
-_CLEAR = "bikes.delete()\n"
 
 
 @exercise(
@@ -62,120 +61,123 @@ _CLEAR = "bikes.delete()\n"
     ],
     wrong={
         "alone": Wrong(
-            _build(zones="a"),
+            _cluster_cell(zones="a"),
             "One instance writes, and another one takes over if it fails. Create what's missing with `bikes.add`.",
-            _CLEAR,
+            _DELETE_CLUSTER,
         ),
         "one-az": Wrong(
-            _build(zones="aa"),
+            _cluster_cell(zones="aa"),
             "If this AZ fails, they're all gone at once. Delete one of the instances, and create it in another AZ.",
-            _CLEAR,
+            _DELETE_CLUSTER,
         ),
         "small": Wrong(
-            _build(most=2),
+            _cluster_cell(max_acus=2),
             "Serverless instances stop growing at `MaxCapacity`, and 1 ACU has 2 GiB [5.1]. "
             "`rds.modify_db_cluster` changes it.",
-            _CLEAR,
+            _DELETE_CLUSTER,
         ),
         "high-minimum": Wrong(
-            _build(least=2, most=8),
+            _cluster_cell(min_acus=2, max_acus=8),
             "An instance never shrinks below `MinCapacity`, so this costs more than you planned. It's in ACUs, and "
             "1 ACU has 2 GiB [5.1]. `rds.modify_db_cluster` changes it.",
-            _CLEAR,
+            _DELETE_CLUSTER,
         ),
         "default-retention": Wrong(
-            _build(days=""),
+            _cluster_cell(retention_argument=""),
             "That's set by `BackupRetentionPeriod`, which is one day by default [11.1]. You can change it in place, "
             "with `rds.modify_db_cluster` and `ApplyImmediately=True`.",
-            _CLEAR,
+            _DELETE_CLUSTER,
         ),
         "not-the-plan": Wrong(
-            _build(size="db.r6g.large"),
+            _cluster_cell(size="db.r6g.large"),
             "This isn't what you priced. Build what the plan says, or change the plan and check 13.3 again.",
-            _CLEAR,
+            _DELETE_CLUSTER,
         ),
     },
     variables=("plan",),
 )
-def check_build(region: RegionView, evidence: Evidence) -> Passed:
-    """What is in the region is what the plan says, and keeps the brief."""
-    cluster = cluster_of(region, BIKES, "Create it with `rds.create_db_cluster`, and name it `bikes`.")
-    for setting, asked in SETTINGS.items():
-        if cluster.get(setting) != asked:
+def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the cluster in the region matches the plan and meets the brief."""
+    cluster = require_cluster(region, CLUSTER, "Create it with `rds.create_db_cluster`, and name it `bikes`.")
+    for setting, required in REQUIRED_SETTINGS.items():
+        if cluster.get(setting) != required:
             raise Mistake(
                 "other-setting",
                 f"`{setting}` is {cluster.get(setting) or 'not set'}.",
-                f'`{setting}="{asked}"`: the cells below connect with it.',
+                f'`{setting}="{required}"`: the cells below connect with it.',
                 "That can't be changed later. Run `bikes.delete()`, and create the cluster again.",
             )
-    instances = region.instances(BIKES)
+    instances = region.instances(CLUSTER)
     sizes = Counter(str(item["DBInstanceClass"]) for item in instances.values())
     zones = sorted({str(item["AvailabilityZone"]) for item in instances.values()})
-    seen = f"`{BIKES}` has {counted(sizes)}{f', in {names(zones)}' if zones else ''}."
+    seen = f"`{CLUSTER}` has {format_instances(sizes)}{f', in {format_names(zones)}' if zones else ''}."
     if len(instances) < 2:
         raise Mistake("alone", seen, "A second instance that can take over.")
     if len(zones) < 2:
         raise Mistake("one-az", seen, "Instances in at least two AZs.")
-    usage, _ = the_plan(evidence)
-    wanted, _ = planned(usage)
-    if sizes != wanted:
-        raise Mistake(
-            "not-the-plan", f"{seen} The plan says {counted(wanted)}.", "What you planned and priced."
-        )
-    if (built := _storage(cluster)) != bool(usage.io_optimized.at(0)):
-        ours, theirs = ("I/O-Optimized", "Standard") if built else ("Standard", "I/O-Optimized")
+    usage, _ = read_priced_plan(evidence)
+    planned_sizes, _ = planned_instances(usage)
+    if sizes != planned_sizes:
         raise Mistake(
             "not-the-plan",
-            f"The storage of `{BIKES}` is {ours}. The plan says {theirs}.",
+            f"{seen} The plan says {format_instances(planned_sizes)}.",
             "What you planned and priced.",
         )
-    small = [name for name, item in instances.items() if not _fits(cluster, item)]
-    if small:
+    if (is_optimized := _is_io_optimized(cluster)) != bool(usage.io_optimized.at(0)):
+        actual_storage, planned_storage = (
+            ("I/O-Optimized", "Standard") if is_optimized else ("Standard", "I/O-Optimized")
+        )
         raise Mistake(
-            "small" if instances[small[0]]["DBInstanceClass"] == SERVERLESS_CLASS else "small-class",
-            f"{names(small)} can't reach {RUSH_GIB} GiB.",
+            "not-the-plan",
+            f"The storage of `{CLUSTER}` is {actual_storage}. The plan says {planned_storage}.",
+            "What you planned and priced.",
+        )
+    too_small = [name for name, item in instances.items() if not _can_reach_rush_memory(cluster, item)]
+    if too_small:
+        raise Mistake(
+            "small" if instances[too_small[0]]["DBInstanceClass"] == SERVERLESS_CLASS else "small-class",
+            f"{format_names(too_small)} can't reach {RUSH_GIB} GiB.",
             f"{RUSH_GIB} GiB during rush hour, for each instance that might become the writer.",
             "That's what your plan says, but the class is too small for the brief. Solve 13.3 first.",
         )
-    least = (cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MinCapacity", 0)
-    if SERVERLESS_CLASS in sizes and least > (lowest := _lowest(usage)):
+    min_capacity = (cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MinCapacity", 0)
+    if SERVERLESS_CLASS in sizes and min_capacity > (lowest := _lowest_planned_acus(usage)):
         raise Mistake(
             "high-minimum",
-            f"`MinCapacity` is {least:g}.",
+            f"`MinCapacity` is {min_capacity:g}.",
             f"At most {lowest:g}: outside rush hour, the instances have to shrink that far.",
         )
-    if cluster["BackupRetentionPeriod"] < DAYS:
+    if cluster["BackupRetentionPeriod"] < RETENTION_DAYS:
         raise Mistake(
             "default-retention",
             f"{seen} Its backups are kept for {cluster['BackupRetentionPeriod']} day(s).",
-            f"{DAYS} days.",
+            f"{RETENTION_DAYS} days.",
         )
-    busy = [name for name, item in instances.items() if item["DBInstanceStatus"] != "available"]
-    if busy:
+    unavailable = [name for name, item in instances.items() if item["DBInstanceStatus"] != "available"]
+    if unavailable:
         raise Mistake(
             "not-available",
-            f"Not available yet: {names(busy)}.",
+            f"Not available yet: {format_names(unavailable)}.",
             "All instances are available.",
             "Run `bikes.settle()`, then check again.",
         )
     return Passed(f"{seen} Backups go back {cluster['BackupRetentionPeriod']} days. As planned.")
 
 
-def _lowest(usage: ClusterUsage) -> float:
-    """The fewest ACUs in a plan, but no fewer than the brief's: a plan that's too small is 13.3's mistake."""
+def _lowest_planned_acus(usage: ClusterUsage) -> float:
+    """Return the plan's lowest ACUs, but at least the brief's minimum, since 13.3 rejects smaller plans."""
     curves = [item.capacity for item in usage.serverless if item.capacity is not None]
-    lowest = min((acus for curve in curves for acus in steps(curve, FIRST_DAY).values()), default=0)
-    return max(float(lowest), QUIET_GIB / ACU_GIB)
+    lowest = min((acus for curve in curves for acus in acus_by_hour(curve, FIRST_DAY).values()), default=0)
+    return max(float(lowest), QUIET_GIB / GIB_PER_ACU)
 
 
-def _storage(cluster: Document) -> bool:
-    """Whether a cluster is I/O-Optimized; the API does not show Standard (FACTS 8.40)."""
+def _is_io_optimized(cluster: Document) -> bool:
+    """Return whether the cluster is I/O-Optimized. The API omits the storage type for Standard (FACTS 8.40)."""
     return bool(cluster.get("StorageType") == "aurora-iopt1")
 
 
-def _fits(cluster: Document, instance: Document) -> bool:
-    """Whether an instance can have the memory of the rush."""
+def _can_reach_rush_memory(cluster: Document, instance: Document) -> bool:
     if instance["DBInstanceClass"] == SERVERLESS_CLASS:
         scaling = cluster.get("ServerlessV2ScalingConfiguration") or {}
         return bool(scaling.get("MaxCapacity", 0) * 2 >= RUSH_GIB)
-    return provisioned_fits(instance["DBInstanceClass"])
+    return class_has_rush_memory(instance["DBInstanceClass"])

@@ -4,28 +4,28 @@ from itertools import pairwise
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import each_time, names
-from .looks import outages, rows, some, the_ride
+from ..looks import format_names, verify_trials
+from .looks import failed_azs, format_report_numbers, latest_ride, query_writer
 
-PATIENCE_SECONDS = 60
-TEN, TWICE = 10, 3
-"""Out of every ten reports, the radio sends this one twice."""
-TRIALS = " + ".join(
+MAX_DOWNTIME_SECONDS = 60
+DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
+"""In every ten reports, the radio sends the one at this offset twice."""
+TRIAL_ROWS_SQL = " + ".join(
     f"(select count(*) from {table} where number = -t.number)" for table in ("report", "past")
 )
-"""The reports whose connection broke at a random moment. A later ride moves them to `past`."""
+"""Counts the rows of a report whose connection was cut at a random moment. A later ride moves them to `past`."""
 
 _INSERT = '"insert into report values (%s, %s)'
-_CONFLICT = " on conflict do nothing"
+_ON_CONFLICT = " on conflict do nothing"
 
 
-def _report(loop: str, host: str = "WRITER", more: str = _CONFLICT) -> str:
+def _report_cell(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CONFLICT) -> str:
     return (
         "def report(number):\n"
         f"    {loop}:\n"
         "        try:\n"
         f"            with psycopg.connect(host={host}, autocommit=True, connect_timeout=2) as session:\n"
-        f'                return session.execute({_INSERT}{more}", [number, number % 8])\n'
+        f'                return session.execute({_INSERT}{conflict_clause}", [number, number % 8])\n'
         "        except psycopg.Error:\n"
         "            time.sleep(0.05)\n"
         "storm(report)\n"
@@ -52,18 +52,18 @@ def _report(loop: str, host: str = "WRITER", more: str = _CONFLICT) -> str:
     ],
     wrong={
         "not-sent-again": Wrong(
-            _report("for _ in range(2)"),
+            _report_cell("for _ in range(2)"),
             "An error means that the report may not be there, and nobody else will send it again. Keep trying until "
             "it's there: a failover takes longer than a few tries.",
         ),
         "stuck": Wrong(
-            _report("while True", more=""),
+            _report_cell("while True", conflict_clause=""),
             "The last one is a report that the radio sends twice. Does the second copy run into the first one's row, "
             "and your loop try again forever? Then tell the database what to do `on conflict`.",
         ),
         "one-machine": Wrong(
             'MACHINE = bikes.instances()[bikes.writer()]["Endpoint"]["Address"]\n'
-            + _report("while True", host="MACHINE"),
+            + _report_cell("while True", host="MACHINE"),
             "No report reached the instance that took over. Does `report` connect to `WRITER`, the endpoint that "
             "follows the writer? And after an error, does it open a new connection, within a few seconds?",
         ),
@@ -79,12 +79,12 @@ def _report(loop: str, host: str = "WRITER", more: str = _CONFLICT) -> str:
         "writer fails, and a reader takes over. Which reports are missing afterward?",
     ),
 )
-def check_storm(region: RegionView, _evidence: Evidence) -> Passed:
-    """Through the outage of an AZ no report is missing, and the gap is what the brief allows."""
-    ride = the_ride(region, lambda ride: bool(outages(region, ride)))
-    out = outages(region, ride)
-    seen = f"{len(ride.reports)} reports, {ride.first} to {ride.last}."
-    if not out:
+def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that no report was lost during an AZ outage, and that the downtime is within the brief's limit."""
+    ride = latest_ride(region, lambda ride: bool(failed_azs(region, ride)))
+    failed_zones = failed_azs(region, ride)
+    seen = f"{len(ride.reports)} reports, {ride.first_number} to {ride.last_number}."
+    if not failed_zones:
         raise Mistake(
             "no-storm",
             f"{seen} No AZ has failed since the bikes went out.",
@@ -92,26 +92,36 @@ def check_storm(region: RegionView, _evidence: Evidence) -> Passed:
             "Run the answer cell to the end: `storm(report)`.",
         )
     expected = "Each report once, through an AZ outage and the death of a writer."
-    if ride.last - ride.first < TEN and ride.last % TEN == TWICE:
+    if (
+        ride.last_number - ride.first_number < DUPLICATE_PERIOD
+        and ride.last_number % DUPLICATE_PERIOD == DUPLICATE_OFFSET
+    ):
         raise Mistake("stuck", f"{seen} No more came after that, during the whole storm.", expected)
-    if ride.missing:
-        raise Mistake("not-sent-again", f"{seen} Missing: {some(ride.missing)}.", expected)
-    taken_by = {report.taken_by for report in ride.reports}
-    gap = max(
-        ((after.at - report.at).total_seconds() for report, after in pairwise(ride.reports)), default=0.0
+    if ride.missing_numbers:
+        raise Mistake(
+            "not-sent-again", f"{seen} Missing: {format_report_numbers(ride.missing_numbers)}.", expected
+        )
+    writers = {report.taken_by for report in ride.reports}
+    downtime = max(
+        ((following.at - report.at).total_seconds() for report, following in pairwise(ride.reports)),
+        default=0.0,
     )
-    if len(taken_by) < 2:
+    if len(writers) < 2:
         raise Mistake(
             "one-machine",
-            f"{seen} All were recorded by {names(taken_by)}. The longest time without a report was {gap:.1f} s.",
+            f"{seen} All were recorded by {format_names(writers)}. The longest time without a report was "
+            f"{downtime:.1f} s.",
             expected,
         )
-    if gap > PATIENCE_SECONDS:
+    if downtime > MAX_DOWNTIME_SECONDS:
         raise Mistake(
             "too-long",
-            f"{seen} The longest time without a report was {gap:.0f} s.",
-            f"Back within {PATIENCE_SECONDS} s.",
+            f"{seen} The longest time without a report was {downtime:.0f} s.",
+            f"Back within {MAX_DOWNTIME_SECONDS} s.",
             "How long does your `report` wait before it tries again?",
         )
-    seen = f"{seen} None is missing. {out[0]} failed, and the longest time without a report was {gap:.1f} s."
-    return Passed(f"{seen} {each_time(partial(rows, region), TRIALS)}".rstrip())
+    seen = (
+        f"{seen} None is missing. {failed_zones[0]} failed, and the longest time without a report was "
+        f"{downtime:.1f} s."
+    )
+    return Passed(f"{seen} {verify_trials(partial(query_writer, region), TRIAL_ROWS_SQL)}".rstrip())

@@ -1,10 +1,10 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import rows_if_any, some, the_ride, typos_in, within
+from .looks import format_report_numbers, latest_ride, query_optional_table, recorded_typos, typos_during
 
-TYPED_BELOW = 5
-"""The typo took the reports of the bikes below this number; only this one's were supposed to go."""
+TYPO_BIKE = 5
+"""The typo deleted the reports of all bikes below this number, instead of only this bike's."""
 
 _RESTORE = (
     '((typo,),) = bikes.ask("select max(at) from diary")\n'
@@ -18,7 +18,7 @@ _COPY_ALL = (
     'for row in before.ask("select * from report"):\n'
     '    bikes.ask("insert into report values (%s, %s, %s, %s, %s)", *row)\n'
 )
-_OVER = 'lab.cluster("bikes-before").delete()\nnight()\n'
+_RESTART_NIGHT = 'lab.cluster("bikes-before").delete()\nnight()\n'
 
 
 @exercise(
@@ -42,13 +42,13 @@ _OVER = 'lab.cluster("bikes-before").delete()\nnight()\n'
             _RESTORE + 'bikes.ask("truncate report")\n' + _COPY_ALL,
             "Reports that came in after the typo are gone, as they would be with Backtrack. Start "
             'the night over: `lab.cluster("bikes-before").delete()`, then `night()`.',
-            _OVER,
+            _RESTART_NIGHT,
         ),
         "still-missing": Wrong(
             _RESTORE + _COPY_ALL,
             "Reports that the typo deleted are still missing. Does `bikes-before` have them, or is it from after the "
             "typo? And did copying end with an error? It stops at the first row that's already there.",
-            _OVER,
+            _RESTART_NIGHT,
         ),
         "made-up": Wrong(
             'bikes.ask("""insert into report (number, bike)\n'
@@ -56,7 +56,7 @@ _OVER = 'lab.cluster("bikes-before").delete()\nnight()\n'
             '  where first = (select max(first) from ride) on conflict do nothing""")\n',
             "The numbers are complete, but the times are wrong, and customers' bills depend on them. Delete these "
             "rows, and copy the original ones from the backup.",
-            _OVER,
+            _RESTART_NIGHT,
         ),
         "without-sensors": Wrong(
             _RESTORE
@@ -64,10 +64,10 @@ _OVER = 'lab.cluster("bikes-before").delete()\nnight()\n'
             '    bikes.ask("insert into report (number, bike, at, taken_by) values (%s, %s, %s, %s)", *row)\n',
             "Did you leave out `sensors`? Then it got its default, which is new random data. Delete these rows, and "
             "copy all five columns from the backup.",
-            _OVER,
+            _RESTART_NIGHT,
         ),
     },
-    copied=lambda region: max(at for at, _ in typos_in(region)),
+    copied=lambda region: max(at for at, _ in recorded_typos(region)),
     prediction=Prediction(
         "abc",
         "b",
@@ -79,53 +79,69 @@ _OVER = 'lab.cluster("bikes-before").delete()\nnight()\n'
         "come in since the mistake?",
     ),
 )
-def check_undone(region: RegionView, _evidence: Evidence) -> Passed:
-    """All reports from before the typo are there as they were, and all that came since."""
-    typos = typos_in(region)
-    ride = the_ride(region, lambda ride: bool(within(typos, ride)))
-    if not (found := within(typos, ride)):
+def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the deleted reports are back unchanged, and that the reports since the typo were kept."""
+    typos = recorded_typos(region)
+    ride = latest_ride(region, lambda ride: bool(typos_during(typos, ride)))
+    if not (ride_typos := typos_during(typos, ride)):
         raise Mistake(
             "no-night",
             "Nobody has made a typo since the bikes went out.",
             "The night from section 6.",
             "Run its cell: `night()`.",
         )
-    typed, last = found[-1]
-    stolen = TYPED_BELOW % 8
-    missing = [each for each in ride.missing if each % 8 != stolen]
-    old, new = [each for each in missing if each <= last], [each for each in missing if each > last]
-    since = [report for report in ride.reports if report.number > last]
-    seen = f"{len(ride.reports)} reports, {len(since)} of them since the typo. Missing from before it: {some(old)}."
+    typo_time, last_before_typo = ride_typos[-1]
+    stolen_bike = TYPO_BIKE % 8
+    missing = [number for number in ride.missing_numbers if number % 8 != stolen_bike]
+    missing_before, missing_after = (
+        [number for number in missing if number <= last_before_typo],
+        [number for number in missing if number > last_before_typo],
+    )
+    later_reports = [report for report in ride.reports if report.number > last_before_typo]
+    seen = (
+        f"{len(ride.reports)} reports, {len(later_reports)} of them since the typo. Missing from before it: "
+        f"{format_report_numbers(missing_before)}."
+    )
     expected = "All of them, from before and since."
-    if new or not since:
-        raise Mistake("rewound", f"{seen} From after it: {some(new) if since else 'all'}.", expected)
-    if old:
+    if missing_after or not later_reports:
+        raise Mistake(
+            "rewound",
+            f"{seen} From after it: {format_report_numbers(missing_after) if later_reports else 'all'}.",
+            expected,
+        )
+    if missing_before:
         raise Mistake("still-missing", seen, expected)
-    late = [report.number for report in ride.reports if report.number <= last and report.at > typed]
+    late = [
+        report.number
+        for report in ride.reports
+        if report.number <= last_before_typo and report.at > typo_time
+    ]
     if late:
         raise Mistake(
             "made-up",
-            f"{some(late)} of the reports from before the typo have a later time than the typo.",
+            f"{format_report_numbers(late)} of the reports from before the typo have a later time than the typo.",
             "The original reports.",
         )
-    if _other_sensors(region, last):
+    if _has_changed_sensor_data(region, last_before_typo):
         raise Mistake(
             "without-sensors",
             "The reports are back, but what the bikes' sensors said isn't what it was before the typo.",
             "The original reports, with all of their columns.",
         )
-    back = sum(report.bike < TYPED_BELOW for report in ride.reports if report.number <= last)
+    recovered = sum(report.bike < TYPO_BIKE for report in ride.reports if report.number <= last_before_typo)
     return Passed(
-        f"{back} reports are back, with their original data. {len(since)} have come in since the typo. Backtrack "
-        "would have deleted those."
+        f"{recovered} reports are back, with their original data. {len(later_reports)} have come in since the "
+        "typo. Backtrack would have deleted those."
     )
 
 
-def _other_sensors(region: RegionView, last: int) -> bool:
-    """Whether the deleted reports have other sensor data than before the typo. Once the next ride begins, they are
-    gone, and nothing differs. A diary of an older lesson has no checksum.
+def _has_changed_sensor_data(region: RegionView, last_before_typo: int) -> bool:
+    """Return whether the recovered reports have different sensor data than before the typo.
+
+    Return False once the next ride has begun, which removes them, or if the diary has no checksum, as in an older
+    lesson.
     """
     query = """select last_report from diary
       where (to_jsonb(diary) ->> 'checksum')::bigint <>
         (select sum(hashtext(sensors)) from report where bike < 5 and number <= last_report)"""
-    return any(int(found) == last for (found,) in rows_if_any(region, query))
+    return any(int(number) == last_before_typo for (number,) in query_optional_table(region, query))

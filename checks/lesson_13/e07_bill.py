@@ -8,15 +8,26 @@ from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..looks import number
-from .looks import BIKES, BUDGET, MONTH, REPORTS, Ride, outages, the_plan, the_ride, typos_in, within
+from ..looks import read_number
+from .looks import (
+    BUDGET_DOLLARS,
+    CLUSTER,
+    MONTH_HOURS,
+    MONTHLY_REPORTS,
+    Ride,
+    failed_azs,
+    latest_ride,
+    read_priced_plan,
+    recorded_typos,
+    typos_during,
+)
 
-NEAR = 0.05
-"""How far off the measured log writes may be, as a share. A whole number is right, too: people round."""
+TOLERANCE = 0.05
+"""The relative error that the measured log writes may have. The nearest whole number is accepted too."""
 SECOND = timedelta(seconds=1)
-CALM_SECONDS = 3.5
-"""A ride that `measured` starts takes 5."""
-DOLLARS_OFF = 1.0
+MIN_RIDE_SECONDS = 3.5
+"""The notebook measures a ride of 5 seconds."""
+TOLERANCE_DOLLARS = 1.0
 
 _MEASURE = "writes, reports = measured()\neach = writes / reports\n"
 _PRICE = 'month = total(plan.replace("105_000_000", f"{105_000_000 * each:.0f}"))\n'
@@ -67,19 +78,19 @@ _PRICE = 'month = total(plan.replace("105_000_000", f"{105_000_000 * each:.0f}")
         "writes will the bill show for that?",
     ),
 )
-def check_bill(region: RegionView, evidence: Evidence) -> Passed:
-    """The log writes of a report are those that were billed, and the month is priced with them."""
-    each, month = number(evidence, "each"), number(evidence, "month")
-    writes, reports = _measured(region)
+def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
+    """Check the log writes per report against CloudWatch, and the monthly price that follows from them."""
+    writes_per_report, month = read_number(evidence, "each"), read_number(evidence, "month")
+    writes, reports = _measured_writes_and_reports(region)
     ratio = writes / reports
-    seen = f"`each` is {each:,.2f}."
+    seen = f"`each` is {writes_per_report:,.2f}."
     expected = f"The log writes for one report: the bill has {writes:,.0f} for {reports:,} reports."
-    if abs(each - ratio) > NEAR * ratio and each != round(ratio):
-        if abs(each - writes) < NEAR * writes:
+    if abs(writes_per_report - ratio) > TOLERANCE * ratio and writes_per_report != round(ratio):
+        if abs(writes_per_report - writes) < TOLERANCE * writes:
             raise Mistake("not-divided", seen, expected)
-        if abs(each - 1 / ratio) < NEAR / ratio:
+        if abs(writes_per_report - 1 / ratio) < TOLERANCE / ratio:
             raise Mistake("upside-down", seen, expected)
-        if each == 1:
+        if writes_per_report == 1:
             raise Mistake("still-a-guess", seen, expected)
         raise Mistake(
             "other-writes",
@@ -87,16 +98,22 @@ def check_bill(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "`measured()` returns both numbers, for the same period. Divide them.",
         )
-    usage, _ = the_plan(evidence)
-    # Some round the number that they show, and price the other.
-    right = min(
-        (cost_with(usage, some * REPORTS) for some in (each, ratio)), key=lambda cost: abs(month - cost)
+    usage, _ = read_priced_plan(evidence)
+    # Some learners round the number that they report, but price the exact one.
+    correct = min(
+        (
+            _monthly_cost_with_writes(usage, per_report * MONTHLY_REPORTS)
+            for per_report in (writes_per_report, ratio)
+        ),
+        key=lambda cost: abs(month - cost),
     )
     seen = f"`month` is ${month:,.2f}."
-    expected = f"The plan, with {each:.2f} log writes for each of the {REPORTS:,} reports."
-    if abs(month - right) > DOLLARS_OFF:
-        # By now, `plan` may hold what the learner has put in place of the guess.
-        if abs(month - cost_with(usage, REPORTS)) < DOLLARS_OFF:
+    expected = (
+        f"The plan, with {writes_per_report:.2f} log writes for each of the {MONTHLY_REPORTS:,} reports."
+    )
+    if abs(month - correct) > TOLERANCE_DOLLARS:
+        # The learner may have replaced the guess in `plan` by now, so price the guess explicitly.
+        if abs(month - _monthly_cost_with_writes(usage, MONTHLY_REPORTS)) < TOLERANCE_DOLLARS:
             raise Mistake("same-plan", seen, expected)
         raise Mistake(
             "other-price",
@@ -105,34 +122,39 @@ def check_bill(region: RegionView, evidence: Evidence) -> Passed:
             "`log_writes` is for the whole month. Is it `each` times the number of reports? And is `month` what "
             "`total` says for that plan, with nothing else changed?",
         )
-    room = "within" if month <= BUDGET else "over"
-    planned = float(usage.writes.integral(0, MONTH)) / REPORTS
+    comparison = "within" if month <= BUDGET_DOLLARS else "over"
+    planned_per_report = float(usage.writes.integral(0, MONTH_HOURS)) / MONTHLY_REPORTS
     return Passed(
-        f"{each:.2f} log writes per report, where the plan said {planned:.3g}. "
-        f"The month costs ${month:,.2f}: {room} the budget."
+        f"{writes_per_report:.2f} log writes per report, where the plan said {planned_per_report:.3g}. "
+        f"The month costs ${month:,.2f}: {comparison} the budget."
     )
 
 
-def cost_with(usage: ClusterUsage, log_writes: float) -> float:
-    """A plan's dollars a month, with so many log writes in place of its own."""
-    writes = Curve.constant(log_writes / MONTH)
-    return float(bill(price_book(), replace(usage, writes=writes), 0, MONTH).total)
+def _monthly_cost_with_writes(usage: ClusterUsage, log_writes: float) -> float:
+    """Return the plan's monthly cost in dollars, with its log writes replaced by `log_writes`."""
+    writes = Curve.constant(log_writes / MONTH_HOURS)
+    return float(bill(price_book(), replace(usage, writes=writes), 0, MONTH_HOURS).total)
 
 
-def _measured(region: RegionView) -> tuple[float, int]:
-    """Log writes on the bill for the newest calm ride, and its reports. Raises Mistake `not-measured`."""
-    typos = typos_in(region)
+def _measured_writes_and_reports(region: RegionView) -> tuple[float, int]:
+    """Return the billed log writes and the report count for the latest ride without a typo or outage.
 
-    def calm(ride: Ride) -> bool:
-        long_enough = any((each.at - ride.began).total_seconds() > CALM_SECONDS for each in ride.reports)
-        return long_enough and not within(typos, ride) and not outages(region, ride)
+    Raise Mistake `not-measured` if CloudWatch has no data for such a ride.
+    """
+    typos = recorded_typos(region)
 
-    ride = the_ride(region, calm)
+    def is_undisturbed(ride: Ride) -> bool:
+        long_enough = any(
+            (report.at - ride.began).total_seconds() > MIN_RIDE_SECONDS for report in ride.reports
+        )
+        return long_enough and not typos_during(typos, ride) and not failed_azs(region, ride)
+
+    ride = latest_ride(region, is_undisturbed)
     last = ride.reports[-1].at
-    # CloudWatch's moments are whole seconds, and the value before the ride is not about it.
-    samples = region.metric(BIKES, "VolumeWriteIOPs", ride.began + SECOND)
+    # CloudWatch's timestamps are whole seconds. Start a second later to skip the data point from before the ride.
+    samples = region.metric(CLUSTER, "VolumeWriteIOPs", ride.began + SECOND)
     until = next((at for at, _ in samples if at >= last), None)
-    if not calm(ride) or not samples or samples[-1][0] + SECOND < last:
+    if not is_undisturbed(ride) or not samples or samples[-1][0] + SECOND < last:
         raise Mistake(
             "not-measured",
             "CloudWatch has no log writes from a calm ride.",

@@ -1,12 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names, number, running_writer, word
-from .looks import CLUSTER, OWNER, the_cluster
+from ..looks import format_names, read_number, read_string, require_available_writer
+from .looks import CLUSTER, MASTER_USER, require_shop_cluster
 
-SESSIONS = "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"
+SESSION_COUNT_QUERY = (
+    "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"
+)
 
-_EACH = """
+_QUERY_EACH_CONNECTION = """
 query = "select aurora_db_instance_identifier(), current_setting('transaction_read_only')"
 found = florist.each(pool, query)
 """
@@ -26,18 +28,18 @@ found = florist.each(pool, query)
     ],
     wrong={
         "other-number": Wrong(
-            _EACH
+            _QUERY_EACH_CONNECTION
             + 'stuck, where = len(found), [name for name, read_only in found if read_only == "on"][0]\n',
             "Some of the pool's connections are fine: the ones it opened when DNS was right again. Only count those "
             "where `transaction_read_only` is `on`.",
         ),
         "the-writer": Wrong(
-            _EACH
+            _QUERY_EACH_CONNECTION
             + 'stuck, where = len([1 for _, read_only in found if read_only == "on"]), florist.writer()\n',
             "That's the new writer, and it takes orders. Which instance do the connections that can't write lead to?",
         ),
         "none-now": Wrong(
-            "pool.close()\npool = shop()\n" + _EACH + "stuck, where = 0, florist.writer()\n",
+            "pool.close()\npool = shop()\n" + _QUERY_EACH_CONNECTION + "stuck, where = 0, florist.writer()\n",
             "A restart did help, and it took the evidence with it. Run the cell with `florist.bad_day` again, and look "
             "before you close the pool.",
             'florist.bad_day(sell, "Tuesday")',
@@ -57,44 +59,44 @@ found = florist.each(pool, query)
         "orders are lost?",
     ),
 )
-def check_stuck(region: RegionView, evidence: Evidence) -> Passed:
-    """As many connections as the shop's user has on readers, and where."""
-    told, where = number(evidence, "stuck"), word(evidence, "where")
-    found = stuck_sessions(region)
-    total = sum(found.values())
+def check_connections_on_reader(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the learner counted the shop's connections to a reader, and named that reader."""
+    stuck, where = read_number(evidence, "stuck"), read_string(evidence, "where")
+    sessions_by_reader = _count_sessions_by_reader(region)
+    total = sum(sessions_by_reader.values())
     if not total:
         raise Mistake(
             "none-now",
             "At the moment, none of the shop's connections lead to a reader.",
             "The pool as the bad day left it.",
         )
-    if where in region.instances(CLUSTER) and where not in found:
-        raise Mistake("the-writer", f"`where` is {where}.", f"A reader: {names(found)}.")
-    if where not in found:
+    if where in region.instances(CLUSTER) and where not in sessions_by_reader:
+        raise Mistake("the-writer", f"`where` is {where}.", f"A reader: {format_names(sessions_by_reader)}.")
+    if where not in sessions_by_reader:
         raise Mistake(
             "no-name",
             f"`where` is {where[:60]}.",
-            f"The name of an instance: {names(found)}.",
+            f"The name of an instance: {format_names(sessions_by_reader)}.",
             "`aurora_db_instance_identifier()` returns it, and a row is a tuple: `row[0]` is its first column.",
         )
-    if not told:
+    if not stuck:
         raise Mistake(
             "none-counted",
             "`stuck` is 0.",
             f"The number of the shop's connections that lead to {where}.",
             "`florist.each` returns a row for each connection, and a row is a tuple: compare `row[0]`, not the row.",
         )
-    if told != total:
+    if stuck != total:
         raise Mistake(
             "other-number",
-            f"`stuck` is {told:g}.",
+            f"`stuck` is {stuck:g}.",
             f"The number of the shop's connections that lead to {where}.",
         )
     return Passed(f"{where} has {total} of the shop's connections, and it's a reader.")
 
 
-def stuck_sessions(region: RegionView) -> dict[str, int]:
-    """How many of the shop's connections each reader has."""
-    writer = running_writer(region, the_cluster(region))
+def _count_sessions_by_reader(region: RegionView) -> dict[str, int]:
+    """Return the number of the shop's sessions on each reader."""
+    writer = require_available_writer(region, require_shop_cluster(region))
     readers = [name for name in region.instances(CLUSTER) if name != writer]
-    return {name: int(region.sql(name, SESSIONS, OWNER)[0][0]) for name in readers}
+    return {name: int(region.sql(name, SESSION_COUNT_QUERY, MASTER_USER)[0][0]) for name in readers}

@@ -1,13 +1,13 @@
 from aurora_lab.course.exercises import Evidence, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import all_in
+from .looks import verify_no_orders_lost
 
 
-def _pool(how: str) -> str:
+def _pool_cell(arguments: str) -> str:
     return f"""
 pool.close()
-pool = shop({how})
+pool = shop({arguments})
 florist.bad_day(sell, "fixed")
 """
 
@@ -22,11 +22,11 @@ florist.bad_day(sell, "fixed")
     ],
     wrong={
         "some-lost": Wrong(
-            _pool(""),
+            _pool_cell(""),
             "The pool still keeps connections to the old writer. Tell `shop` which kind of session it should accept.",
         ),
         "all-lost": Wrong(
-            _pool('target_session_attrs="read-only"'),
+            _pool_cell('target_session_attrs="read-only"'),
             "The pool accepted no session that can write. The answer cell prints why it couldn't connect. It only "
             "needs `target_session_attrs`, set to `read-write`.",
         ),
@@ -40,6 +40,6 @@ florist.rush(sell, "fixed")
         ),
     },
 )
-def check_pool(region: RegionView, _evidence: Evidence) -> Passed:
-    """After a failover under stale DNS, the next rush lost nothing."""
-    return all_in(region, "fixed")
+def check_pool_survives_failover(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the rush after a failover with stale DNS lost no orders."""
+    return verify_no_orders_lost(region, "fixed")

@@ -1,13 +1,13 @@
 from aurora_lab.course.exercises import Evidence, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import all_in
+from .looks import verify_no_orders_lost
 
 
-def _engine(how: str) -> str:
+def _engine_cell(extra_arguments: str) -> str:
     return f"""
 engine.dispose()
-engine = create_engine(URL, **options{how})
+engine = create_engine(URL, **options{extra_arguments})
 florist.bad_day(bill, "accounting, fixed")
 """
 
@@ -22,13 +22,13 @@ florist.bad_day(bill, "accounting, fixed")
     ],
     wrong={
         "some-lost": Wrong(
-            _engine(""),
+            _engine_cell(""),
             "The engine pings its connections, and they answer. It should never have kept them: pass on what helped "
             "in 14.2, in `connect_args`. (`pool_recycle` replaces them, too, but until then, orders are lost. And "
             "keep the name `engine`: `bill` uses it.)",
         ),
         "all-lost": Wrong(
-            _engine(', connect_args={"target_session_attrs": "standby"}'),
+            _engine_cell(', connect_args={"target_session_attrs": "standby"}'),
             "The engine refuses every session that can write. It needs the same value as the pool in 14.2.",
         ),
         "no-failover": Wrong(
@@ -53,6 +53,6 @@ florist.rush(bill, "accounting, fixed")
         "right again now, and 42 bills come in. How many of them are lost?",
     ),
 )
-def check_engine(region: RegionView, _evidence: Evidence) -> Passed:
-    """The same through SQLAlchemy."""
-    return all_in(region, "accounting, fixed")
+def check_engine_survives_failover(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the SQLAlchemy engine lost no bills in the rush after a failover with stale DNS."""
+    return verify_no_orders_lost(region, "accounting, fixed")

@@ -1,18 +1,18 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import DATABASE, OWNER, ask
+from ..looks import format_names
+from .looks import DATABASE, MASTER_USER, query_writer
 
-ZONE = "Europe/Dublin"
-CLIENTS, MOST = 20, 10
-ONLY_NEW = (
+TIME_ZONE = "Europe/Dublin"
+MAX_BACKENDS = 10
+OLD_CONNECTIONS_ADVICE = (
     "A new setting only applies to new connections, and the proxy still had old ones. It closes those it hasn't used "
     "for a while: wait half a minute, and run your answer cell again."
 )
 
-_DUBLIN = "\"set timezone to 'Europe/Dublin'\""
-_UNSET = "florist.ask(\"delete from visits where name = 'shared'\")"
+_SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
+_DELETE_VISITS = "florist.ask(\"delete from visits where name = 'shared'\")"
 
 
 @exercise(
@@ -33,20 +33,20 @@ florist.ask("insert into visits (name) values ('shared')")
     ],
     wrong={
         "not-shared": Wrong(
-            f'START = {_DUBLIN}\nflorist.visit(PROXY, START, "shared")\n',
+            f'START = {_SET_TIME_ZONE}\nflorist.visit(PROXY, START, "shared")\n',
             "Each program still has a connection of its own. The newest line in the proxy's log names the statement. "
             "Once the proxy sets the time zone itself, `START` can be empty.",
-            _UNSET,
+            _DELETE_VISITS,
         ),
         "no-zone": Wrong(
             'START = ""\nflorist.visit(PROXY, START, "shared")\n',
             "They share, but they've lost their time zone. Have the proxy set it, in its initialization query.",
-            _UNSET,
+            _DELETE_VISITS,
         ),
         "not-through-the-proxy": Wrong(
             'START = ""\nflorist.visit(WRITER, START, "shared")\n',
             "Without the proxy, nobody shares anything. Its name is in `PROXY`.",
-            _UNSET,
+            _DELETE_VISITS,
         ),
     },
     prediction=Prediction(
@@ -57,14 +57,14 @@ florist.ask("insert into visits (name) values ('shared')")
         ask="Which statement does your framework run on every new connection?",
     ),
 )
-def check_pinned(region: RegionView, _evidence: Evidence) -> Passed:
-    """Twenty clients shared ten connections at most, through the proxy, all in their time zone."""
-    found = ask(
+def check_proxy_shares_connections(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the twenty clients shared at most ten connections through the proxy, with the right time zone."""
+    rows = query_writer(
         region,
         "select count(distinct client), count(distinct backend), array_agg(distinct zone), min(host) from visits "
         "where name = 'shared'",
     )
-    clients, backends, zones, host = found[0]
+    clients, backends, zones, host = rows[0]
     if not clients:
         raise Mistake(
             "no-visit",
@@ -77,29 +77,38 @@ def check_pinned(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "not-through-the-proxy", f"The programs connected to {host}.", "They connect to `PROXY`."
         )
-    if backends > MOST:
+    if backends > MAX_BACKENDS:
         raise Mistake(
-            "not-shared", f"{clients} programs used {backends} database connections.", f"{MOST} or fewer."
+            "not-shared",
+            f"{clients} programs used {backends} database connections.",
+            f"{MAX_BACKENDS} or fewer.",
         )
-    if ZONE not in zones and zone_of_the_role(region):
-        raise Mistake("old-sessions", f"Their time zone was {names(map(str, zones))}.", f"{ZONE}.", ONLY_NEW)
-    if ZONE not in zones:
+    if TIME_ZONE not in zones and _has_default_time_zone(region):
         raise Mistake(
-            "no-zone", f"Their time zone was {names(map(str, zones))}.", f"{ZONE}, for each of them."
+            "old-sessions",
+            f"Their time zone was {format_names(map(str, zones))}.",
+            f"{TIME_ZONE}.",
+            OLD_CONNECTIONS_ADVICE,
+        )
+    if TIME_ZONE not in zones:
+        raise Mistake(
+            "no-zone",
+            f"Their time zone was {format_names(map(str, zones))}.",
+            f"{TIME_ZONE}, for each of them.",
         )
     if len(zones) > 1:
         raise Mistake(
             "two-zones",
-            f"Some of their sessions had another time zone: {names(map(str, zones))}.",
-            f"{ZONE}, for each of them.",
-            ONLY_NEW,
+            f"Some of their sessions had another time zone: {format_names(map(str, zones))}.",
+            f"{TIME_ZONE}, for each of them.",
+            OLD_CONNECTIONS_ADVICE,
         )
-    return Passed(f"{clients} programs shared {backends} database connections, all in {ZONE}.")
+    return Passed(f"{clients} programs shared {backends} database connections, all in {TIME_ZONE}.")
 
 
-def zone_of_the_role(region: RegionView) -> bool:
-    """Whether PostgreSQL sets a time zone for the shop's user, or in its database."""
+def _has_default_time_zone(region: RegionView) -> bool:
+    """Return whether a time zone is configured for the shop's role or database."""
     query = """select count(*) from pg_db_role_setting
       where strpos(lower(setconfig::text), 'timezone') > 0 and (setrole = to_regrole(%s)
         or setdatabase = (select oid from pg_database where datname = %s) and setrole = 0)"""
-    return bool(ask(region, query, OWNER, DATABASE)[0][0])
+    return bool(query_writer(region, query, MASTER_USER, DATABASE)[0][0])

@@ -3,15 +3,15 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import amounts, meant, moment
-from .looks import CLUSTER, ask
+from ..looks import decode_literal, from_epoch, read_number_dict
+from .looks import CLUSTER, query_writer
 
-FIVE = 5
+PROXY_CONNECTIONS = 5
 
-_DIRECT = "direct = [psycopg.connect(host=WRITER, autocommit=True) for _ in range(5)]\n"
-_THROUGH = "through = [psycopg.connect(host=PROXY, autocommit=True) for _ in range(5)]\n"
-_MOVE = "florist.fail_over(next(name for name in florist.instances() if name != florist.writer()))\n"
-_COUNT = 'alive = {"direct": florist.alive(direct), "through": florist.alive(through)}\n'
+_CONNECT_DIRECTLY = "direct = [psycopg.connect(host=WRITER, autocommit=True) for _ in range(5)]\n"
+_CONNECT_THROUGH_PROXY = "through = [psycopg.connect(host=PROXY, autocommit=True) for _ in range(5)]\n"
+_FAIL_OVER = "florist.fail_over(next(name for name in florist.instances() if name != florist.writer()))\n"
+_COUNT_ALIVE = 'alive = {"direct": florist.alive(direct), "through": florist.alive(through)}\n'
 
 
 @exercise(
@@ -28,18 +28,21 @@ _COUNT = 'alive = {"direct": florist.alive(direct), "through": florist.alive(thr
     ],
     wrong={
         "still-connected": Wrong(
-            _MOVE + _DIRECT + _THROUGH + _COUNT,
+            _FAIL_OVER + _CONNECT_DIRECTLY + _CONNECT_THROUGH_PROXY + _COUNT_ALIVE,
             "Either you opened all ten after the failover, or there hasn't been one. Open them first, and then call "
             "`florist.fail_over` with the name of the reader.",
         ),
         "not-at-the-proxy": Wrong(
-            _DIRECT + _DIRECT.replace("direct", "through") + _MOVE + _COUNT,
+            _CONNECT_DIRECTLY + _CONNECT_DIRECTLY.replace("direct", "through") + _FAIL_OVER + _COUNT_ALIVE,
             "Does `through` have five different connections, all still open, and made with `host=PROXY` and "
             "`autocommit=True`? (Without autocommit, a connection that has run something is in a transaction, and a "
             "failover cuts those.)",
         ),
         "other-shape": Wrong(
-            _DIRECT + _THROUGH + _MOVE + "alive = [florist.alive(direct), florist.alive(through)]\n",
+            _CONNECT_DIRECTLY
+            + _CONNECT_THROUGH_PROXY
+            + _FAIL_OVER
+            + "alive = [florist.alive(direct), florist.alive(through)]\n",
             "Leave the last two lines of the answer cell as they are: they count what's in `direct` and in `through`.",
         ),
     },
@@ -56,37 +59,36 @@ _COUNT = 'alive = {"direct": florist.alive(direct), "through": florist.alive(thr
         "The writer fails over. How many of each still have a working connection afterward?",
     ),
 )
-def check_alive(region: RegionView, evidence: Evidence) -> Passed:
-    """No direct connection survived the failover, and all five at the proxy did."""
-    alive = meant(need(evidence, "alive"))
+def check_proxy_keeps_connections(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that all five proxy connections survived the failover, and that no direct connection did."""
+    alive = decode_literal(need(evidence, "alive"))
     if not isinstance(alive, dict) or not {"direct", "through"} <= set(alive):
         raise Mistake(
             "other-shape",
             f"`alive` is {str(alive)[:100]}.",
             "The numbers that the answer cell computes at the end.",
         )
-    alive = amounts(evidence, "alive", "direct", "through")
-    first = ask(region, "select extract(epoch from min(at))::float8 from visits")[0][0]
-    failed_over = first is not None and failed_over_since(region, moment(first))
+    alive = read_number_dict(evidence, "alive", "direct", "through")
+    first_visit = query_writer(region, "select extract(epoch from min(at))::float8 from visits")[0][0]
+    failed_over = first_visit is not None and _has_failed_over_since(region, from_epoch(first_visit))
     if alive["direct"] or not failed_over:
         raise Mistake(
             "still-connected",
             f"{alive['direct']:g} of the direct connections still answer.",
             "A failover while all ten are open.",
         )
-    if alive["through"] < FIVE:
+    if alive["through"] < PROXY_CONNECTIONS:
         raise Mistake(
             "not-at-the-proxy",
             f"{alive['through']:g} of the connections in `through` still answer.",
-            f"All {FIVE}.",
+            f"All {PROXY_CONNECTIONS}.",
         )
     return Passed(
         f"After the failover, none of the direct connections worked, and all {alive['through']:g} others did."
     )
 
 
-def failed_over_since(region: RegionView, since: datetime) -> bool:
-    """Whether a failover was completed after a moment."""
+def _has_failed_over_since(region: RegionView, since: datetime) -> bool:
     return any(
         event["Message"].startswith("Completed failover") and event["Date"] > since
         for event in region.events(CLUSTER)

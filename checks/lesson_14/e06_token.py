@@ -1,24 +1,23 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names, number
-from .looks import logins
+from ..looks import format_names, read_number
+from .looks import latest_logins
 
-TOKEN_SECONDS = 9.0
-"""15 minutes (FACTS 7.44), at a hundred times the speed."""
+TOKEN_LIFETIME_SECONDS = 9.0
+"""15 minutes (FACTS 7.44) on a lab clock that runs 100 times faster than real time."""
+
+_DELETE_LOGINS = "florist.ask(\"delete from logins where name = 'reports'\")\n"
 
 
-def _login(before: str, password: str, user: str = "reporter") -> str:
+def _login_cell(setup: str, password: str, user: str = "reporter") -> str:
     return f"""
-{before}
+{setup}
 def login():
     return {{"host": WRITER, "user": "{user}", "password": {password}}}
 
 reports = florist.again(login, "reports", meanwhile=twenty_minutes)
 """
-
-
-_NO_REPORTS = "florist.ask(\"delete from logins where name = 'reports'\")\n"
 
 
 @exercise(
@@ -34,22 +33,22 @@ _NO_REPORTS = "florist.ask(\"delete from logins where name = 'reports'\")\n"
     ],
     wrong={
         "refused": Wrong(
-            _login("", "TOKEN"),
+            _login_cell("", "TOKEN"),
             "The cell prints why. A token is good for 15 minutes, and for one user on one host: `reporter` on "
             "`WRITER`. Create it inside `login()`.",
-            _NO_REPORTS,
+            _DELETE_LOGINS,
         ),
         "only-the-first": Wrong(
-            _login('fresh = rds.generate_db_auth_token(WRITER, PORT, "reporter")', "fresh"),
+            _login_cell('fresh = rds.generate_db_auth_token(WRITER, PORT, "reporter")', "fresh"),
             "The new token worked for 15 minutes. After that, the program connected again with the same one. Create "
             "it inside `login()`, so that every connection gets its own.",
-            _NO_REPORTS,
+            _DELETE_LOGINS,
         ),
         "other-user": Wrong(
-            _login("", 'os.environ["PGPASSWORD"]', "florist"),
+            _login_cell("", 'os.environ["PGPASSWORD"]', "florist"),
             "A password doesn't expire, but then it's stored somewhere, and that's what the reports were supposed to "
             "avoid. Sign in as `reporter`, with a token.",
-            _NO_REPORTS,
+            _DELETE_LOGINS,
         ),
     },
     variables=("reports",),
@@ -64,23 +63,25 @@ _NO_REPORTS = "florist.ask(\"delete from logins where name = 'reports'\")\n"
         "the program opens a second one with the same token. What happens?",
     ),
 )
-def check_token(region: RegionView, evidence: Evidence) -> Passed:
-    """Two connections of `reporter`, further apart than a token lives."""
+def check_fresh_auth_token(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that `reporter` connected twice, further apart than the lifetime of an auth token."""
     expected = "Two connections by `reporter`, 20 minutes apart."
-    found = logins(region, "reports")[: int(number(evidence, "reports"))]
-    if not found:
+    logins = latest_logins(region, "reports")[: int(read_number(evidence, "reports"))]
+    if not logins:
         raise Mistake("refused", "The first connection was refused.", expected)
-    if any(login.by != "reporter" for login in found):
-        raise Mistake("other-user", f"It was {names({login.by for login in found})} who connected.", expected)
-    if len(found) < 2:
+    if any(login.user != "reporter" for login in logins):
+        raise Mistake(
+            "other-user", f"It was {format_names({login.user for login in logins})} who connected.", expected
+        )
+    if len(logins) < 2:
         raise Mistake(
             "only-the-first", "The first connection worked, and the second one was refused.", expected
         )
-    apart = (found[1].opened - found[0].opened).total_seconds()
-    if apart < TOKEN_SECONDS:
+    seconds_apart = (logins[1].opened_at - logins[0].opened_at).total_seconds()
+    if seconds_apart < TOKEN_LIFETIME_SECONDS:
         raise Mistake(
             "too-soon",
-            f"The two connections were only {apart:.1f} s apart.",
+            f"The two connections were only {seconds_apart:.1f} s apart.",
             expected,
             "Within 15 minutes, any token works. Let `florist.again` wait in between: `meanwhile=twenty_minutes`.",
         )

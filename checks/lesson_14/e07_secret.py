@@ -3,25 +3,24 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names, number
-from .looks import CLUSTER, OWNER, logins, the_cluster
+from ..looks import format_names, read_number
+from .looks import CLUSTER, MASTER_USER, latest_logins, require_shop_cluster
+
+_DELETE_LOGINS = """
+with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
+    session.execute("delete from logins where name = 'till'")
+"""
+_RETURN_CURRENT_LOGIN = 'return {"host": WRITER, "user": "florist", "password": read_secret()["password"]}'
 
 
-def _till(before: str, body: str, meanwhile: str = "new_password") -> str:
+def _till_cell(setup: str, body: str, meanwhile: str = "new_password") -> str:
     return f"""
-{before}
+{setup}
 def till():
     {body}
 
 sales = florist.again(till, "till", meanwhile={meanwhile})
 """
-
-
-_NO_TILL = """
-with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
-    session.execute("delete from logins where name = 'till'")
-"""
-_NOW = 'return {"host": WRITER, "user": "florist", "password": read_secret()["password"]}'
 
 
 @exercise(
@@ -37,27 +36,27 @@ _NOW = 'return {"host": WRITER, "user": "florist", "password": read_secret()["pa
     ],
     wrong={
         "refused-at-noon": Wrong(
-            _till(
+            _till_cell(
                 "MORNING = read_secret()",
                 'return {"host": WRITER, "user": MORNING["username"], "password": MORNING["password"]}',
             ),
             "The till reads the secret once, and remembers it for too long. Call `read_secret()` inside `till()`.",
-            _NO_TILL,
+            _DELETE_LOGINS,
         ),
         "same-password": Wrong(
-            _till("", _NOW, "lambda: None"),
+            _till_cell("", _RETURN_CURRENT_LOGIN, "lambda: None"),
             "As long as the password stays the same, any till works. Let `florist.again` change it in between: "
             "`meanwhile=new_password`.",
-            _NO_TILL,
+            _DELETE_LOGINS,
         ),
         "not-the-master": Wrong(
-            _till(
+            _till_cell(
                 "",
                 'token = rds.generate_db_auth_token(WRITER, PORT, "reporter")\n'
                 '    return {"host": WRITER, "user": "reporter", "password": token}',
             ),
             "A token works, too, but this till signs in as the user whose password is in the secret.",
-            _NO_TILL,
+            _DELETE_LOGINS,
         ),
     },
     variables=("sales",),
@@ -73,18 +72,18 @@ _NOW = 'return {"host": WRITER, "user": "florist", "password": read_secret()["pa
         "opens a few connections. At noon, RDS changes the password. When does the program notice?",
     ),
 )
-def check_secret(region: RegionView, evidence: Evidence) -> Passed:
-    """The master user connected before and after its password was changed."""
+def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the master user connected before and after a password rotation."""
     expected = "A connection before the password changes, and one after."
-    if "MasterUserSecret" not in the_cluster(region):
+    if "MasterUserSecret" not in require_shop_cluster(region):
         raise Mistake(
             "not-managed",
             f"The password of `{CLUSTER}` isn't in Secrets Manager.",
             "RDS manages it.",
             "Run the cells above the exercise, from the beginning of this part.",
         )
-    found = logins(region, "till")[: int(number(evidence, "sales"))]
-    if not found:
+    logins = latest_logins(region, "till")[: int(read_number(evidence, "sales"))]
+    if not logins:
         raise Mistake(
             "none-worked",
             "The till's first connection was refused.",
@@ -92,21 +91,26 @@ def check_secret(region: RegionView, evidence: Evidence) -> Passed:
             "The cell prints why. `read_secret()` returns the current login: a `username` and a `password`. psycopg "
             "calls the first one `user`.",
         )
-    if any(login.by != OWNER for login in found):
+    if any(login.user != MASTER_USER for login in logins):
         raise Mistake(
-            "not-the-master", f"It was {names({login.by for login in found})} who connected.", expected
+            "not-the-master",
+            f"It was {format_names({login.user for login in logins})} who connected.",
+            expected,
         )
-    if len(found) < 2:
+    if len(logins) < 2:
         raise Mistake(
             "refused-at-noon", "The till connected, but not after its password had changed.", expected
         )
-    if not any(found[0].opened < changed < found[1].opened for changed in passwords_changed(region)):
+    if not any(
+        logins[0].opened_at < changed_at < logins[1].opened_at
+        for changed_at in _password_change_times(region)
+    ):
         raise Mistake("same-password", "The password didn't change between the two connections.", expected)
     return Passed("RDS changed the password, and the till connected before and after.")
 
 
-def passwords_changed(region: RegionView) -> list[datetime]:
-    """When the master user got another password."""
+def _password_change_times(region: RegionView) -> list[datetime]:
+    """Return the times at which the master user's password changed."""
     return [
         event["Date"] for event in region.events(CLUSTER) if event["Message"] == "Reset master credentials."
     ]

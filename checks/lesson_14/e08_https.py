@@ -1,15 +1,15 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, ask, the_cluster
+from .looks import CLUSTER, query_writer, require_shop_cluster
 
-_ENABLE = 'arn = florist.about()["DBClusterArn"]\nrds.enable_http_endpoint(ResourceArn=arn)\n'
+_ENABLE_DATA_API = 'arn = florist.about()["DBClusterArn"]\nrds.enable_http_endpoint(ResourceArn=arn)\n'
 _INSERT = "insert into orders (number) values (2000)"
-_NO_ORDER = """
+_DELETE_ORDER = """
 with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
     session.execute("delete from orders where number = 2000")
 """
-_DISABLE = 'rds.disable_http_endpoint(ResourceArn=florist.about()["DBClusterArn"])\n'
+_DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.about()["DBClusterArn"])\n'
 
 
 @exercise(
@@ -26,19 +26,19 @@ _DISABLE = 'rds.disable_http_endpoint(ResourceArn=florist.about()["DBClusterArn"
     ],
     wrong={
         "no-order": Wrong(
-            _ENABLE,
+            _ENABLE_DATA_API,
             "The Data API is on, and it's waiting for SQL: call `execute_statement`. (If you've begun a transaction, "
             "the order only counts after `commit_transaction`.)",
-            _DISABLE,
+            _DISABLE_DATA_API,
         ),
         "by-connection": Wrong(
-            _ENABLE
+            _ENABLE_DATA_API
             + f"""
 with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
     session.execute("{_INSERT}")
 """,
             "That's the way you already know. Delete the order, and send it again with `execute_statement`.",
-            _NO_ORDER + _DISABLE,
+            _DELETE_ORDER + _DISABLE_DATA_API,
         ),
         "not-enabled": Wrong(
             f"""
@@ -49,14 +49,14 @@ boto3.client("rds-data").execute_statement(
         ),
     },
 )
-def check_https(region: RegionView, _evidence: Evidence) -> Passed:
-    """Order 2000 came by the Data API."""
-    if not the_cluster(region).get("HttpEndpointEnabled"):
+def check_data_api_order(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that order 2000 was inserted through the Data API."""
+    if not require_shop_cluster(region).get("HttpEndpointEnabled"):
         raise Mistake("not-enabled", f"The Data API of `{CLUSTER}` is turned off.", "It's on.")
-    found = ask(region, "select program, taken_by from orders where number = 2000")
-    if not found:
+    rows = query_writer(region, "select program, taken_by from orders where number = 2000")
+    if not rows:
         raise Mistake("no-order", "There's no order number 2000.", "Order 2000, sent through the Data API.")
-    program, writer = found[0]
+    program, writer = rows[0]
     if program != "rds-data-api":
         raise Mistake(
             "by-connection", "Order 2000 came through a database connection.", "It comes in over HTTPS."

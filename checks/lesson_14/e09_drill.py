@@ -1,13 +1,15 @@
 from aurora_lab.course.exercises import Evidence, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import through_the_drill
+from ..looks import verify_drill
 
-FIRST_LINE = "%%drill florist old-names"
+DRILL_MAGIC = "%%drill florist old-names"
+
+_READ_WRITE_SESSIONS = 'connect_args={"target_session_attrs": "read-write"}'
 
 
-def _program(settings: str, on_error: str = "") -> str:
-    return f"""{FIRST_LINE}
+def _drill_cell(settings: str, on_error: str = "") -> str:
+    return f"""{DRILL_MAGIC}
 import itertools
 import os
 import time
@@ -33,9 +35,6 @@ for number in itertools.count(1):
 """
 
 
-_WRITERS = 'connect_args={"target_session_attrs": "read-write"}'
-
-
 @exercise(
     "14.9",
     "Get it through",
@@ -49,16 +48,16 @@ _WRITERS = 'connect_args={"target_session_attrs": "read-write"}'
     ],
     wrong={
         "stopped": Wrong(
-            _program("pool_pre_ping=True, pool_size=20"),
+            _drill_cell("pool_pre_ping=True, pool_size=20"),
             "The program's connection leads to the old writer, which is a reader now. It passes every test, so the "
             "pool keeps it. Have the engine accept only sessions that can write, as in 14.2.",
         ),
         "missing": Wrong(
-            _program(_WRITERS, "True"),
+            _drill_cell(_READ_WRITE_SESSIONS, "True"),
             "The engine is fine now. But a bill that can't be stored has to be tried again, not left out.",
         ),
         "never-wrote": Wrong(
-            _program('connect_args={"target_session_attrs": "read-only"}'),
+            _drill_cell('connect_args={"target_session_attrs": "read-only"}'),
             "The program never stored a bill. The drill shows its last lines, which say why. Is "
             "`target_session_attrs` set to `read-write`, as in 14.2?",
         ),
@@ -76,6 +75,6 @@ _WRITERS = 'connect_args={"target_session_attrs": "read-write"}'
         "while, DNS still leads to the old writer. What happens to the program?",
     ),
 )
-def check_drill(region: RegionView, _evidence: Evidence) -> Passed:
-    """Through a failover under stale DNS, each bill was stored once."""
-    return through_the_drill(region, FIRST_LINE, "bill")
+def check_stale_dns_drill(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the program stored each bill once, across a failover with stale DNS."""
+    return verify_drill(region, DRILL_MAGIC, "bill")

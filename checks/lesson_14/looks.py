@@ -1,14 +1,16 @@
+"""Helpers that the checks of lesson 14 share to read the shop's rushes and logins."""
+
 from dataclasses import dataclass
 from datetime import datetime
 
 from aurora_lab.course.exercises import Mistake, Passed
 from aurora_lab.course.region_view import Document, RegionView, Row
 
-from ..looks import cluster_of, moment, rows_of, running_writer
+from ..looks import from_epoch, query_instance, require_available_writer, require_cluster
 
 CELL_SECONDS = 120  # a drill takes long on a busy machine
 
-CLUSTER, DATABASE, OWNER = "florist", "flowers", "florist"
+CLUSTER, DATABASE, MASTER_USER = "florist", "flowers", "florist"
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,66 +19,68 @@ class Rush:
 
     customers: int
     missing: int
-    moved_to: str | None
-    """The new writer, if a failover came before."""
+    new_writer: str | None
+    """None if no failover preceded the rush."""
 
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """A connection that was made in one of the two parts of `florist.again`."""
+    """One of the two connections that the notebook's scenario opens. `part` is 1 or 2."""
 
     part: int
-    by: str
-    opened: datetime
+    user: str
+    opened_at: datetime
 
 
-def the_cluster(region: RegionView) -> Document:
-    """The shop's cluster. Raises Mistake."""
-    return cluster_of(region, CLUSTER)
+def require_shop_cluster(region: RegionView) -> Document:
+    return require_cluster(region, CLUSTER)
 
 
-def ask(region: RegionView, query: str, *values: object) -> list[Row]:
-    """Rows of the shop's tables, as the writer has them. Raises Mistake."""
-    return rows_of(region, running_writer(region, the_cluster(region)), DATABASE, query, *values)
+def query_writer(region: RegionView, query: str, *values: object) -> list[Row]:
+    """Run a query in the shop's database. Raise Mistake if the writer isn't available."""
+    return query_instance(
+        region, require_available_writer(region, require_shop_cluster(region)), DATABASE, query, *values
+    )
 
 
-def the_rush(region: RegionView, name: str) -> Rush:
-    """The newest rush of this name. Raises Mistake `no-rush`, `no-failover`."""
-    found = ask(
+def latest_rush(region: RegionView, name: str) -> Rush:
+    """Return the latest rush of this name. Raise Mistake `no-rush` or `no-failover`."""
+    rows = query_writer(
         region,
         "select first, last, moved_to, (select count(*) from orders where number between first and last) from rushes "
         "where name = %s order by at desc limit 1",
         name,
     )
-    if not found:
+    if not rows:
         raise Mistake(
             "no-rush",
             f"There has been no rush named `{name}`.",
             f'One more bad day: `florist.bad_day(..., "{name}")`.',
             "Run your answer cell. If it ends with an error, fix that first.",
         )
-    first, last, moved_to, there = found[0]
-    if moved_to is None:
+    first, last, new_writer, stored = rows[0]
+    if new_writer is None:
         raise Mistake(
             "no-failover", f"The rush `{name}` came without a failover.", "A failover, and then the rush."
         )
     customers = int(last) - int(first) + 1
-    return Rush(customers, customers - int(there), moved_to)
+    return Rush(customers, customers - int(stored), new_writer)
 
 
-def logins(region: RegionView, name: str) -> list[Login]:
-    """The connections of the newest `florist.again` of this name, the first one first."""
-    found = ask(
+def latest_logins(region: RegionView, name: str) -> list[Login]:
+    """Return the one or two logins of the latest run of this name, oldest first."""
+    rows = query_writer(
         region,
         "select part, by, extract(epoch from opened)::float8 from logins where name = %s order by at desc limit 2",
         name,
     )
-    newest = [Login(int(part), str(by), moment(opened)) for part, by, opened in found]
+    newest = [Login(int(part), str(user), from_epoch(opened)) for part, user, opened in rows]
     return [newest[1], newest[0]] if newest and newest[0].part == 2 else newest[:1]
 
 
-def all_in(region: RegionView, name: str) -> Passed:
-    rush = the_rush(region, name)
+def verify_no_orders_lost(region: RegionView, name: str) -> Passed:
+    """Pass if the latest rush of this name followed a failover and lost no order. Otherwise raise Mistake."""
+    rush = latest_rush(region, name)
     if rush.missing == rush.customers:
         raise Mistake(
             "all-lost", f"All {rush.customers} orders from the rush `{name}` were lost.", "None are lost."
@@ -88,5 +92,5 @@ def all_in(region: RegionView, name: str) -> Passed:
             "None are lost.",
         )
     return Passed(
-        f"{rush.moved_to} became the writer, and all {rush.customers} orders from the next rush are in."
+        f"{rush.new_writer} became the writer, and all {rush.customers} orders from the next rush are in."
     )

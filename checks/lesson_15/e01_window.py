@@ -3,20 +3,22 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of
-from .looks import CLUSTER, ZONE, ask, waiting, window_of
+from ..looks import require_available, require_cluster
+from .looks import CLUSTER, TIME_ZONE, parse_maintenance_window, pending_engine_version, query_writer
 
-QUIET = 0.1
-"""An hour is quiet with at most this part of the parcels of the busiest one."""
+MAX_QUIET_SHARE = 0.1
+"""An hour is quiet if it has at most this fraction of the busiest hour's parcels."""
 
-_CALL_OFF = 'rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MINOR, ApplyImmediately=True)\n'
-_PLAN = (
+_CANCEL_UPGRADE = (
+    'rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MINOR, ApplyImmediately=True)\n'
+)
+_SCHEDULE_UPGRADE = (
     'rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MAJOR, AllowMajorVersionUpgrade=True)\n'
 )
 
 
-def _window(hours: str) -> str:
-    """The day after tomorrow, so that it isn't open now."""
+def _window_cell(hours: str) -> str:
+    """Return a cell that sets the maintenance window on the day after tomorrow, so that it isn't open now."""
     return f"""
 from datetime import UTC, datetime, timedelta
 day = format(datetime.now(UTC) + timedelta(days=2), "%a")
@@ -25,7 +27,7 @@ rds.modify_db_cluster(DBClusterIdentifier="depot", PreferredMaintenanceWindow=wi
 """
 
 
-_AT_NIGHT = _window("08:00 08:30")
+_SET_NIGHT_WINDOW = _window_cell("08:00 08:30")
 
 
 @exercise(
@@ -45,22 +47,22 @@ tonight = depot.scan("tonight", depot.open_window)
     ],
     wrong={
         "still-waiting": Wrong(
-            _window("21:00 21:30"),
+            _window_cell("21:00 21:30"),
             "The upgrade will start as soon as the window opens, whenever that is. Call it off: ask for the version "
             "that the cluster has, with `ApplyImmediately=True`.",
-            _AT_NIGHT,
+            _SET_NIGHT_WINDOW,
         ),
         "busy-window": Wrong(
-            _CALL_OFF,
+            _CANCEL_UPGRADE,
             "Whatever waits for that window next will stop the belts again. Pick an hour without a bar, and convert "
             "it to UTC.",
-            _PLAN,
+            _SCHEDULE_UPGRADE,
         ),
         "local-time": Wrong(
-            _CALL_OFF + _window("13:00 13:30"),
+            _CANCEL_UPGRADE + _window_cell("13:00 13:30"),
             "On the depot's own clocks, that would be a quiet hour. But Aurora reads the window as UTC, so it would "
             "open early in the morning in Portland.",
-            _AT_NIGHT + _PLAN,
+            _SET_NIGHT_WINDOW + _SCHEDULE_UPGRADE,
         ),
     },
     prediction=Prediction(
@@ -74,31 +76,34 @@ tonight = depot.scan("tonight", depot.open_window)
         "version. What do they notice?",
     ),
 )
-def check_window(region: RegionView, _evidence: Evidence) -> Passed:
-    """No upgrade waits for a window that is open while the depot works."""
-    cluster = available(cluster_of(region, CLUSTER))
-    if version := waiting(cluster):
+def check_maintenance_window(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that no upgrade is pending, and that the maintenance window is in the depot's quiet hours."""
+    cluster = require_available(require_cluster(region, CLUSTER))
+    if version := pending_engine_version(cluster):
         raise Mistake(
             "still-waiting", f"The upgrade to {version} is still waiting for the window.", "It's called off."
         )
-    shown, hours = cluster["PreferredMaintenanceWindow"], window_of(cluster).hours()
-    if quiet(region, hours, "UTC"):
-        return Passed(f"Nothing is waiting, and at {shown} (UTC), the depot is quiet.")
-    local = quiet(region, hours, ZONE)
+    window_text, hours = (
+        cluster["PreferredMaintenanceWindow"],
+        parse_maintenance_window(cluster).hours_of_day(),
+    )
+    if _is_depot_quiet(region, hours, "UTC"):
+        return Passed(f"Nothing is waiting, and at {window_text} (UTC), the depot is quiet.")
+    is_quiet_locally = _is_depot_quiet(region, hours, TIME_ZONE)
     raise Mistake(
-        "local-time" if local else "busy-window",
-        f"The window is {shown} (UTC), when the depot is busy.",
+        "local-time" if is_quiet_locally else "busy-window",
+        f"The window is {window_text} (UTC), when the depot is busy.",
         "An hour when the depot is quiet.",
     )
 
 
-def quiet(region: RegionView, hours: set[int], zone: str) -> bool:
-    """Whether the depot has few parcels in all of these hours of the day, by the clocks of a time zone."""
-    rows = ask(
+def _is_depot_quiet(region: RegionView, hours: set[int], time_zone: str) -> bool:
+    """Return whether the depot has few parcels in each of these hours of the day, read in `time_zone`."""
+    rows = query_writer(
         region,
         CLUSTER,
         "select extract(hour from at at time zone %s)::int, count(*) from parcels group by 1",
-        zone,
+        time_zone,
     )
-    parcels = Counter({int(hour): int(many) for hour, many in rows})
-    return max(parcels[hour] for hour in hours) <= QUIET * max(parcels.values())
+    parcels = Counter({int(hour): int(count) for hour, count in rows})
+    return max(parcels[hour] for hour in hours) <= MAX_QUIET_SHARE * max(parcels.values())

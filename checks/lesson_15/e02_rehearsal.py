@@ -1,10 +1,18 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of, names
-from .looks import CLUSTER, REHEARSAL, ask, major, newest, pause, waiting
+from ..looks import format_names, require_available, require_cluster
+from .looks import (
+    CLUSTER,
+    REHEARSAL,
+    latest_major_version,
+    major_version,
+    pending_engine_version,
+    query_writer,
+    upgrade_downtime_seconds,
+)
 
-JOBS = {"count": "count_parcels", "tidy up": "forget_scans"}
+FUNCTION_BY_JOB = {"count": "count_parcels", "tidy up": "forget_scans"}
 
 _TO_TEXT = "alter table nightly alter call type text"
 _TO_REGPROC = "alter table nightly alter call type regproc using call::regproc"
@@ -64,51 +72,51 @@ rehearsal.ask("update nightly set call = case job when 'count' then 'count_parce
         "with a minor upgrade?",
     ),
 )
-def check_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
-    """The clone has the new major version, and its nightly jobs."""
-    cluster = available(cluster_of(region, REHEARSAL))
-    kind, jobs = nightly(region, REHEARSAL)
-    if any(not jobs.get(job, "").endswith(function) for job, function in JOBS.items()):
+def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the clone has the new major version, and still has its nightly jobs."""
+    cluster = require_available(require_cluster(region, REHEARSAL))
+    column_type, jobs = _read_nightly_jobs(region, REHEARSAL)
+    if any(not jobs.get(job, "").endswith(function) for job, function in FUNCTION_BY_JOB.items()):
         raise Mistake(
             "jobs-lost",
-            f"In the table `nightly`, the jobs call: {names(f'{job}: {call}' for job, call in jobs.items())}.",
+            f"In the table `nightly`, the jobs call: {format_names(f'{job}: {call}' for job, call in jobs.items())}.",
             "Both jobs still name their function.",
         )
     version = cluster["EngineVersion"]
-    if major(version) < newest(region):
+    if major_version(version) < latest_major_version(region):
         seen, expected = f"`{REHEARSAL}` still has version {version}.", "The next major version."
-        if waiting(cluster):
+        if pending_engine_version(cluster):
             raise Mistake(
                 "waits",
                 f"The upgrade of `{REHEARSAL}` is waiting for the maintenance window.",
                 expected,
                 "Nobody works with the clone, so there's no need to wait: add `ApplyImmediately=True`.",
             )
-        if kind != "regproc":
+        if column_type != "regproc":
             raise Mistake("not-again", seen, expected)
-        elsewhere = nightly(region, CLUSTER)[0] != "regproc"
+        is_source_fixed = _read_nightly_jobs(region, CLUSTER)[0] != "regproc"
         raise Mistake(
-            "fixed-elsewhere" if elsewhere else "not-upgraded",
+            "fixed-elsewhere" if is_source_fixed else "not-upgraded",
             seen,
             expected,
             "The upgrade was refused, and the log says why. Fix that in the clone, and run the upgrade again.",
         )
-    gap = pause(region, REHEARSAL, "rehearsal")
+    downtime = upgrade_downtime_seconds(region, REHEARSAL, "rehearsal")
     return Passed(
         f"`{REHEARSAL}` has version {version}, and both jobs."
-        + (f" Its belt stopped for {gap:g} s." if gap else "")
+        + (f" Its belt stopped for {downtime:g} s." if downtime else "")
     )
 
 
-def nightly(region: RegionView, cluster: str) -> tuple[str, dict[str, str]]:
-    """The type of the column `nightly.call` in a cluster, or '', and which function each job calls."""
-    kind = ask(
+def _read_nightly_jobs(region: RegionView, cluster: str) -> tuple[str, dict[str, str]]:
+    """Return the type of the column `call`, or '' if it is missing, and the function that each job calls."""
+    type_rows = query_writer(
         region,
         cluster,
         "select format_type(atttypid, null) from pg_attribute where attrelid = to_regclass('nightly') "
         "and attname = 'call' and not attisdropped",
     )
-    if not kind:
+    if not type_rows:
         return "", {}
-    found = ask(region, cluster, "select job, call::text from nightly")
-    return str(kind[0][0]), {str(job): str(call) for job, call in found}
+    job_rows = query_writer(region, cluster, "select job, call::text from nightly")
+    return str(type_rows[0][0]), {str(job): str(call) for job, call in job_rows}

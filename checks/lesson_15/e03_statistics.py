@@ -1,8 +1,18 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of, names
-from .looks import BOTH, CLUSTER, ON_REHEARSAL, REHEARSAL, analyze, ask, major, newest, without_statistics
+from ..looks import format_names, require_available, require_cluster
+from .looks import (
+    BOTH_DATABASES,
+    CLUSTER,
+    REHEARSAL,
+    REHEARSAL_HOST,
+    build_analyze_cell,
+    latest_major_version,
+    major_version,
+    query_writer,
+    tables_without_statistics,
+)
 
 
 @exercise(
@@ -18,7 +28,7 @@ from .looks import BOTH, CLUSTER, ON_REHEARSAL, REHEARSAL, analyze, ask, major, 
     ],
     wrong={
         "only-vacuumed": Wrong(
-            analyze(ON_REHEARSAL, BOTH, "vacuum"),
+            build_analyze_cell(REHEARSAL_HOST, BOTH_DATABASES, "vacuum"),
             "`vacuum` cleans up, but it doesn't look at what's in the columns. `analyze` does.",
         ),
         "some-tables": Wrong(
@@ -42,32 +52,32 @@ from .looks import BOTH, CLUSTER, ON_REHEARSAL, REHEARSAL, analyze, ask, major, 
         "rows there as in `depot`. How long does it take?",
     ),
 )
-def check_statistics(region: RegionView, _evidence: Evidence) -> Passed:
-    """Each table of each database has statistics."""
-    version = available(cluster_of(region, REHEARSAL))["EngineVersion"]
-    if major(version) < newest(region):
+def check_tables_analyzed(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that every table in every database of the upgraded clone has optimizer statistics."""
+    version = require_available(require_cluster(region, REHEARSAL))["EngineVersion"]
+    if major_version(version) < latest_major_version(region):
         raise Mistake(
             "not-upgraded",
             f"`{REHEARSAL}` still has version {version}, and all of its statistics.",
             "The next major version, with statistics.",
             "Solve 15.2 first.",
         )
-    if missing := without_statistics(region, REHEARSAL):
-        _tell_missing(region, missing)
+    if missing := tables_without_statistics(region, REHEARSAL):
+        _raise_missing_statistics(region, missing)
     return Passed("The optimizer knows every table again, in all databases.")
 
 
-def _tell_missing(region: RegionView, missing: dict[str, list[str]]) -> None:
-    """Raises Mistake."""
-    seen = "; ".join(f"in `{database}`: {names(tables)}" for database, tables in missing.items())
+def _raise_missing_statistics(region: RegionView, missing: dict[str, list[str]]) -> None:
+    """Raise the Mistake that best explains why these tables have no statistics."""
+    seen = "; ".join(f"in `{database}`: {format_names(tables)}" for database, tables in missing.items())
     seen, expected = f"There are no statistics for these tables: {seen}.", "Statistics for every table."
     if CLUSTER not in missing:
         raise Mistake("one-database", seen, expected)
     if "parcels" not in missing[CLUSTER]:
         raise Mistake("some-tables", seen, expected)
-    vacuumed = "select pg_stat_get_last_vacuum_time('parcels'::regclass) is not null"
+    vacuumed_query = "select pg_stat_get_last_vacuum_time('parcels'::regclass) is not null"
     raise Mistake(
-        "only-vacuumed" if ask(region, REHEARSAL, vacuumed)[0][0] else "no-statistics",
+        "only-vacuumed" if query_writer(region, REHEARSAL, vacuumed_query)[0][0] else "no-statistics",
         seen,
         expected,
         "`analyze` creates them. Is it connected to `rehearsal`?",

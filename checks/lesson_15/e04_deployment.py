@@ -1,15 +1,23 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
-from .looks import CLUSTER, ask, deployment_of, green_of, major, newest, switched_over
+from ..looks import require_cluster
+from .looks import (
+    CLUSTER,
+    green_cluster_name,
+    has_switched_over,
+    latest_major_version,
+    major_version,
+    query_writer,
+    require_deployment,
+)
 
-_DELETE = """
+_DELETE_DEPLOYMENT = """
 rds.delete_blue_green_deployment(
     BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"], DeleteTarget={})
 depot.deployment("gone")
 """
-_SPOILT = """
+_CREATE_INVALID_DEPLOYMENT = """
 rds.create_blue_green_deployment(BlueGreenDeploymentName="again", Source=depot.about()["DBClusterArn"])
 depot.deployment("AVAILABLE")
 depot.ask("alter table routes add note text")
@@ -57,9 +65,9 @@ with psycopg.connect(host=host, autocommit=True, options="-c default_transaction
             "Delete it together with its green cluster, and create it again.",
         ),
         "no-deployment": Wrong(
-            _DELETE.format("True"),
+            _DELETE_DEPLOYMENT.format("True"),
             "The old one is gone. Now create a new one: `deployment = deploy()`.",
-            _SPOILT,
+            _CREATE_INVALID_DEPLOYMENT,
         ),
     },
     prediction=Prediction(
@@ -73,20 +81,22 @@ with psycopg.connect(host=host, autocommit=True, options="-c default_transaction
         "you switch over, somebody adds a column to a table in `depot`. What does `alter table` do?",
     ),
 )
-def check_deployment(region: RegionView, _evidence: Evidence) -> Passed:
-    """A deployment that can be switched over, or was, with the colleague's column."""
-    column = "select count(*) from pg_attribute where attrelid = 'parcels'::regclass and attname = 'photo'"
-    if not ask(region, CLUSTER, column)[0][0]:
+def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that a blue/green deployment is ready or has switched over, and that the new column was kept."""
+    column_query = (
+        "select count(*) from pg_attribute where attrelid = 'parcels'::regclass and attname = 'photo'"
+    )
+    if not query_writer(region, CLUSTER, column_query)[0][0]:
         raise Mistake(
             "column-gone", "`parcels` has no column `photo` anymore.", "Your colleague's column is there."
         )
-    if switched_over(region):
+    if has_switched_over(region):
         return Passed(f"The deployment was good enough: its green cluster is `{CLUSTER}` now.")
-    deployment = deployment_of(region, CLUSTER)
-    status, green = deployment["Status"], green_of(deployment)
+    deployment = require_deployment(region, CLUSTER)
+    status, green = deployment["Status"], green_cluster_name(deployment)
     seen, expected = f"The deployment is {status}.", "One that's AVAILABLE."
     if status == "INVALID_CONFIGURATION":
-        by_hand = green and region.cluster(green) and ask(region, green, column)[0][0]
+        by_hand = green and region.cluster(green) and query_writer(region, green, column_query)[0][0]
         raise Mistake(
             "repaired-by-hand" if by_hand else "still-spoilt",
             seen,
@@ -97,14 +107,14 @@ def check_deployment(region: RegionView, _evidence: Evidence) -> Passed:
         raise Pending(
             "not-ready", seen, expected, 'Wait for it: `depot.deployment("AVAILABLE")`. Then check again.'
         )
-    copy = cluster_of(region, green)
-    if major(copy["EngineVersion"]) < newest(region):
+    green_cluster = require_cluster(region, green)
+    if major_version(green_cluster["EngineVersion"]) < latest_major_version(region):
         raise Mistake(
             "same-version",
-            f"The green cluster has version {copy['EngineVersion']}.",
+            f"The green cluster has version {green_cluster['EngineVersion']}.",
             "The next major version.",
             "Delete this deployment, and call `deploy()`: it asks for that version, with `TargetEngineVersion`.",
         )
     return Passed(
-        f"`{green}` has version {copy['EngineVersion']} and the new column, and follows `{CLUSTER}`."
+        f"`{green}` has version {green_cluster['EngineVersion']} and the new column, and follows `{CLUSTER}`."
     )

@@ -1,18 +1,18 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names
+from ..looks import format_names, require_cluster
 from .looks import (
-    BOTH,
+    BOTH_DATABASES,
     CLUSTER,
-    ON_GREEN,
+    GREEN_HOST,
     REHEARSAL,
-    analyze,
-    deployment_of,
-    green_of,
-    pause,
-    switched_over,
-    without_statistics,
+    build_analyze_cell,
+    green_cluster_name,
+    has_switched_over,
+    require_deployment,
+    tables_without_statistics,
+    upgrade_downtime_seconds,
 )
 
 
@@ -31,7 +31,7 @@ from .looks import (
     ],
     wrong={
         "not-analyzed": Wrong(
-            analyze('depot.about()["Endpoint"]', BOTH),
+            build_analyze_cell('depot.about()["Endpoint"]', BOTH_DATABASES),
             "Run `analyze` in the green cluster, before anybody works with it. That's `green`, not `depot`.",
         ),
         "one-database": Wrong(
@@ -40,7 +40,7 @@ from .looks import (
             "One database is done. As in the rehearsal, there's a second one: `customs`.",
         ),
         "not-switched": Wrong(
-            analyze(ON_GREEN, BOTH),
+            build_analyze_cell(GREEN_HOST, BOTH_DATABASES),
             "The green cluster is ready, and `depot` is still the old one. Now switch over, with `depot.scan`.",
         ),
     },
@@ -56,10 +56,10 @@ from .looks import (
         "notice?",
     ),
 )
-def check_switchover(region: RegionView, _evidence: Evidence) -> Passed:
-    """The depot works with the new version, and the optimizer knows its tables."""
-    switched = switched_over(region)
-    deployment = {} if switched else deployment_of(region, CLUSTER)
+def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the green cluster has taken over, and that its tables have optimizer statistics."""
+    switched = has_switched_over(region)
+    deployment = {} if switched else require_deployment(region, CLUSTER)
     if deployment.get("Status") == "INVALID_CONFIGURATION":
         raise Mistake(
             "spoilt",
@@ -67,9 +67,9 @@ def check_switchover(region: RegionView, _evidence: Evidence) -> Passed:
             "One that's AVAILABLE.",
             "Has a table changed again? Start over, as in 15.4.",
         )
-    green = CLUSTER if switched else green_of(deployment)
-    if missing := without_statistics(region, green):
-        seen = "; ".join(f"in `{database}`: {names(tables)}" for database, tables in missing.items())
+    green = CLUSTER if switched else green_cluster_name(deployment)
+    if missing := tables_without_statistics(region, green):
+        seen = "; ".join(f"in `{database}`: {format_names(tables)}" for database, tables in missing.items())
         raise Mistake(
             "too-late" if switched else "not-analyzed" if CLUSTER in missing else "one-database",
             f"`{green}` has no statistics for these tables: {seen}.",
@@ -80,16 +80,20 @@ def check_switchover(region: RegionView, _evidence: Evidence) -> Passed:
     if not switched:
         raise (Pending if deployment["Status"] == "SWITCHOVER_IN_PROGRESS" else Mistake)(
             "not-switched",
-            f"`{CLUSTER}` still has version {cluster_of(region, CLUSTER)['EngineVersion']}. "
+            f"`{CLUSTER}` still has version {require_cluster(region, CLUSTER)['EngineVersion']}. "
             f"{deployment.get('StatusDetails', '')}".strip(),
             "The green cluster has taken its place.",
         )
-    gap = pause(region, CLUSTER, "switchover")
-    rehearsed = pause(region, REHEARSAL, "rehearsal") if region.cluster(REHEARSAL) else None
-    version = cluster_of(region, CLUSTER)["EngineVersion"]
-    told = (
-        f"The belts stopped for {gap:g} s." if gap else "No belt was running, so there's no time to compare."
+    downtime = upgrade_downtime_seconds(region, CLUSTER, "switchover")
+    rehearsal_downtime = (
+        upgrade_downtime_seconds(region, REHEARSAL, "rehearsal") if region.cluster(REHEARSAL) else None
     )
-    if gap and rehearsed:
-        told += f" In the rehearsal, it was {rehearsed:g} s."
-    return Passed(f"`{CLUSTER}` has version {version}. {told}")
+    version = require_cluster(region, CLUSTER)["EngineVersion"]
+    summary = (
+        f"The belts stopped for {downtime:g} s."
+        if downtime
+        else "No belt was running, so there's no time to compare."
+    )
+    if downtime and rehearsal_downtime:
+        summary += f" In the rehearsal, it was {rehearsal_downtime:g} s."
+    return Passed(f"`{CLUSTER}` has version {version}. {summary}")

@@ -3,18 +3,28 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
-from .looks import MINUTES_A_DAY, MINUTES_A_WEEK, TACOMA, ZONE, ask, major, newest, waiting, window_of
+from ..looks import require_cluster
+from .looks import (
+    MINUTES_PER_DAY,
+    MINUTES_PER_WEEK,
+    TACOMA,
+    TIME_ZONE,
+    latest_major_version,
+    major_version,
+    parse_maintenance_window,
+    pending_engine_version,
+    query_writer,
+)
 
-CLOSED = (5 * MINUTES_A_DAY + 18 * 60, 7 * MINUTES_A_DAY + 6 * 60)
-"""Tacoma's weekend: from Saturday, 6 p.m., until Monday, 6 a.m., in minutes of its own week."""
+WEEKEND_MINUTES = (5 * MINUTES_PER_DAY + 18 * 60, 7 * MINUTES_PER_DAY + 6 * 60)
+"""Tacoma is closed from Saturday 6 p.m. until Monday 6 a.m. Both are in minutes of the week, local time."""
 
 
-def _tacoma(more: str) -> str:
-    return f'rds.modify_db_cluster(DBClusterIdentifier="tacoma", {more})\n'
+def _tacoma_cell(arguments: str) -> str:
+    return f'rds.modify_db_cluster(DBClusterIdentifier="tacoma", {arguments})\n'
 
 
-_NEVER = _tacoma("EngineVersion=OLD, ApplyImmediately=True")
+_CANCEL_UPGRADE = _tacoma_cell("EngineVersion=OLD, ApplyImmediately=True")
 
 
 @exercise(
@@ -32,36 +42,39 @@ _NEVER = _tacoma("EngineVersion=OLD, ApplyImmediately=True")
     ],
     wrong={
         "not-planned": Wrong(
-            _tacoma('PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
+            _tacoma_cell('PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
             "A window alone doesn't upgrade anything to a new major version. Ask for it, without `ApplyImmediately`, "
             "and Aurora waits for the window.",
-            _tacoma('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
+            _tacoma_cell('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "only-a-minor": Wrong(
-            _tacoma('EngineVersion=MINOR, PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
+            _tacoma_cell('EngineVersion=MINOR, PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
             "That's only a minor upgrade. The owner wants `MAJOR`, and that needs `AllowMajorVersionUpgrade=True`.",
-            _NEVER + _tacoma('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
+            _CANCEL_UPGRADE + _tacoma_cell('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "working-day": Wrong(
-            _tacoma("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
+            _tacoma_cell("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
             "It's planned, and it'll happen when Tacoma is at work. Move the window to Sunday. (It's in UTC.)",
-            _NEVER,
+            _CANCEL_UPGRADE,
         ),
     },
 )
-def check_choice(region: RegionView, _evidence: Evidence) -> Passed:
-    """A major upgrade in place waits for a window in Tacoma's weekend."""
-    cluster = cluster_of(region, TACOMA)
-    has, planned = cluster["EngineVersion"], waiting(cluster)
-    window, shown = window_of(cluster), cluster["PreferredMaintenanceWindow"]
-    offset = offset_minutes(region, TACOMA) if cluster["Status"] == "available" else 0
-    begin = (window.begin + offset) % MINUTES_A_WEEK
-    end = begin + (window.end - window.begin) % MINUTES_A_WEEK
-    closed = any(CLOSED[0] <= moment + begin and moment + end <= CLOSED[1] for moment in (0, MINUTES_A_WEEK))
-    begun = major(has) == newest(region) or cluster["Status"] == "upgrading"
-    if begun and closed and window.is_open(datetime.now(UTC)):
+def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that an in-place major upgrade is pending for a maintenance window in Tacoma's weekend."""
+    cluster = require_cluster(region, TACOMA)
+    version, pending = cluster["EngineVersion"], pending_engine_version(cluster)
+    window, window_text = parse_maintenance_window(cluster), cluster["PreferredMaintenanceWindow"]
+    offset = _utc_offset_minutes(region, TACOMA) if cluster["Status"] == "available" else 0
+    begin = (window.begin + offset) % MINUTES_PER_WEEK
+    end = begin + (window.end - window.begin) % MINUTES_PER_WEEK
+    is_on_weekend = any(
+        WEEKEND_MINUTES[0] <= shift + begin and shift + end <= WEEKEND_MINUTES[1]
+        for shift in (0, MINUTES_PER_WEEK)
+    )
+    has_begun = major_version(version) == latest_major_version(region) or cluster["Status"] == "upgrading"
+    if has_begun and is_on_weekend and window.is_open(datetime.now(UTC)):
         return Passed(f"`{TACOMA}` is being upgraded: it's the weekend there, and its window is open.")
-    if begun:
+    if has_begun:
         raise Mistake(
             "right-now",
             f"`{TACOMA}` is being upgraded, or has been.",
@@ -69,22 +82,26 @@ def check_choice(region: RegionView, _evidence: Evidence) -> Passed:
             "`ApplyImmediately=True` doesn't wait. To try again, run "
             '`lab.cluster("tacoma").delete()`, and then the cell that creates it.',
         )
-    if not planned:
+    if not pending:
         raise Mistake(
             "not-planned", f"No upgrade of `{TACOMA}` is waiting.", "One that waits for the window."
         )
-    if major(planned) == major(has):
+    if major_version(pending) == major_version(version):
         raise Mistake(
-            "only-a-minor", f"The upgrade that's waiting is to {planned}.", "The next major version."
+            "only-a-minor", f"The upgrade that's waiting is to {pending}.", "The next major version."
         )
-    if not closed:
+    if not is_on_weekend:
         raise Mistake(
-            "working-day", f"The window is {shown} (UTC).", "A window while Tacoma is closed for the weekend."
+            "working-day",
+            f"The window is {window_text} (UTC).",
+            "A window while Tacoma is closed for the weekend.",
         )
-    return Passed(f"`{TACOMA}` will be upgraded to {planned} at {shown} (UTC), and nobody will be there.")
+    return Passed(
+        f"`{TACOMA}` will be upgraded to {pending} at {window_text} (UTC), and nobody will be there."
+    )
 
 
-def offset_minutes(region: RegionView, cluster: str) -> int:
-    """How many minutes the depot's clocks are ahead of UTC today: a negative number."""
+def _utc_offset_minutes(region: RegionView, cluster: str) -> int:
+    """Return today's UTC offset of the depot's time zone, which is negative."""
     query = """select extract(epoch from now() at time zone %s - now() at time zone 'UTC')::int / 60"""
-    return int(ask(region, cluster, query, ZONE)[0][0])
+    return int(query_writer(region, cluster, query, TIME_ZONE)[0][0])

@@ -1,3 +1,5 @@
+"""Helpers that the checks of lesson 15 share: maintenance windows, versions, statistics and deployments."""
+
 import re
 from dataclasses import dataclass
 from datetime import datetime
@@ -5,91 +7,103 @@ from datetime import datetime
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView, Row, SqlError
 
-from ..looks import cluster_of, rows_of, running_writer
+from ..looks import query_instance, require_available_writer, require_cluster
 
 CLUSTER, REHEARSAL, TACOMA, DATABASE = "depot", "rehearsal", "tacoma", "depot"
-ZONE = "America/Los_Angeles"
-HOURS_A_DAY, MINUTES_A_DAY, MINUTES_A_WEEK = 24, 1440, 10080
-_DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
-_WINDOW = re.compile(r"(\w{3}):(\d\d):(\d\d)")
-_BARE = """select c.oid::regclass::text from pg_class c
+TIME_ZONE = "America/Los_Angeles"
+HOURS_PER_DAY, MINUTES_PER_DAY, MINUTES_PER_WEEK = 24, 1440, 10080
+_WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
+_WINDOW_BOUNDARY = re.compile(r"(\w{3}):(\d\d):(\d\d)")
+_UNANALYZED_TABLES_QUERY = """select c.oid::regclass::text from pg_class c
   where c.relkind = 'r' and c.relnamespace = 'public'::regnamespace and pg_relation_size(c.oid) > 0
     and not exists (select from pg_statistic s where s.starelid = c.oid)
   order by 1"""
-_DATABASES = "select datname from pg_database where datallowconn and not datistemplate order by 1"
+_DATABASES_QUERY = "select datname from pg_database where datallowconn and not datistemplate order by 1"
 CELL_SECONDS = 120
 """Some cells wait for an upgrade."""
 
+REHEARSAL_HOST, GREEN_HOST, BOTH_DATABASES = (
+    'rehearsal.about()["Endpoint"]',
+    'green.about()["Endpoint"]',
+    '("depot", "customs")',
+)
+"""Python expressions for `build_analyze_cell`."""
+
 
 @dataclass(frozen=True, slots=True)
-class Window:
-    """A maintenance window, in minutes of the week."""
+class MaintenanceWindow:
+    """A weekly time range, in minutes since Monday 00:00 UTC."""
 
     begin: int
     end: int
-    """Of the next week where it is less than `begin`."""
+    """Less than `begin` if the window ends in the next week."""
 
-    def hours(self) -> set[int]:
-        """The hours of the day that it touches."""
-        length = (self.end - self.begin) % MINUTES_A_WEEK
-        return {(self.begin + minute) // 60 % HOURS_A_DAY for minute in range(length)}
+    def hours_of_day(self) -> set[int]:
+        """Return the hours of the day that the window overlaps."""
+        length = (self.end - self.begin) % MINUTES_PER_WEEK
+        return {(self.begin + minute) // 60 % HOURS_PER_DAY for minute in range(length)}
 
     def is_open(self, now: datetime) -> bool:
-        """Whether it is open at a moment (UTC)."""
-        minute = now.weekday() * MINUTES_A_DAY + now.hour * 60 + now.minute
-        return (minute - self.begin) % MINUTES_A_WEEK < (self.end - self.begin) % MINUTES_A_WEEK
+        """Return whether the window contains `now`, which must be in UTC."""
+        minute = now.weekday() * MINUTES_PER_DAY + now.hour * 60 + now.minute
+        return (minute - self.begin) % MINUTES_PER_WEEK < (self.end - self.begin) % MINUTES_PER_WEEK
 
 
-def window_of(cluster: Document) -> Window:
-    """The cluster's maintenance window (UTC)."""
-    moments = _WINDOW.findall(cluster["PreferredMaintenanceWindow"].lower())
+def parse_maintenance_window(cluster: Document) -> MaintenanceWindow:
+    boundaries = _WINDOW_BOUNDARY.findall(cluster["PreferredMaintenanceWindow"].lower())
     begin, end = (
-        _DAYS.index(day) * MINUTES_A_DAY + int(hour) * 60 + int(minute) for day, hour, minute in moments
+        _WEEKDAYS.index(day) * MINUTES_PER_DAY + int(hour) * 60 + int(minute)
+        for day, hour, minute in boundaries
     )
-    return Window(begin, end)
+    return MaintenanceWindow(begin, end)
 
 
-def major(version: str) -> int:
-    """As 17 for 17.10."""
+def major_version(version: str) -> int:
+    """Return 17 for "17.10"."""
     return int(version.partition(".")[0])
 
 
-def newest(region: RegionView) -> int:
-    """The major version that the lesson leads to."""
-    return max(map(major, region.engine_versions("aurora-postgresql")))
+def latest_major_version(region: RegionView) -> int:
+    """Return the newest major version in the region, which the lesson upgrades to."""
+    return max(map(major_version, region.engine_versions("aurora-postgresql")))
 
 
-def waiting(cluster: Document) -> str:
-    """The engine version that waits for the cluster's maintenance window, or ''."""
+def pending_engine_version(cluster: Document) -> str:
+    """Return the engine version that is pending for the next maintenance window, or ''."""
     return str((cluster.get("PendingModifiedValues") or {}).get("EngineVersion") or "")
 
 
-def ask(region: RegionView, cluster: str, query: str, *values: object) -> list[Row]:
-    """Rows of the depot's tables, as a cluster's writer has them. Raises Mistake."""
-    found = cluster_of(region, cluster)
-    return rows_of(region, running_writer(region, found), DATABASE, query, *values)
+def query_writer(region: RegionView, cluster: str, query: str, *values: object) -> list[Row]:
+    """Run a query in the depot's database of a cluster. Raise Mistake if its writer isn't available."""
+    document = require_cluster(region, cluster)
+    return query_instance(region, require_available_writer(region, document), DATABASE, query, *values)
 
 
-def without_statistics(region: RegionView, cluster: str) -> dict[str, list[str]]:
-    """The tables that the optimizer knows nothing of, by database; only databases that have some. Raises Mistake."""
-    writer = running_writer(region, cluster_of(region, cluster))
-    found = {}
-    for (database,) in rows_of(region, writer, DATABASE, _DATABASES):
+def tables_without_statistics(region: RegionView, cluster: str) -> dict[str, list[str]]:
+    """Return the tables that lack optimizer statistics, for each database that has any.
+
+    Raise Mistake if the writer isn't available.
+    """
+    writer = require_available_writer(region, require_cluster(region, cluster))
+    tables_by_database = {}
+    for (database,) in query_instance(region, writer, DATABASE, _DATABASES_QUERY):
         try:
-            tables = [str(name) for (name,) in region.sql(writer, _BARE, database=str(database))]
+            tables = [
+                str(name) for (name,) in region.sql(writer, _UNANALYZED_TABLES_QUERY, database=str(database))
+            ]
         except SqlError:
-            continue  # one that the lesson knows nothing of, and that lets nobody in
+            continue  # a database that isn't part of the lesson and refuses connections
         if tables:
-            found[str(database)] = tables
-    return found
+            tables_by_database[str(database)] = tables
+    return tables_by_database
 
 
-def deployment_of(region: RegionView, cluster: str) -> Document:
-    """The blue/green deployment that a cluster belongs to. Raises Mistake `no-deployment`."""
-    mark = f":cluster:{cluster}"
-    for found in region.blue_green_deployments():
-        if any(str(found.get(side, "")).endswith(mark) for side in ("Source", "Target")):
-            return found
+def require_deployment(region: RegionView, cluster: str) -> Document:
+    """Return the blue/green deployment that a cluster belongs to. Raise Mistake `no-deployment`."""
+    arn_suffix = f":cluster:{cluster}"
+    for deployment in region.blue_green_deployments():
+        if any(str(deployment.get(side, "")).endswith(arn_suffix) for side in ("Source", "Target")):
+            return deployment
     raise Mistake(
         "no-deployment",
         f"`{cluster}` doesn't belong to any blue/green deployment.",
@@ -97,20 +111,20 @@ def deployment_of(region: RegionView, cluster: str) -> Document:
     )
 
 
-def switched_over(region: RegionView) -> bool:
-    """Whether a green cluster has taken the depot's place: the old one has another name since, or had it."""
-    old = f"{CLUSTER}-old1"
-    return region.cluster(old) is not None or bool(region.events(old))
+def has_switched_over(region: RegionView) -> bool:
+    """Return whether a switchover has happened: it renames the blue cluster, which may have been deleted since."""
+    old_name = f"{CLUSTER}-old1"
+    return region.cluster(old_name) is not None or bool(region.events(old_name))
 
 
-def green_of(deployment: Document) -> str:
-    """The name of the green cluster, or ''."""
+def green_cluster_name(deployment: Document) -> str:
+    """Return the name of the deployment's green cluster, or ''."""
     return str(deployment.get("Target", "")).rpartition(":")[2]
 
 
-def pause(region: RegionView, cluster: str, belt: str) -> float | None:
-    """The longest pause on a belt, in seconds, if it was scanned with two versions; else None."""
-    versions, longest = ask(
+def upgrade_downtime_seconds(region: RegionView, cluster: str, belt: str) -> float | None:
+    """Return the longest gap between two scans of a belt, or None if its scans don't span an upgrade."""
+    versions, longest = query_writer(
         region,
         cluster,
         "select count(distinct version), max(gap)::float8 from (select version, extract(epoch from at - lag(at) over "
@@ -120,19 +134,10 @@ def pause(region: RegionView, cluster: str, belt: str) -> float | None:
     return round(float(longest), 1) if versions > 1 and longest is not None else None
 
 
-# What wrong answers are made of.
-
-
-def analyze(host: str, databases: str, statement: str = "analyze") -> str:
+def build_analyze_cell(host: str, databases: str, statement: str = "analyze") -> str:
+    """Return notebook code that runs a statement in each database. `host` and `databases` are Python expressions."""
     return f"""
 for database in {databases}:
     with psycopg.connect(host={host}, dbname=database, autocommit=True) as session:
         session.execute("{statement}")
 """
-
-
-ON_REHEARSAL, ON_GREEN, BOTH = (
-    'rehearsal.about()["Endpoint"]',
-    'green.about()["Endpoint"]',
-    '("depot", "customs")',
-)

@@ -2,16 +2,22 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.pizzeria_schema import INDEX_STATUS_SQL, LOOKUP_COLUMNS
 
-from .looks import ask, named, nobody_harmed, same_server, the_incident
+from .looks import (
+    query_writer,
+    require_incident,
+    require_instances_unchanged,
+    require_no_program_errors,
+    verify_cause,
+)
 
-_WHO = 'cause_1 = "CPU", "vouchers"\n'
-_SLOW = "pizza.incident(1, seed=16)\n"
+_NAME_CAUSE = 'cause_1 = "CPU", "vouchers"\n'
+_RESTART_INCIDENT = "pizza.incident(1, seed=16)\n"
 
 
-def _size(name: str) -> str:
+def _resize_cell(instance_class: str) -> str:
     return f"""
 rds.modify_db_instance(
-    DBInstanceIdentifier="pizza-1", DBInstanceClass="{name}", ApplyImmediately=True)
+    DBInstanceIdentifier="pizza-1", DBInstanceClass="{instance_class}", ApplyImmediately=True)
 pizza.settle()
 """
 
@@ -28,23 +34,23 @@ pizza.settle()
     ],
     wrong={
         "bigger": Wrong(
-            _WHO + _size("db.r6g.4xlarge"),
+            _NAME_CAUSE + _resize_cell("db.r6g.4xlarge"),
             "The caller wanted a bigger instance. But on any class, a lookup without an index reads the whole "
             "table. Change the class back, run the cell with `pizza.incident` again, and build an index.",
-            _size("db.t4g.medium") + _SLOW,
+            _resize_cell("db.t4g.medium") + _RESTART_INCIDENT,
         ),
         "locked-out": Wrong(
-            _WHO + 'pizza.ask("create index on orders (voucher)")\n',
+            _NAME_CAUSE + 'pizza.ask("create index on orders (voucher)")\n',
             "Here that took a moment. On a table that's a thousand times as large, the pizzeria would have closed for "
             "the evening. `drop index` removes it; then build it again, with the word `concurrently` after `create "
             "index`.",
-            _SLOW,
+            _RESTART_INCIDENT,
         ),
         "still-reads-all": Wrong(
-            _WHO + 'pizza.ask("create index concurrently on orders (price)")\n',
+            _NAME_CAUSE + 'pizza.ask("create index concurrently on orders (price)")\n',
             "The statement with the most load says which column it looks for, after `where`. The index has to "
             "begin with that column. If you've tried to build it, did your cell end with an error?",
-            _SLOW,
+            _RESTART_INCIDENT,
         ),
     },
     variables=("cause_1",),
@@ -61,20 +67,22 @@ pizza.settle()
         "most of the database's load be?",
     ),
 )
-def check_slow(region: RegionView, evidence: Evidence) -> Passed:
-    """The lookups use an index, and nobody had to stop writing for it."""
-    now = the_incident(region, 1)
-    wait = named(region, now, evidence, "cause_1")
-    same_server(region, now)
-    column = LOOKUP_COLUMNS[now.behind_it]
-    plan = " ".join(str(line) for (line,) in ask(region, f"explain select * from orders where {column} = 7"))
-    found = ask(region, INDEX_STATUS_SQL, column)
+def check_missing_index_fixed(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the lookups use an index, and that it was built without blocking writes."""
+    incident = require_incident(region, 1)
+    wait_event = verify_cause(region, incident, evidence, "cause_1")
+    require_instances_unchanged(region, incident)
+    column = LOOKUP_COLUMNS[incident.culprit]
+    plan = " ".join(
+        str(line) for (line,) in query_writer(region, f"explain select * from orders where {column} = 7")
+    )
+    indexes = query_writer(region, INDEX_STATUS_SQL, column)
     if "Seq Scan" in plan:
-        seen = f"Each lookup of {now.behind_it} still reads the whole table."
+        seen = f"Each lookup of {incident.culprit} still reads the whole table."
         expected = f"An index on `orders` that finds a {column}."
-        if not found:
+        if not indexes:
             raise Mistake("still-reads-all", seen, expected)
-        name, valid, _ = found[0]
+        name, valid, _ = indexes[0]
         raise Mistake(
             "useless-index",
             f"{seen} There's an index, {name}, but it {'is not used' if valid else 'is not valid'}.",
@@ -84,13 +92,13 @@ def check_slow(region: RegionView, evidence: Evidence) -> Passed:
             else "If building an index fails or is interrupted, the unfinished index stays there, and is of no use. "
             "Drop it, and build it again.",
         )
-    if locked := [name for name, _, concurrently in found if not concurrently]:
+    if blocking_builds := [name for name, _, concurrently in indexes if not concurrently]:
         raise Mistake(
             "locked-out",
-            f"While {locked[0]} was built, no till could store an order.",
+            f"While {blocking_builds[0]} was built, no till could store an order.",
             "An index that's built while the tills are selling.",
         )
-    nobody_harmed(region)
+    require_no_program_errors(region)
     return Passed(
-        f"{wait}, because of {now.behind_it}. Its lookups use an index now, and the tills never had to stop."
+        f"{wait_event}, because of {incident.culprit}. Its lookups use an index now, and the tills never had to stop."
     )

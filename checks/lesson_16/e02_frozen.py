@@ -1,9 +1,17 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import FROZEN, named, nobody_harmed, pid_of_the_cause, same_server, sessions, the_incident
+from .looks import (
+    START_INCIDENT_2,
+    count_sessions,
+    culprit_pid_finder,
+    require_incident,
+    require_instances_unchanged,
+    require_no_program_errors,
+    verify_cause,
+)
 
-_STOCKTAKE = 'cause_2 = "transactionid", "stocktake"\n'
+_NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
 
 
 @exercise(
@@ -19,35 +27,35 @@ _STOCKTAKE = 'cause_2 = "transactionid", "stocktake"\n'
     ],
     wrong={
         "still-there": Wrong(
-            _STOCKTAKE + 'pizza.ask("""select pg_cancel_backend(pid) from pg_stat_activity\n'
+            _NAME_CAUSE + 'pizza.ask("""select pg_cancel_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'stocktake\'""")\n',
             "Did you cancel it? That stops a statement, and this session isn't running one: close its connection "
             "with `pg_terminate_backend`. If you did that, was it the right pid? Each time the incident begins, the "
             "pids change: `pizza.table(WHO)` shows them.",
         ),
         "harmed": Wrong(
-            _STOCKTAKE + 'pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
+            _NAME_CAUSE + 'pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where state = \'idle in transaction\'""")\n',
             "The tills are selling again, but you've also thrown out somebody who was in nobody's way. Run the cell "
             "with `pizza.incident` again, and end only the session that the tills are `blocked_by`.",
-            FROZEN,
+            START_INCIDENT_2,
         ),
         "restarted": Wrong(
-            _STOCKTAKE + 'rds.reboot_db_instance(DBInstanceIdentifier="pizza-1")\npizza.settle()\n',
+            _NAME_CAUSE + 'rds.reboot_db_instance(DBInstanceIdentifier="pizza-1")\npizza.settle()\n',
             "A restart cuts off all the programs to get rid of one. Run the cell with `pizza.incident` again, and end "
             "that one session.",
-            FROZEN,
+            START_INCIDENT_2,
         ),
         "other-program": Wrong(
             'cause_2 = "transactionid", "till"\npizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'till\'""")\n',
             "Follow `blocked_by`, from a till to the session that nobody blocks: the numbers are pids. (If you've "
             "ended any other sessions, run the cell with `pizza.incident` again.)",
-            FROZEN,
+            START_INCIDENT_2,
         ),
     },
     variables=("cause_2",),
-    copied=pid_of_the_cause(2),
+    copied=culprit_pid_finder(2),
     prediction=Prediction(
         "abc",
         "b",
@@ -61,16 +69,18 @@ _STOCKTAKE = 'cause_2 = "transactionid", "stocktake"\n'
         "same rows. Where will you see the program's session in the plot?",
     ),
 )
-def check_frozen(region: RegionView, evidence: Evidence) -> Passed:
-    """The one session that held the rows is gone, and no other."""
-    now = the_incident(region, 2)
-    wait = named(region, now, evidence, "cause_2")
-    same_server(region, now)
-    if sessions(region, now.behind_it):
+def check_blocking_session_ended(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the session that held the row locks was terminated, and no other."""
+    incident = require_incident(region, 2)
+    wait_event = verify_cause(region, incident, evidence, "cause_2")
+    require_instances_unchanged(region, incident)
+    if count_sessions(region, incident.culprit):
         raise Mistake(
             "still-there",
-            f"The transaction of {now.behind_it} is still open, and the tills wait for it.",
+            f"The transaction of {incident.culprit} is still open, and the tills wait for it.",
             "Its session is ended.",
         )
-    nobody_harmed(region)
-    return Passed(f"{wait}, because of {now.behind_it}. You ended one session, and nobody else lost theirs.")
+    require_no_program_errors(region)
+    return Passed(
+        f"{wait_event}, because of {incident.culprit}. You ended one session, and nobody else lost theirs."
+    )

@@ -6,22 +6,34 @@ from aurora_lab.course.scenarios.pizzeria_schema import TILLS
 from aurora_lab.course.scenarios.pizzeria_workloads import PAID_LATE_MESSAGE
 
 from .looks import (
-    LOOK_SECONDS,
-    LOOKS,
-    TRANSACTION,
-    ask,
-    complaints,
-    named,
-    nobody_harmed,
-    same_server,
-    the_incident,
+    POLL_SECONDS,
+    SAMPLE_COUNT,
+    WITH_TRANSACTION,
+    errors_by_program,
+    query_writer,
+    require_incident,
+    require_instances_unchanged,
+    require_no_program_errors,
+    verify_cause,
 )
 
-CALM_TILLS = TILLS / 3
-"""So many may still wait for a lock, on average: by chance, two want the same row."""
+MAX_WAITING_TILLS = TILLS / 3
+"""The average number of tills that may wait for a lock, since two can want the same row by chance."""
+
+_INSERT_ORDER = '    session.execute("insert into orders (price) values (%s)", [price])'
+_UPDATE_TAKINGS = '    session.execute("update takings set total = total + %s", [price])'
+_RESTART_INCIDENT = """
+def sell(session, price, pay):
+    with session.transaction():
+        session.execute("update takings set total = total + %s", [price])
+        pay()
+        session.execute("insert into orders (price) values (%s)", [price])
+
+pizza.incident(3, seed=16, till=sell)
+"""
 
 
-def _sell(*lines: str) -> str:
+def _cell_defining_sell(*lines: str) -> str:
     body = "\n".join(f"    {line}" for line in lines)
     return f"""
 cause_3 = "transactionid", "till"
@@ -32,19 +44,6 @@ def sell(session, price, pay):
 
 
 pizza.deploy(till=sell)
-"""
-
-
-_ORDER = '    session.execute("insert into orders (price) values (%s)", [price])'
-_ADD = '    session.execute("update takings set total = total + %s", [price])'
-_LINE = """
-def sell(session, price, pay):
-    with session.transaction():
-        session.execute("update takings set total = total + %s", [price])
-        pay()
-        session.execute("insert into orders (price) values (%s)", [price])
-
-pizza.incident(3, seed=16, till=sell)
 """
 
 
@@ -63,22 +62,22 @@ pizza.incident(3, seed=16, till=sell)
     ],
     wrong={
         "still-in-line": Wrong(
-            _sell(TRANSACTION, _ORDER, _ADD, "    pay()"),
+            _cell_defining_sell(WITH_TRANSACTION, _INSERT_ORDER, _UPDATE_TAKINGS, "    pay()"),
             "The row with the takings is locked from the `update` until the transaction ends. Is `pay()` still in "
             "between? Then move it out. If you have, did `pizza.deploy` say that the new version is in use?",
         ),
         "books": Wrong(
-            _sell("pay()", TRANSACTION, _ORDER),
+            _cell_defining_sell("pay()", WITH_TRANSACTION, _INSERT_ORDER),
             "Each sale has to store both, the order and the takings, in one transaction. If yours does by now, an "
             "earlier version may have left the difference: run the cell with `pizza.incident` again, and then your "
             "answer.",
-            _LINE,
+            _RESTART_INCIDENT,
         ),
         "paid-late": Wrong(
-            _sell(TRANSACTION, _ORDER, _ADD, "pay()"),
+            _cell_defining_sell(WITH_TRANSACTION, _INSERT_ORDER, _UPDATE_TAKINGS, "pay()"),
             "Does `sell` call `pay()` first? If yours does by now, it was an earlier version: errors stay on record. "
             "Once `sell` is right, run the cell with `pizza.incident` again, and then your answer.",
-            _LINE,
+            _RESTART_INCIDENT,
         ),
         "other-wait": Wrong(
             'cause_3 = "tuple", "till"\n',
@@ -106,34 +105,34 @@ pizza.incident(3, seed=16, till=sell)
         "with six?",
     ),
 )
-def check_line(region: RegionView, evidence: Evidence) -> Passed:
-    """The tills hardly wait for each other anymore, and the takings are still right."""
-    now = the_incident(region, 3)
-    wait = named(region, now, evidence, "cause_3")
-    same_server(region, now)
-    waiting = tills_that_wait(region)
-    if waiting > CALM_TILLS:
+def check_lock_contention_fixed(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the tills rarely wait for each other, and that the takings still match the orders."""
+    incident = require_incident(region, 3)
+    wait_event = verify_cause(region, incident, evidence, "cause_3")
+    require_instances_unchanged(region, incident)
+    waiting = _average_waiting_tills(region)
+    if waiting > MAX_WAITING_TILLS:
         raise Mistake(
             "still-in-line",
             f"On average, {waiting:.1f} of the {TILLS} tills are waiting for another one.",
-            f"Fewer than {CALM_TILLS:g}.",
+            f"Fewer than {MAX_WAITING_TILLS:g}.",
         )
-    if complaints(region).get("till", "").endswith(PAID_LATE_MESSAGE):
+    if errors_by_program(region).get("till", "").endswith(PAID_LATE_MESSAGE):
         raise Mistake(
             "paid-late",
             f"During this incident, a till has reported: {PAID_LATE_MESSAGE}",
             "Every customer pays before their order is stored.",
         )
-    nobody_harmed(region)
+    require_no_program_errors(region)
     return Passed(
-        f"{wait}, because of the tills themselves. On average, {waiting:.1f} of {TILLS} wait now, and the books are "
-        "right."
+        f"{wait_event}, because of the tills themselves. On average, {waiting:.1f} of {TILLS} wait now, and the "
+        "books are right."
     )
 
 
-def books_agree(region: RegionView) -> None:
-    """Raises Mistake unless the takings are what the orders add up to."""
-    ((total, sold),) = ask(
+def _require_takings_match_orders(region: RegionView) -> None:
+    """Raise Mistake `books` unless the takings equal the sum of the orders."""
+    ((total, sold),) = query_writer(
         region, "select (select sum(total) from takings)::float8, (select sum(price) from orders)::float8"
     )
     if total != sold:
@@ -144,14 +143,18 @@ def books_agree(region: RegionView) -> None:
         )
 
 
-def tills_that_wait(region: RegionView) -> float:
-    """How many tills wait for a lock, on average over a second or two. Raises Mistake if the books differ meanwhile."""
+def _average_waiting_tills(region: RegionView) -> float:
+    """Return the average number of tills that wait for a lock, sampled for a second or two.
+
+    Raise Mistake `books` if the takings and the orders differ in any sample.
+    """
     query = (
         "select count(*) from pg_stat_activity where application_name = 'till' and wait_event_type = 'Lock'"
     )
-    seen = []
-    for _ in range(LOOKS):
-        books_agree(region)  # with two transactions for a sale, they differ only now and then
-        seen.append(int(ask(region, query)[0][0]))
-        time.sleep(LOOK_SECONDS)
-    return sum(seen) / len(seen)
+    samples = []
+    # Compare the sums in every sample: if a sale uses two transactions, they differ only briefly.
+    for _ in range(SAMPLE_COUNT):
+        _require_takings_match_orders(region)
+        samples.append(int(query_writer(region, query)[0][0]))
+        time.sleep(POLL_SECONDS)
+    return sum(samples) / len(samples)

@@ -2,15 +2,34 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
-from .looks import AGAIN, LOOK_SECONDS, TRANSACTION, ask, named, nobody_harmed, same_server, the_incident
+from .looks import (
+    POLL_SECONDS,
+    RETRY_ADVICE,
+    WITH_TRANSACTION,
+    query_writer,
+    require_incident,
+    require_instances_unchanged,
+    require_no_program_errors,
+    verify_cause,
+)
 
-NEWEST, EACH_COMMIT = 200, 20
-"""Positions of a district that are looked at, and how many of them a commit has at least."""
-STORE_SECONDS = 5.0
-"""Until the next position is there. The scooters send some several times a second."""
+SAMPLE_POSITIONS, MIN_POSITIONS_PER_COMMIT = 200, 20
+"""The check inspects the newest positions of one district."""
+INSERT_TIMEOUT_SECONDS = 5.0
+"""The time to wait for a new position. The scooters send several a second."""
+
+_FOR_EACH_POSITION = "for position in positions:"
+_INSERT = '    session.execute("insert into positions values (%s, %s, %s)", position)'
+_RESTART_INCIDENT = f"""
+def save(session, positions):
+    {_FOR_EACH_POSITION}
+    {_INSERT}
+
+pizza.incident(4, seed=16, scooters=save)
+"""
 
 
-def _save(*lines: str) -> str:
+def _cell_defining_save(*lines: str) -> str:
     body = "\n".join(f"    {line}" for line in lines)
     return f"""
 cause_4 = "XactSync", "scooters"
@@ -21,17 +40,6 @@ def save(session, positions):
 
 
 pizza.deploy(scooters=save)
-"""
-
-
-_EACH = "for position in positions:"
-_INSERT = '    session.execute("insert into positions values (%s, %s, %s)", position)'
-_BEHIND = f"""
-def save(session, positions):
-    {_EACH}
-    {_INSERT}
-
-pizza.incident(4, seed=16, scooters=save)
 """
 
 
@@ -49,25 +57,29 @@ pizza.incident(4, seed=16, scooters=save)
     ],
     wrong={
         "still-single": Wrong(
-            _save('session.execute("set synchronous_commit = off")', _EACH, _INSERT),
+            _cell_defining_save(
+                'session.execute("set synchronous_commit = off")', _FOR_EACH_POSITION, _INSERT
+            ),
             "Each commit is one more trip to the storage. Put the whole loop into one transaction. If you have, did "
             "`pizza.deploy` say that the new version is in use?",
         ),
         "lost": Wrong(
-            _save(
-                TRANSACTION, '    session.execute("insert into positions values (%s, %s, %s)", positions[-1])'
+            _cell_defining_save(
+                WITH_TRANSACTION,
+                '    session.execute("insert into positions values (%s, %s, %s)", positions[-1])',
             ),
             "`save` gets a hundred positions at a time. Store all of them.",
         ),
         "no-commit": Wrong(
-            _save('session.execute("begin")', _EACH, _INSERT),
+            _cell_defining_save('session.execute("begin")', _FOR_EACH_POSITION, _INSERT),
             "Does `save` begin a transaction, and never commit it? If yours commits by now, an earlier version may "
             "have left one open: `pizza.deploy` keeps the connections. Once `save` is right, run the cell with "
             "`pizza.incident` again, and then your answer.",
-            _BEHIND,
+            _RESTART_INCIDENT,
         ),
         "unlogged": Wrong(
-            'pizza.ask("alter table positions set unlogged")\n' + _save(_EACH, _INSERT),
+            'pizza.ask("alter table positions set unlogged")\n'
+            + _cell_defining_save(_FOR_EACH_POSITION, _INSERT),
             "Now nobody waits for the storage, because nothing gets there: after a crash or a failover, the table is "
             "empty. Undo it with `alter table positions set logged`, and put the loop into one transaction.",
             'pizza.ask("alter table positions set logged")\n',
@@ -85,72 +97,75 @@ pizza.incident(4, seed=16, scooters=save)
         "autocommit mode. What does it spend most of its time on?",
     ),
 )
-def check_behind(region: RegionView, evidence: Evidence) -> Passed:
-    """A commit has many positions, and none is missing."""
-    now = the_incident(region, 4)
-    wait = named(region, now, evidence, "cause_4")
-    same_server(region, now)
-    ((kept,),) = ask(region, "select relpersistence::text from pg_class where oid = 'positions'::regclass")
-    if kept != "p":
+def check_commits_batched(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that each commit stores many positions, and that none is lost or duplicated."""
+    incident = require_incident(region, 4)
+    wait_event = verify_cause(region, incident, evidence, "cause_4")
+    require_instances_unchanged(region, incident)
+    ((persistence,),) = query_writer(
+        region, "select relpersistence::text from pg_class where oid = 'positions'::regclass"
+    )
+    if persistence != "p":
         raise Mistake(
             "unlogged", "The table `positions` is unlogged.", "A table that survives the writer's death."
         )
-    still_storing(region)
-    ((count, different, commits, numbers),) = ask(
+    _require_new_positions(region)
+    ((count, distinct, commits, expected_count),) = query_writer(
         region,
         "select count(*), count(distinct number), count(distinct commit),"
         " coalesce(max(number) - min(number) + 1, 0) from ("
         "select number, xmin::text as commit from positions where district = 0 order by number desc limit %s) newest",
-        NEWEST,
+        SAMPLE_POSITIONS,
     )
-    if different != numbers:
+    if distinct != expected_count:
         raise Mistake(
             "lost",
-            f"Of the newest {numbers} positions, {numbers - different} are missing.",
+            f"Of the newest {expected_count} positions, {expected_count - distinct} are missing.",
             "Every position is stored once.",
         )
-    if count != different:
+    if count != distinct:
         raise Mistake(
             "twice",
-            f"The newest {count} rows hold only {different} different positions.",
+            f"The newest {count} rows hold only {distinct} different positions.",
             "Every position is stored once.",
             "Does `save` have more than one `insert`, or one loop inside another?",
         )
-    if count < EACH_COMMIT * commits:
+    if count < MIN_POSITIONS_PER_COMMIT * commits:
         raise Mistake(
             "still-single",
             f"The newest {count} positions took {commits} commits.",
             "One commit for each call of `save`.",
         )
-    nobody_harmed(region)
+    require_no_program_errors(region)
     return Passed(
-        f"{wait}, because of the scooters. {count} positions take {commits} commits now, not {count}."
+        f"{wait_event}, because of the scooters. {count} positions take {commits} commits now, not {count}."
     )
 
 
-def still_storing(region: RegionView) -> None:
-    """Raises Mistake unless new positions arrive: the ones that are there may be an earlier version's."""
-    newest = "select max(number) from positions where district = 0"
-    before = ask(region, newest)
-    if wait_until(lambda: ask(region, newest) != before, STORE_SECONDS, LOOK_SECONDS):
+def _require_new_positions(region: RegionView) -> None:
+    """Raise Mistake unless new positions arrive. The stored ones may come from an earlier version of `save`."""
+    query = "select max(number) from positions where district = 0"
+    before = query_writer(region, query)
+    if wait_until(lambda: query_writer(region, query) != before, INSERT_TIMEOUT_SECONDS, POLL_SECONDS):
         return
     seen, expected = (
         "No new position has arrived for several seconds.",
         "Each call of `save` commits its positions.",
     )
-    if ask(
+    if query_writer(
         region,
         "select 1 from pg_stat_activity where application_name = 'scooters'"
         " and xact_start < clock_timestamp() - %s * interval '1 second'",
-        STORE_SECONDS,
+        INSERT_TIMEOUT_SECONDS,
     ):
         raise Mistake(
             "no-commit", f"{seen} All that time, the scooters have had a transaction open.", expected
         )
-    nobody_harmed(region)
+    require_no_program_errors(region)
     raise Mistake(
         "nothing-stored",
         seen,
         expected,
-        "Does `save` run its `insert`, with the positions as it gets them? Does it roll back? " + AGAIN,
+        "Does `save` run its `insert`, with the positions as it gets them? Does it roll back? "
+        + RETRY_ADVICE,
     )

@@ -2,25 +2,25 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from .looks import (
-    ask,
-    complaints,
-    named,
-    nobody_harmed,
-    pid_of_the_cause,
-    same_server,
-    sessions,
-    the_incident,
+    count_sessions,
+    culprit_pid_finder,
+    errors_by_program,
+    query_writer,
+    require_incident,
+    require_instances_unchanged,
+    require_no_program_errors,
+    verify_cause,
 )
 
-REPORT = "accountant"
-QUEUE_SECONDS = 2.5
-"""The longest that anybody may queue behind the column that's added."""
+REPORT_PROGRAM = "accountant"
+MAX_QUEUE_SECONDS = 2.5
+"""The longest that a session may wait behind the `alter table`."""
 
-_MIGRATION = 'cause_5 = "relation", "migration"\n'
-_CANCEL = """pizza.ask(\"\"\"select pg_cancel_backend(pid) from pg_stat_activity
+_NAME_CAUSE = 'cause_5 = "relation", "migration"\n'
+_CANCEL_MIGRATION = """pizza.ask(\"\"\"select pg_cancel_backend(pid) from pg_stat_activity
   where application_name = 'migration'\"\"\")
 """
-_QUEUE = "pizza.incident(5, seed=16)\n"
+_RESTART_INCIDENT = "pizza.incident(5, seed=16)\n"
 
 
 @exercise(
@@ -48,27 +48,27 @@ _QUEUE = "pizza.incident(5, seed=16)\n"
             "`blocked_by`? (If you've ended any other sessions, run the cell with `pizza.incident` again.)",
         ),
         "report-lost": Wrong(
-            _MIGRATION + _CANCEL.replace("cancel", "terminate").replace("migration", "accountant"),
+            _NAME_CAUSE + _CANCEL_MIGRATION.replace("cancel", "terminate").replace("migration", "accountant"),
             "The report has to start over, after hours. Run the cell with `pizza.incident` again, and end only the "
             "one that can try again at no cost.",
-            _QUEUE,
+            _RESTART_INCIDENT,
         ),
         "no-column": Wrong(
-            _MIGRATION + _CANCEL,
+            _NAME_CAUSE + _CANCEL_MIGRATION,
             "People can order again. Now for the column: run `alter table` in a session with a short `lock_timeout`, "
             "again and again, until it gets through.",
-            _QUEUE,
+            _RESTART_INCIDENT,
         ),
         "queued-again": Wrong(
-            _MIGRATION + _CANCEL + 'pizza.ask("alter table orders add column gift boolean")\n',
+            _NAME_CAUSE + _CANCEL_MIGRATION + 'pizza.ask("alter table orders add column gift boolean")\n',
             "While `alter table` waits, it blocks everybody, as the migration did. Did it have a short "
             "`lock_timeout`, set in the same session? (Each `pizza.ask` is a new one.) Run the cell with "
             "`pizza.incident` again, and then your answer.",
-            _QUEUE,
+            _RESTART_INCIDENT,
         ),
     },
     variables=("cause_5",),
-    copied=pid_of_the_cause(5),
+    copied=culprit_pid_finder(5),
     prediction=Prediction(
         "abc",
         "c",
@@ -78,35 +78,35 @@ _QUEUE = "pizza.incident(5, seed=16)\n"
         ask="What would your migration tool have done here?",
     ),
 )
-def check_queue(region: RegionView, evidence: Evidence) -> Passed:
-    """The column is there, the report goes on, and nobody had to queue again."""
-    now = the_incident(region, 5)
-    wait = named(region, now, evidence, "cause_5")
-    same_server(region, now)
-    if sessions(region, now.behind_it):
+def check_lock_queue_cleared(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that the column was added without ending the report or blocking other sessions again."""
+    incident = require_incident(region, 5)
+    wait_event = verify_cause(region, incident, evidence, "cause_5")
+    require_instances_unchanged(region, incident)
+    if count_sessions(region, incident.culprit):
         raise Mistake(
             "still-queuing",
             "The migration is still waiting, and so is everybody behind it.",
             "Its statement is canceled.",
             "`select pg_cancel_backend(PID)` ends a session's statement. `pizza.table(WHO)` shows the pid.",
         )
-    if not sessions(region, REPORT) or REPORT in complaints(region):
+    if not count_sessions(region, REPORT_PROGRAM) or REPORT_PROGRAM in errors_by_program(region):
         raise Mistake("report-lost", "The accountant's report was ended.", "The report goes on.")
-    nobody_harmed(region)
-    there = ask(
+    require_no_program_errors(region)
+    has_column = query_writer(
         region,
         "select 1 from pg_attribute where attrelid = 'orders'::regclass and attname = 'gift' and not attisdropped",
     )
-    if not there:
+    if not has_column:
         raise Mistake("no-column", "`orders` has no column `gift`.", "The column that the migration was for.")
-    ((longest,),) = ask(region, "select coalesce(max(seconds), 0)::float8 from queues")
-    if longest > QUEUE_SECONDS:
+    ((longest,),) = query_writer(region, "select coalesce(max(seconds), 0)::float8 from queues")
+    if longest > MAX_QUEUE_SECONDS:
         raise Mistake(
             "queued-again",
             f"`orders` got its column, and once more, everybody queued behind it: for {longest:.0f} s.",
             "Nobody waits for longer than a moment.",
         )
     return Passed(
-        f"{wait}, because of the {now.behind_it}. The column is there, the report is still running, and nobody had "
-        "to queue for it."
+        f"{wait_event}, because of the {incident.culprit}. The column is there, the report is still running, "
+        "and nobody had to queue for it."
     )

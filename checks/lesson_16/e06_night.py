@@ -1,17 +1,23 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import FROZEN, ask, nobody_harmed, same_server, the_incident
+from .looks import (
+    START_INCIDENT_2,
+    query_writer,
+    require_incident,
+    require_instances_unchanged,
+    require_no_program_errors,
+)
 
 
-def _night(target: str, value: str = "2s") -> str:
+def _timeout_cell(target: str, value: str = "2s") -> str:
     return (
         f"pizza.ask(\"alter {target} set idle_in_transaction_session_timeout = '{value}'\")\n"
         "pizza.night(seed=16)\n"
     )
 
 
-def _day(target: str) -> str:
+def _timeout_reset_cell(target: str) -> str:
     return f'pizza.ask("alter {target} reset idle_in_transaction_session_timeout")\n'
 
 
@@ -25,47 +31,48 @@ def _day(target: str) -> str:
     ],
     wrong={
         "woken": Wrong(
-            _night("role till"),
+            _timeout_cell("role till"),
             "Is the setting there for the user of the program that forgets, before the night begins? Is it as short "
             "as 2 seconds? (The tills don't need one: they never forget.)",
-            _day("role till"),
+            _timeout_reset_cell("role till"),
         ),
         "harmed": Wrong(
-            _night("database pizza"),
+            _timeout_cell("database pizza"),
             "Does the setting apply to others, too? If you've set it for the database, take that back with `alter "
             "database pizza reset idle_in_transaction_session_timeout`; for another user, it's `alter role NAME "
             "reset all`. Then run your answer again.",
-            _day("database pizza"),
+            _timeout_reset_cell("database pizza"),
         ),
         "no-night": Wrong(
-            "pizza.ask(\"alter role stocktake set idle_in_transaction_session_timeout = '2s'\")\n" + FROZEN,
+            "pizza.ask(\"alter role stocktake set idle_in_transaction_session_timeout = '2s'\")\n"
+            + START_INCIDENT_2,
             "Run your whole answer cell, down to `pizza.night`, and no `pizza.incident` after it: that resets the "
             "users' settings.",
         ),
     },
 )
-def check_night(region: RegionView, _evidence: Evidence) -> Passed:
-    """The forgotten transaction was ended by PostgreSQL, and nobody else's."""
-    if not ask(region, "select 1 from incidents where ended_by is not null"):
+def check_idle_transaction_timeout(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that PostgreSQL's timeout ended the forgotten transaction, and no other."""
+    if not query_writer(region, "select 1 from incidents where ended_by is not null"):
         raise Mistake(
             "no-night",
             "The night hasn't begun.",
             "A night that you sleep through: `pizza.night(seed=16)`.",
         )
-    now = the_incident(region, 2)
-    same_server(region, now)
-    if now.ended_by and "transaction timeout" not in now.ended_by:
+    incident = require_incident(region, 2)
+    require_instances_unchanged(region, incident)
+    if incident.ended_by and "transaction timeout" not in incident.ended_by:
         raise Mistake(
             "by-hand",
-            f"The session of {now.behind_it} was ended, but not by a timeout: {now.ended_by}",
+            f"The session of {incident.culprit} was ended, but not by a timeout: {incident.ended_by}",
             "PostgreSQL ends it by itself, within a few seconds.",
             "Did you end it yourself? Tonight, you're asleep.",
         )
-    if not now.ended_by:
+    if not incident.ended_by:
         raise Mistake(
             "woken",
-            f"The transaction of {now.behind_it} was still open when the phone rang.",
+            f"The transaction of {incident.culprit} was still open when the phone rang.",
             "PostgreSQL ends it by itself, within a few seconds.",
         )
-    nobody_harmed(region)
-    return Passed(f"PostgreSQL ended the transaction of {now.behind_it} by itself, and no other.")
+    require_no_program_errors(region)
+    return Passed(f"PostgreSQL ended the transaction of {incident.culprit} by itself, and no other.")

@@ -3,7 +3,7 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-LETTERS, DECIDE = frozenset("abcde"), frozenset("be")
+LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
 
 
 @exercise(
@@ -43,23 +43,23 @@ LETTERS, DECIDE = frozenset("abcde"), frozenset("be")
         "A hundred customers do this. How many see their own bid?",
     ),
 )
-def check_reads(_region: RegionView, evidence: Evidence) -> Passed:
-    """The two reads that decide something."""
+def check_reads_from_writer(_region: RegionView, evidence: Evidence) -> Passed:
+    """Check that `from_writer` lists exactly the two reads that a decision depends on."""
     value = need(evidence, "from_writer")
-    words = " ".join(map(str, value)) if isinstance(value, list) else str(value)
-    found = {letter for letter in re.sub(r"\band\b", "", words.lower()) if letter.isalnum()}
-    if not found or not found <= LETTERS:
+    text = " ".join(map(str, value)) if isinstance(value, list) else str(value)
+    letters = {letter for letter in re.sub(r"\band\b", "", text.lower()) if letter.isalnum()}
+    if not letters or not letters <= LETTERS:
         raise Mistake(
             "no-letters",
-            f"`from_writer` is {words[:60]!r}.",
+            f"`from_writer` is {text[:60]!r}.",
             'Letters from the table, as in `"a c"`.',
             "Write the letters into one string.",
         )
-    seen = f"From the writer: {', '.join(sorted(found))}."
-    if not found & DECIDE:
+    seen = f"From the writer: {', '.join(sorted(letters))}."
+    if not letters & WRITER_READS:
         raise Mistake("other-way-round", seen, "The reads that decide something.")
-    if found - DECIDE:
+    if letters - WRITER_READS:
         raise Mistake("too-many", seen, "Only the reads that decide something.")
-    if found != DECIDE:
+    if letters != WRITER_READS:
         raise Mistake("too-old", seen, "All reads that decide something.")
     return Passed(f"{seen} The others only show something, and a moment doesn't matter.")

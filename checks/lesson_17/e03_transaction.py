@@ -1,16 +1,16 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names, running_writer
-from .looks import ask, the_cluster
+from ..looks import format_names, require_available_writer
+from .looks import query_writer, require_auction_cluster
 
 LOTS = 10
 
 
-def _answer(for_bid: str, for_catalog: str) -> str:
+def _bidding_cell(bid_session: str, catalog_session: str) -> str:
     return f"""
 def bid(lot, bidder, price):
-    with {for_bid} as session:
+    with {bid_session} as session:
         highest = session.scalar(select(func.max(bids.c.price)).where(bids.c.lot == lot))
         if price <= (highest or 0):
             return False
@@ -20,7 +20,7 @@ def bid(lot, bidder, price):
 
 
 def catalog():
-    with {for_catalog} as session:
+    with {catalog_session} as session:
         return session.execute(NEXT).all()
 
 
@@ -39,17 +39,17 @@ hammer.rivals(bid, catalog)
     ],
     wrong={
         "taken": Wrong(
-            _answer("Routed()", "Session(ON_READERS)"),
+            _bidding_cell("Routed()", "Session(ON_READERS)"),
             "Does `bid` still compare with what a reader says? There, Ann's bid hasn't arrived yet. The `select` and "
             "the `insert` both belong on the writer.",
         ),
         "catalog-from-the-writer": Wrong(
-            _answer("Session(ON_WRITER)", "Session(ON_WRITER)"),
+            _bidding_cell("Session(ON_WRITER)", "Session(ON_WRITER)"),
             "The bids are right, but now the catalog comes from the writer, too. Nobody decides anything based on the "
             "catalog: leave it to the readers.",
         ),
         "refused": Wrong(
-            _answer("Session(ON_WRITER)", "Session(ON_READERS)").replace(
+            _bidding_cell("Session(ON_WRITER)", "Session(ON_READERS)").replace(
                 "price <= (highest or 0)", "highest != 0"
             ),
             "Ann's bids were the highest, so they should be stored. Does `bid` still compare as before, and still "
@@ -66,12 +66,12 @@ hammer.rivals(bid, catalog)
         "reader. Ann bids 100. Right after that, Bo bids 90. What happens to Bo's bid?",
     ),
 )
-def check_transaction(region: RegionView, _evidence: Evidence) -> Passed:
-    """On each of the newest ten lots, the higher bid was taken and the lower one wasn't."""
-    lots = [int(lot) for (lot,) in ask(region, "select lot from rounds ")]
-    found = ask(region, "select lot, bidder from bids where lot = any(%s)", lots)
-    ann, bo = ({lot for lot, bidder in found if bidder == who} for who in ("Ann", "Bo"))
-    seen = f"Of {len(lots)} bids each, {len(ann)} of Ann's and {len(bo)} of Bo's were taken."
+def check_bids_use_writer(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that each of the latest ten lots accepted only the higher bid, and that a reader served the catalog."""
+    lots = [int(lot) for (lot,) in query_writer(region, "select lot from rounds ")]
+    bids = query_writer(region, "select lot, bidder from bids where lot = any(%s)", lots)
+    ann_lots, bo_lots = ({lot for lot, bidder in bids if bidder == name} for name in ("Ann", "Bo"))
+    seen = f"Of {len(lots)} bids each, {len(ann_lots)} of Ann's and {len(bo_lots)} of Bo's were taken."
     if len(lots) < LOTS:
         raise Mistake(
             "no-bids",
@@ -80,23 +80,29 @@ def check_transaction(region: RegionView, _evidence: Evidence) -> Passed:
             "Run your answer cell. If it ends with an error, fix that first. Does the error say "
             "`read-only`? `bid` writes, which only the writer can.",
         )
-    if bo:
+    if bo_lots:
         raise Mistake("taken", seen, "None of Bo's: they were always lower.")
-    if len(ann) < len(lots):
+    if len(ann_lots) < len(lots):
         raise Mistake("refused", seen, "All of Ann's: they were always the highest.")
-    writer = running_writer(region, the_cluster(region))
-    answered = {str(by) for (by,) in ask(region, "select by from pages where evening = 'catalog'")}
-    if writer in answered:
+    writer = require_available_writer(region, require_auction_cluster(region))
+    catalog_instances = {
+        str(instance)
+        for (instance,) in query_writer(region, "select by from pages where evening = 'catalog'")
+    }
+    if writer in catalog_instances:
         raise Mistake(
             "catalog-from-the-writer",
-            f"{seen} The catalog came from {names(answered)}.",
+            f"{seen} The catalog came from {format_names(catalog_instances)}.",
             "It comes from a reader.",
         )
-    if not answered & region.instances(the_cluster(region)["DBClusterIdentifier"]).keys():
+    if (
+        not catalog_instances
+        & region.instances(require_auction_cluster(region)["DBClusterIdentifier"]).keys()
+    ):
         raise Mistake(
             "no-catalog",
             f"{seen} But `catalog` didn't say who answered.",
             "Rows that end with the instance's name, as before.",
             "Does `catalog` still return the rows of `NEXT`, as they are?",
         )
-    return Passed(f"{seen} The catalog came from {names(answered)}.")
+    return Passed(f"{seen} The catalog came from {format_names(catalog_instances)}.")

@@ -1,17 +1,17 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import LAST, ask, the_cluster
+from .looks import REPORT_READER, query_writer, require_auction_cluster
 
-PROGRAMS = """select application_name, backend_xmin is not null from pg_stat_activity
+PROGRAM_XMIN_QUERY = """select application_name, backend_xmin is not null from pg_stat_activity
   where application_name in ('guide', 'screen')"""
-SCREEN = "select pid from pg_stat_activity where application_name = 'screen'"
-FEW_ROWS = 2500
-"""Dead rows that may be left: those of one change of prices are twice as many."""
-AGAIN = "hammer.screens()\nhammer.vacuum()"
+SCREEN_PID_QUERY = "select pid from pg_stat_activity where application_name = 'screen'"
+MAX_DEAD_ROWS = 2500
+"""One change of prices leaves twice as many dead rows."""
+_RESTART_SCREENS = "hammer.screens()\nhammer.vacuum()"
 
 
-def _ended(where: str) -> str:
+def _terminate_cell(where: str) -> str:
     return f"""
 session = psycopg.connect(
     host=hammer.instances()["hammer-3"]["Endpoint"]["Address"], autocommit=True
@@ -40,18 +40,18 @@ hammer.vacuum()
             "`feedback_xmin`? Its sessions show up only in its own `pg_stat_activity`.",
         ),
         "harmed": Wrong(
-            _ended("state = 'idle in transaction'"),
+            _terminate_cell("state = 'idle in transaction'"),
             "It was in nobody's way. Did you end both sessions, or was the kernel restarted? Run the cell with "
             "`hammer.screens()` again, and end only the session that has a `backend_xmin`.",
-            AGAIN,
+            _RESTART_SCREENS,
         ),
         "not-yet": Wrong(
-            _ended("application_name = 'screen'").replace("hammer.vacuum()\n", ""),
+            _terminate_cell("application_name = 'screen'").replace("hammer.vacuum()\n", ""),
             "That session is gone, so run `hammer.vacuum()`. If rows are still not removable, does another session "
             "have a `backend_xmin`, maybe one of your own?",
         ),
     },
-    copied=lambda region: int(region.sql(LAST, SCREEN)[0][0]),
+    copied=lambda region: int(region.sql(REPORT_READER, SCREEN_PID_QUERY)[0][0]),
     prediction=Prediction(
         "abc",
         "b",
@@ -62,21 +62,25 @@ hammer.vacuum()
         "transaction open. Who still needs those rows?",
     ),
 )
-def check_vacuum(region: RegionView, _evidence: Evidence) -> Passed:
-    """The program that wanted the old rows is gone, the other one isn't, and neither are there dead rows."""
-    the_cluster(region)
-    there = {str(name): bool(needs) for name, needs in region.sql(LAST, PROGRAMS)}
-    if any(there.values()):
+def check_vacuum_unblocked(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that only the session that held back vacuum was terminated, and that the dead rows are gone."""
+    require_auction_cluster(region)
+    holds_xmin = {
+        str(name): bool(has_xmin) for name, has_xmin in region.sql(REPORT_READER, PROGRAM_XMIN_QUERY)
+    }
+    if any(holds_xmin.values()):
         raise Mistake(
             "still-there",
             "A session on one of the readers still needs the old rows.",
             "That session is ended.",
         )
-    # A report's new column ends it, too.
-    if "guide" not in there and not ask(region, "select 1 from reports limit 1"):
-        raise Mistake("harmed", f"On `{LAST}`, the program `guide` isn't connected.", "It goes on reading.")
-    ((dead,),) = ask(region, "select n_dead_tup from pg_stat_user_tables where relname = 'lots'")
-    if int(dead) > FEW_ROWS:
+    # A later report adds a column, which also ends the guide's session.
+    if "guide" not in holds_xmin and not query_writer(region, "select 1 from reports limit 1"):
+        raise Mistake(
+            "harmed", f"On `{REPORT_READER}`, the program `guide` isn't connected.", "It goes on reading."
+        )
+    ((dead,),) = query_writer(region, "select n_dead_tup from pg_stat_user_tables where relname = 'lots'")
+    if int(dead) > MAX_DEAD_ROWS:
         raise Mistake("not-yet", f"The table has {dead} dead rows.", "Vacuum has removed them.")
-    left = ", and the program `guide` is still reading" if "guide" in there else ""
-    return Passed(f"Vacuum has removed the dead rows{left}.")
+    guide_note = ", and the program `guide` is still reading" if "guide" in holds_xmin else ""
+    return Passed(f"Vacuum has removed the dead rows{guide_note}.")

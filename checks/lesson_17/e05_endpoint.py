@@ -1,23 +1,22 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, LAST, nobody_waited, the_cluster, the_report
+from .looks import CLUSTER, REPORT_READER, latest_report, require_auction_cluster, require_no_blocked_visitors
+
+_DELETE_ENDPOINT = """
+rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier="visitors")
+while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClusterEndpoints"]) > 2:
+    time.sleep(0.1)
+"""
 
 
-def _endpoint(members: str) -> str:
+def _endpoint_cell(members: str) -> str:
     return f"""
 made = rds.create_db_cluster_endpoint(
     DBClusterIdentifier="hammer", DBClusterEndpointIdentifier="visitors", EndpointType="READER", {members}
 )
 VISITORS = made["Endpoint"]
 hammer.report(VISITORS)
-"""
-
-
-UNDO = """
-rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier="visitors")
-while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClusterEndpoints"]) > 2:
-    time.sleep(0.1)
 """
 
 
@@ -34,10 +33,10 @@ while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClu
     ],
     wrong={
         "waited": Wrong(
-            _endpoint('ExcludedMembers=["hammer-2"]'),
+            _endpoint_cell('ExcludedMembers=["hammer-2"]'),
             "That's the very instance that the report runs on. Make an endpoint that excludes `hammer-3`. Give it "
             "another name, or delete this one first with `rds.delete_db_cluster_endpoint(...)`.",
-            UNDO,
+            _DELETE_ENDPOINT,
         ),
         "reader-endpoint": Wrong(
             "VISITORS = READER\nhammer.report(VISITORS)\n",
@@ -60,13 +59,13 @@ while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClu
         "column to that table. What happens to visitors who now read the table on `hammer-3`?",
     ),
 )
-def check_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
-    """The newest report's visitors came by a custom endpoint that doesn't lead to the report's instance."""
-    cluster, report = the_cluster(region), the_report(region)
-    custom = {
+def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the latest report's visitors used a custom endpoint that excludes the report's instance."""
+    cluster, report = require_auction_cluster(region), latest_report(region)
+    custom_endpoints = {
         str(item["Endpoint"]): item for item in region.endpoints(CLUSTER) if item["EndpointType"] == "CUSTOM"
     }
-    if custom and report.host not in custom:
+    if custom_endpoints and report.host not in custom_endpoints:
         raise Mistake(
             "not-used",
             f"There is a custom endpoint, but the last visitors came through {report.host}.",
@@ -80,7 +79,7 @@ def check_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "reader-endpoint", "The visitors came through the reader endpoint.", "Through a custom endpoint."
         )
-    if report.host not in custom:
+    if report.host not in custom_endpoints:
         raise Mistake(
             "not-custom",
             f"The visitors came through {report.host}, and the cluster has no custom endpoint.",
@@ -88,13 +87,13 @@ def check_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
             "Is that the name of one instance? If it fails, nobody takes over. Make a custom endpoint, and put its "
             "host name into `VISITORS`.",
         )
-    nobody_waited(report)
-    for_readers = custom[report.host]["CustomEndpointType"] == "READER"
-    if report.by_writer and (not for_readers or report.by_writer == report.answered):
+    require_no_blocked_visitors(report)
+    is_reader_type = custom_endpoints[report.host]["CustomEndpointType"] == "READER"
+    if report.on_writer and (not is_reader_type or report.on_writer == report.answered):
         raise Mistake(
             "the-writer-too",
-            f"The writer answered {report.by_writer} of {report.visitors} visitors.",
+            f"The writer answered {report.on_writer} of {report.visitors} visitors.",
             "Only a reader does.",
             'Delete this endpoint, and make one with `EndpointType="READER"` that excludes only `hammer-3`.',
         )
-    return Passed(f"{report.answered} visitors were led past `{LAST}`, and nobody had to wait.")
+    return Passed(f"{report.answered} visitors were led past `{REPORT_READER}`, and nobody had to wait.")

@@ -1,13 +1,13 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import LAST, nobody_waited, the_report
+from .looks import REPORT_READER, latest_report, require_no_blocked_visitors
 
-GIVEN, ENOUGH = 3000, 10_000
-"""Milliseconds: the delay that the lesson begins with, and one that outlasts the report on a busy machine, too."""
+INITIAL_DELAY_MS, MIN_DELAY_MS = 3000, 10_000
+"""Values of `max_standby_streaming_delay`. The second outlasts the report, even on a busy machine."""
 
 
-def _set(value: str, host: str = "VISITORS") -> str:
+def _delay_cell(value: str, host: str = "VISITORS") -> str:
     return f"""
 setting = {{"ParameterName": "max_standby_streaming_delay", "ApplyMethod": "immediate", "ParameterValue": "{value}"}}
 rds.modify_db_parameter_group(DBParameterGroupName="hammer-3", Parameters=[setting])
@@ -28,9 +28,9 @@ hammer.report({host})
     ],
     wrong={
         "canceled": Wrong(
-            _set("1000"),
+            _delay_cell("1000"),
             "The report takes longer than the delay that you've set. It's in milliseconds, and 30000 is the maximum.",
-            _set("3000").replace("hammer.report(VISITORS)\n", ""),
+            _delay_cell("3000").replace("hammer.report(VISITORS)\n", ""),
         ),
         "not-set": Wrong(
             "hammer.report(VISITORS)\n",
@@ -38,24 +38,28 @@ hammer.report({host})
             '`"ApplyMethod": "immediate"`?',
         ),
         "waited": Wrong(
-            _set("30000", "READER"),
+            _delay_cell("30000", "READER"),
             "The report is finished, but visitors had to wait for it. Run `hammer.report(VISITORS)` again, with the "
             "custom endpoint from 17.5 in `VISITORS`.",
         ),
     },
 )
-def check_report(region: RegionView, _evidence: Evidence) -> Passed:
-    """The newest report is finished, and nobody waited for it."""
-    report = the_report(region)
+def check_report_finishes(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the latest report finished, and that no visitor waited for it."""
+    report = latest_report(region)
     ((setting,),) = region.sql(
-        LAST, "select setting from pg_settings where name = 'max_standby_streaming_delay'"
+        REPORT_READER, "select setting from pg_settings where name = 'max_standby_streaming_delay'"
     )
     delay, expected = int(setting), "The report finishes, although somebody adds a column."
-    if delay == GIVEN:
-        raise Mistake("not-set", f"On `{LAST}`, `max_standby_streaming_delay` is still {GIVEN} ms.", expected)
-    if not report.finished:
-        seen = f"The delay is {delay} ms. The last report was canceled: {report.ended}."
-        if delay < ENOUGH:
+    if delay == INITIAL_DELAY_MS:
+        raise Mistake(
+            "not-set",
+            f"On `{REPORT_READER}`, `max_standby_streaming_delay` is still {INITIAL_DELAY_MS} ms.",
+            expected,
+        )
+    if not report.is_finished:
+        seen = f"The delay is {delay} ms. The last report was canceled: {report.outcome}."
+        if delay < MIN_DELAY_MS:
             raise Mistake("canceled", seen, expected)
         raise Mistake(
             "too-early",
@@ -63,5 +67,5 @@ def check_report(region: RegionView, _evidence: Evidence) -> Passed:
             expected,
             "That delay is long enough. Did the report run before it took effect? Run `hammer.report(VISITORS)` again.",
         )
-    nobody_waited(report)
+    require_no_blocked_visitors(report)
     return Passed("The report is finished, although a column was added, and no visitor had to wait.")

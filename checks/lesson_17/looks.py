@@ -1,63 +1,67 @@
+"""Helpers that the checks of lesson 17 share to query the auction house's cluster."""
+
 from dataclasses import dataclass
 
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView, Row
 
-from ..looks import cluster_of, rows_of, running_writer
+from ..looks import query_instance, require_available_writer, require_cluster
 
 CLUSTER, DATABASE = "hammer", "house"
-LAST = "hammer-3"
-"""The reader with the report, and with the programs that keep transactions open."""
+REPORT_READER = "hammer-3"
+"""The reader that hosts both the report and the programs that keep transactions open."""
 CELL_SECONDS = 60  # a `page` that never gives up waits for 14 seconds
 
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The newest report, and the visitors who came meanwhile."""
+    """A run of the report, and the visitors who came during it."""
 
-    ended: str
+    outcome: str
     host: str
     visitors: int
-    led_to_it: int
-    """How many of them wanted something from the same instance."""
-    by_writer: int
+    on_report_reader: int
+    """The number of visitors that the report's instance served."""
+    on_writer: int
     answered: int
-    """How many got a page, and no error."""
+    """The number of visitors who got a page without an error."""
 
     @property
-    def finished(self) -> bool:
-        return self.ended == "finished"
+    def is_finished(self) -> bool:
+        return self.outcome == "finished"
 
 
-def the_cluster(region: RegionView) -> Document:
-    return cluster_of(region, CLUSTER)
+def require_auction_cluster(region: RegionView) -> Document:
+    return require_cluster(region, CLUSTER)
 
 
-def ask(region: RegionView, query: str, *values: object) -> list[Row]:
-    """Rows of the house's tables, as the writer has them. Raises Mistake."""
-    return rows_of(region, running_writer(region, the_cluster(region)), DATABASE, query, *values)
+def query_writer(region: RegionView, query: str, *values: object) -> list[Row]:
+    """Run a query in the auction house's database. Raise Mistake if the writer isn't available."""
+    return query_instance(
+        region, require_available_writer(region, require_auction_cluster(region)), DATABASE, query, *values
+    )
 
 
-def the_report(region: RegionView) -> Report:
-    """The newest one. Raises Mistake `no-report`."""
-    found = ask(
+def latest_report(region: RegionView) -> Report:
+    """Return the latest run of the report. Raise Mistake `no-report` or `no-answers`."""
+    rows = query_writer(
         region,
         "select ended, host, count(*), count(*) filter (where by = %s), count(*) filter (where by = %s), "
         "count(*) filter (where by = any(%s)) from reports join visits on report = reports.id "
         "where reports.id = (select max(id) from reports) group by 1, 2",
-        LAST,
-        running_writer(region, the_cluster(region)),
+        REPORT_READER,
+        require_available_writer(region, require_auction_cluster(region)),
         list(region.instances(CLUSTER)),
     )
-    if not found:
+    if not rows:
         raise Mistake(
             "no-report",
             "There has been no report yet.",
             "`hammer.report(VISITORS)`, in your answer cell.",
             "Run your answer cell. If it ends with an error, fix that first.",
         )
-    ended, host, *counts = found[0]
-    report = Report(str(ended), str(host), *map(int, counts))
+    outcome, host, *counts = rows[0]
+    report = Report(str(outcome), str(host), *map(int, counts))
     if not report.answered:
         raise Mistake(
             "no-answers",
@@ -69,11 +73,11 @@ def the_report(region: RegionView) -> Report:
     return report
 
 
-def nobody_waited(report: Report) -> None:
-    """Raises Mistake `waited`."""
-    if report.led_to_it:
+def require_no_blocked_visitors(report: Report) -> None:
+    """Raise Mistake `waited` if a visitor was routed to the report's instance."""
+    if report.on_report_reader:
         raise Mistake(
             "waited",
-            f"{report.led_to_it} of {report.visitors} visitors were led to `{LAST}`, by {report.host}.",
-            f"None are led to `{LAST}`.",
+            f"{report.on_report_reader} of {report.visitors} visitors were led to `{REPORT_READER}`, by {report.host}.",
+            f"None are led to `{REPORT_READER}`.",
         )

@@ -1,19 +1,19 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Login, RegionView
 
-from ..looks import cluster_of
-from .looks import CLUSTER, the_school
+from ..looks import require_cluster
+from .looks import CLUSTER, require_cluster_and_writer
 
-DAY = 24 * 3600
-AGAIN = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."
-"""A repair in another cell would turn the card green, but a grader may only get the answer cell."""
+DAY_SECONDS = 24 * 3600
+RETRY_ADVICE = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."
+"""A fix in another cell would pass the check, but a grader may run only the answer cell."""
 
 
-def _cluster(more: str) -> str:
+def _cluster_cell(extra_arguments: str) -> str:
     return f"""
 rds.create_db_cluster(
     DBClusterIdentifier="school", Engine="aurora-mysql", MasterUsername="teacher",
-    MasterUserPassword="chalk-dust-18", {more}
+    MasterUserPassword="chalk-dust-18", {extra_arguments}
 )
 school.settle()
 """
@@ -33,53 +33,55 @@ school.settle()
     ],
     wrong={
         "no-database": Wrong(
-            _cluster("BacktrackWindow=86400"),
-            f"The identifier names the cluster, and `DatabaseName` the first database in it. {AGAIN}",
+            _cluster_cell("BacktrackWindow=86400"),
+            f"The identifier names the cluster, and `DatabaseName` the first database in it. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "no-backtrack": Wrong(
-            _cluster('DatabaseName="school"'),
-            f"Backtrack can't be turned on afterward [12.11], so the call needs `BacktrackWindow`. {AGAIN}",
+            _cluster_cell('DatabaseName="school"'),
+            f"Backtrack can't be turned on afterward [12.11], so the call needs `BacktrackWindow`. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "short-window": Wrong(
-            _cluster('DatabaseName="school", BacktrackWindow=24'),
-            f"The window is in seconds. {AGAIN}",
+            _cluster_cell('DatabaseName="school", BacktrackWindow=24'),
+            f"The window is in seconds. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "no-instance": Wrong(
-            _cluster('DatabaseName="school", BacktrackWindow=86400'),
+            _cluster_cell('DatabaseName="school", BacktrackWindow=86400'),
             "A new cluster is only a volume [1.26]. It gets its writer from `school.add`. Keep both calls in your "
-            f"answer cell, because a grader starts without a cluster. {AGAIN}",
+            f"answer cell, because a grader starts without a cluster. {RETRY_ADVICE}",
             "school.delete()",
         ),
     },
 )
-def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
-    """An Aurora MySQL cluster that can be rewound by a day, with a writer."""
-    cluster = cluster_of(
+def check_mysql_cluster(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that an Aurora MySQL cluster exists, with a backtrack window of a day and a writer."""
+    cluster = require_cluster(
         region, CLUSTER, "You create it in the cell above this one. If that failed, its output says why."
     )
-    for name, what, key, wanted in (
+    for name, label, key, required in (
         ("other-engine", "engine", "Engine", "aurora-mysql"),
         ("other-user", "master user", "MasterUsername", "teacher"),
         ("no-database", "database", "DatabaseName", "school"),
     ):
-        if (found := cluster.get(key)) != wanted:
-            has = f"the {what} {found}" if found else f"no {what}"
-            raise Mistake(name, f"`{CLUSTER}` was created with {has}.", f"The {what} {wanted}.", AGAIN)
-    expected = f"A backtrack window of {DAY:,} seconds."
+        if (actual := cluster.get(key)) != required:
+            description = f"the {label} {actual}" if actual else f"no {label}"
+            raise Mistake(
+                name, f"`{CLUSTER}` was created with {description}.", f"The {label} {required}.", RETRY_ADVICE
+            )
+    expected = f"A backtrack window of {DAY_SECONDS:,} seconds."
     if "BacktrackWindow" not in cluster:
         raise Mistake("no-backtrack", f"`{CLUSTER}` was created without Backtrack.", expected)
-    if (window := cluster["BacktrackWindow"]) < DAY:
+    if (window := cluster["BacktrackWindow"]) < DAY_SECONDS:
         raise Mistake("short-window", f"The backtrack window is {window:,} seconds.", expected)
-    _, writer = the_school(region)
+    _, writer = require_cluster_and_writer(region)
     if not region.can_log_in_to_mysql(cluster["Endpoint"], Login("teacher", "chalk-dust-18", "school")):
         raise Mistake(
             "other-password",
             "`teacher` can't sign in with the password `chalk-dust-18`.",
             "That password: the lesson's cells use it.",
-            AGAIN,
+            RETRY_ADVICE,
         )
     return Passed(
         f"`{CLUSTER}` runs Aurora MySQL on {writer}, and can be rewound by up to {window / 3600:g} hours."

@@ -1,28 +1,29 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from .looks import ids, tables, the_school
+from .looks import list_tables, require_cluster_and_writer, row_ids
 
-ROWS = {"students": 4, "grades": 8}
-VIEW = """select definer, exists (select 1 from mysql.user where concat(user, '@', host) = definer)
+ROW_COUNTS = {"students": 4, "grades": 8}
+VIEW_DEFINER_QUERY = """select definer, exists (select 1 from mysql.user where concat(user, '@', host) = definer)
   from information_schema.views where table_schema = 'school' and table_name = 'averages'"""
-OLD_VIEW = """select max(if(table_name = 'averages', create_time, null))
+STALE_VIEW_QUERY = """select max(if(table_name = 'averages', create_time, null))
     < min(if(table_name = 'averages', null, create_time)) from information_schema.tables
   where table_schema = 'school' and table_name in ('averages', 'students', 'grades')"""
-"""Whether the view is older than both tables: the dump creates it last."""
+"""Returns whether the view is older than both tables. The dump creates it last."""
 
 _MYSQL = 'mysql -h "$WRITER" -u teacher school'
-_EMPTY = f'!{_MYSQL} -e "drop table if exists students, grades; drop view if exists averages"\n'
+_DROP_TABLES = f'!{_MYSQL} -e "drop table if exists students, grades; drop view if exists averages"\n'
 
 
-def _without(*words: str) -> str:
-    return f"!grep -v {' '.join(f'-e {word}' for word in words)} school.sql | {_MYSQL}\n"
+def _dump_import_cell(*excluded: str) -> str:
+    """Return a cell that loads the dump without the lines that match any of the patterns."""
+    return f"!grep -v {' '.join(f'-e {pattern}' for pattern in excluded)} school.sql | {_MYSQL}\n"
 
 
 @exercise(
     "18.2",
     "Bring it in",
-    leaves='school.create_dump("school.sql")\n' + _without("SQL_LOG_BIN", "GTID_PURGED", "DEFINER="),
+    leaves='school.create_dump("school.sql")\n' + _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "DEFINER="),
     hints=[
         "`mysql` stops at the first error, and names the line. Find that line in the dump, leave it out, and try "
         "again. When there are no more errors, query the view.",
@@ -34,37 +35,38 @@ def _without(*words: str) -> str:
     ],
     wrong={
         "no-rows": Wrong(
-            _without("GTID_PURGED"),
+            _dump_import_cell("GTID_PURGED"),
             "What did `mysql` print? It stops at the first error, and more than one line of this dump is refused. If "
             "it printed nothing, did your filter take out too much, or did the rows go to another database?",
-            _EMPTY,
+            _DROP_TABLES,
         ),
         "no-view": Wrong(
-            _without("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
+            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
             "The lines in `/*!…*/` only look like comments: MySQL runs them, and they create the view. Did your "
             "filter take them out, or did `mysql` stop there with an error?",
-            _EMPTY,
+            _DROP_TABLES,
         ),
         "old-view": Wrong(
-            _without("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
-            + f'!{_MYSQL} -e "do sleep(1)"\n'  # MySQL notes whole seconds
-            + _without("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
+            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
+            + f'!{_MYSQL} -e "do sleep(1)"\n'  # MySQL records creation times in whole seconds
+            + _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
             "So it's left over from an earlier try. Run `drop view averages`, and then your answer again: does it "
             "create the view? The lines in `/*!…*/` only look like comments.",
-            _EMPTY,
+            _DROP_TABLES,
         ),
         "no-definer": Wrong(
-            _without("SQL_LOG_BIN", "GTID_PURGED"),
+            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED"),
             "A view runs with its definer's rights, and a dump of one database has no users. So if you query "
             'it, you get "Access denied", although your password is fine. Load the view without its `DEFINER`, or '
             "create that user and let it read `school`.",
-            _EMPTY,
+            _DROP_TABLES,
         ),
         "view-fails": Wrong(
-            _without("SQL_LOG_BIN", "GTID_PURGED") + f'!{_MYSQL} -e "create user office@localhost"\n',
+            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED")
+            + f'!{_MYSQL} -e "create user office@localhost"\n',
             "The view runs with its definer's rights. Is that user allowed to read `grades`? A new one isn't, until "
             "you `grant select on school.*` to it.",
-            _EMPTY + f'!{_MYSQL} -e "drop user office@localhost"\n',
+            _DROP_TABLES + f'!{_MYSQL} -e "drop user office@localhost"\n',
         ),
     },
     prediction=Prediction(
@@ -78,24 +80,24 @@ def _without(*words: str) -> str:
         "then has tables, and then a view whose `DEFINER` doesn't exist there. How far does it get?",
     ),
 )
-def check_dump(region: RegionView, _evidence: Evidence) -> Passed:
-    """Both tables have the dump's rows, and the view answers."""
-    _, writer = the_school(region)
-    there = tables(region, writer)
-    for table, count in ROWS.items():
-        found = len(ids(region, writer, table) & set(range(1, count + 1)))
-        if found < count:
-            seen = f"`{table}` has {found} of the dump's {count} rows."
+def check_dump_loaded(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that both tables have the dump's rows, and that the view works."""
+    _, writer = require_cluster_and_writer(region)
+    existing_tables = list_tables(region, writer)
+    for table, count in ROW_COUNTS.items():
+        loaded = len(row_ids(region, writer, table) & set(range(1, count + 1)))
+        if loaded < count:
+            seen = f"`{table}` has {loaded} of the dump's {count} rows."
             raise Mistake(
                 "no-rows",
-                seen if table in there else f"The database `school` has no table `{table}`.",
+                seen if table in existing_tables else f"The database `school` has no table `{table}`.",
                 "`students` and `grades`, with their rows.",
             )
     expected = "`select * from averages` works."
-    view = region.mysql(writer, VIEW)
+    view = region.mysql(writer, VIEW_DEFINER_QUERY)
     if not view:
         raise Mistake("no-view", "Both tables are there, but there's no view `averages`.", expected)
-    if region.mysql(writer, OLD_VIEW) == [(1,)]:
+    if region.mysql(writer, STALE_VIEW_QUERY) == [(1,)]:
         seen = "The view `averages` was created before the tables were last loaded."
         raise Mistake("old-view", seen, "One load that brings in the tables and the view.")
     ((definer, exists),) = view

@@ -1,23 +1,31 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, GROUP, setting, the_school, waits_for_a_reboot
+from .looks import (
+    CLUSTER,
+    PARAMETER_GROUP,
+    build_parameter_cell,
+    is_writer_pending_reboot,
+    require_cluster_and_writer,
+)
 
-STRICT = ("STRICT_TRANS_TABLES", "STRICT_ALL_TABLES", "TRADITIONAL")
+STRICT_MODES = ("STRICT_TRANS_TABLES", "STRICT_ALL_TABLES", "TRADITIONAL")
 
-_CREATE = f'school.create_group("{GROUP}")\n'
-_STRICT = setting("sql_mode", "STRICT_TRANS_TABLES", "immediate")
-_DELETE = f'rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName="{GROUP}")\n'
+_CREATE_GROUP = f'school.create_group("{PARAMETER_GROUP}")\n'
+_SET_STRICT_MODE = build_parameter_cell("sql_mode", "STRICT_TRANS_TABLES", "immediate")
+_DELETE_GROUP = f'rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName="{PARAMETER_GROUP}")\n'
 
 
-def _attach(group: str) -> str:
+def _group_change_cell(group: str) -> str:
     return (
         f'rds.modify_db_cluster(DBClusterIdentifier="school", DBClusterParameterGroupName={group}, '
         "ApplyImmediately=True)\nschool.settle()\n"
     )
 
 
-_BACK = _attach('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELETE
+_RESTORE_DEFAULT_GROUP = (
+    _group_change_cell('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELETE_GROUP
+)
 
 
 @exercise(
@@ -38,23 +46,23 @@ _BACK = _attach('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELE
     ],
     wrong={
         "default-group": Wrong(
-            _CREATE + _STRICT,
+            _CREATE_GROUP + _SET_STRICT_MODE,
             "A group does nothing until a cluster uses it. Once yours exists, pass its name to "
             "`rds.modify_db_cluster`, as `DBClusterParameterGroupName`.",
-            _DELETE,
+            _DELETE_GROUP,
         ),
         "not-strict": Wrong(
-            _CREATE + _attach(repr(GROUP)),
+            _CREATE_GROUP + _group_change_cell(repr(PARAMETER_GROUP)),
             "A new group has the default values. Set `sql_mode` in this one, with "
             "`rds.modify_db_cluster_parameter_group`.",
-            _BACK,
+            _RESTORE_DEFAULT_GROUP,
         ),
         "not-rebooted": Wrong(
-            _CREATE + _STRICT + _attach(repr(GROUP)),
+            _CREATE_GROUP + _SET_STRICT_MODE + _group_change_cell(repr(PARAMETER_GROUP)),
             "`immediate` is about changes to a group that an instance already has. An instance only picks up a "
             "different group when it's rebooted [12.22]. Call `rds.reboot_db_instance` for the one that writes now: "
             "`school.writer()`.",
-            _BACK,
+            _RESTORE_DEFAULT_GROUP,
         ),
     },
     prediction=Prediction(
@@ -68,32 +76,34 @@ _BACK = _attach('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELE
         "into a `varchar(12)`. What does the server do?",
     ),
 )
-def check_strict(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster's own group is strict, and so is its writer."""
-    cluster, writer = the_school(region)
+def check_strict_sql_mode(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the cluster's custom parameter group sets a strict `sql_mode`, and that the writer uses it."""
+    cluster, writer = require_cluster_and_writer(region)
     group = cluster["DBClusterParameterGroup"]
     expected = "A strict `sql_mode`, from the cluster's own parameter group."
     if group.startswith("default."):
         raise Mistake("default-group", f"The cluster uses the group `{group}`.", expected)
-    wanted = region.parameters(group).get("sql_mode", "")
-    if not is_strict(wanted):
-        has = f"sets `sql_mode` to {wanted}" if wanted else "doesn't set `sql_mode`"
-        raise Mistake("not-strict", f"The cluster uses the group `{group}`, which {has}.", expected)
+    group_mode = region.parameters(group).get("sql_mode", "")
+    if not _is_strict(group_mode):
+        description = f"sets `sql_mode` to {group_mode}" if group_mode else "doesn't set `sql_mode`"
+        raise Mistake("not-strict", f"The cluster uses the group `{group}`, which {description}.", expected)
     ((mode,),) = region.mysql(writer, "select @@global.sql_mode")
-    if is_strict(mode):
+    if _is_strict(mode):
         return Passed(f"`{group}` is the cluster's group, and new sessions on {writer} get {mode}.")
-    seen = f"`{group}` says {wanted}, but the `sql_mode` of {writer} is {mode or 'empty'}."
-    if waits_for_a_reboot(cluster):
+    seen = f"`{group}` says {group_mode}, but the `sql_mode` of {writer} is {mode or 'empty'}."
+    if is_writer_pending_reboot(cluster):
         raise Mistake("not-rebooted", f"{seen} Its status is `pending-reboot`.", expected)
-    why = (
+    explanation = (
         f"Has {writer} been rebooted since the cluster got this group? If not, call `rds.reboot_db_instance`. If it "
         "has, and you've only just changed the value, check again in a moment."
     )
-    own = region.instances(CLUSTER)[writer]["DBParameterGroups"][0]["DBParameterGroupName"]
-    if not own.startswith("default."):
-        why += f" Or does its own DB parameter group, `{own}`, set `sql_mode`? That one wins."
-    raise Mistake("not-applied", seen, expected, why)
+    instance_group = region.instances(CLUSTER)[writer]["DBParameterGroups"][0]["DBParameterGroupName"]
+    if not instance_group.startswith("default."):
+        explanation += (
+            f" Or does its own DB parameter group, `{instance_group}`, set `sql_mode`? That one wins."
+        )
+    raise Mistake("not-applied", seen, expected, explanation)
 
 
-def is_strict(mode: str) -> bool:
-    return any(word in mode.upper() for word in STRICT)
+def _is_strict(mode: str) -> bool:
+    return any(strict_mode in mode.upper() for strict_mode in STRICT_MODES)

@@ -1,27 +1,27 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import tables, the_school
+from ..looks import format_names
+from .looks import list_tables, require_cluster_and_writer
 
-BEFORE, ANSWERS = 5, 10
-NEWEST = """select o.number, o.error, a.taken_by, a.session
+ANSWERS_BEFORE_FAILOVER, TOTAL_ANSWERS = 5, 10
+LATEST_EXAM_QUERY = """select o.number, o.error, a.taken_by, a.session
   from school.outcomes o left join school.answers a using (number)
   where o.number div 100 = (select max(number) div 100 from school.outcomes) order by 1"""
-"""How each student of the newest exam fared, and what the database has of it."""
-CLOSED = "(0, '')"
-"""All that PyMySQL says about a query on a closed connection."""
+"""Returns each student's outcome in the latest exam, joined with the stored answer."""
+CLOSED_CONNECTION_ERROR = "(0, '')"
+"""PyMySQL's entire error message for a query on a closed connection."""
 
 
-def _hand_in(after_an_error: str, first: str = "pass") -> str:
+def _hand_in_cell(on_error: str, first_statement: str = "pass") -> str:
     return f"""
 session = school.connect()
 def hand_in(number):
-    {first}
+    {first_statement}
     try:
         session.cursor().execute("insert into answers (number) values (%s)", [number])
     except pymysql.OperationalError as error:
-        {after_an_error}
+        {on_error}
 school.exam(hand_in)
 """
 
@@ -40,17 +40,17 @@ school.exam(hand_in)
     ],
     wrong={
         "stays-on-a-reader": Wrong(
-            _hand_in("session.open or session.connect(); raise"),
+            _hand_in_cell("session.open or session.connect(); raise"),
             "That error comes from the old writer, which is a reader now. DNS never moves an open connection [3.19]. "
             "After this error, does `hand_in` open a new one, to `$WRITER`, and use it from then on?",
         ),
         "not-stored": Wrong(
-            _hand_in("session.connect()"),
+            _hand_in_cell("session.connect()"),
             "The student thinks that it's handed in, and doesn't try again. Does `hand_in` swallow an error, where it "
             "should `raise` it or repeat the insert? Or does it leave the insert uncommitted?",
         ),
         "new-each-time": Wrong(
-            _hand_in("raise", first="session = school.connect()"),
+            _hand_in_cell("raise", first_statement="session = school.connect()"),
             "That gets through the failover, but every answer pays for a TLS handshake and a login. Keep the "
             "connection, and only replace it after an error.",
         ),
@@ -66,10 +66,10 @@ school.exam(hand_in)
         "failover, it reconnects while DNS still points to the old writer. For how long do its writes fail?",
     ),
 )
-def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """Both writers took answers of the newest exam, none is missing, and connections were kept."""
-    _, writer = the_school(region)
-    exam = region.mysql(writer, NEWEST) if "outcomes" in tables(region, writer) else []
+def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that no answer of the latest exam was lost in the failover, and that connections were reused."""
+    _, writer = require_cluster_and_writer(region)
+    exam = region.mysql(writer, LATEST_EXAM_QUERY) if "outcomes" in list_tables(region, writer) else []
     if not exam:
         raise Mistake(
             "no-exam",
@@ -77,14 +77,14 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "`school.exam(hand_in)` has run.",
             "Run your answer cell, and read what it prints.",
         )
-    expected = f"All {ANSWERS} answers, from before and after the failover."
-    stored = f"{sum(by is not None for _, _, by, _ in exam)} of {ANSWERS} answers are in the table."
-    for number, error, by, _ in exam:
+    expected = f"All {TOTAL_ANSWERS} answers, from before and after the failover."
+    stored = f"{sum(instance is not None for _, _, instance, _ in exam)} of {TOTAL_ANSWERS} answers are in the table."
+    for number, error, instance, _ in exam:
         if error:
             seen = f"{stored} The last try for {number} ended with: {error}"
             if "--read-only" in error:
                 raise Mistake("stays-on-a-reader", seen, expected)
-            if error == CLOSED:
+            if error == CLOSED_CONNECTION_ERROR:
                 raise Mistake(
                     "closed",
                     seen,
@@ -99,15 +99,17 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
                 "Start with the first error that the exam printed. After an error, does the next try get a "
                 "connection that works, and does `hand_in` return once the answer is stored?",
             )
-        if by is None:
-            lost = names(str(each) for each, failed, taker, _ in exam if not failed and taker is None)
+        if instance is None:
+            lost = format_names(
+                str(student) for student, failed, stored_by, _ in exam if not failed and stored_by is None
+            )
             raise Mistake(
                 "not-stored", f"{stored} Missing, although `hand_in` raised no error: {lost}.", expected
             )
-    kept = "One connection, for as long as it works."
-    for part in (exam[:BEFORE], exam[BEFORE:]):
-        if len({session for *_, session in part}) == len(part):
-            seen = f"{stored} {part[0][0]} to {part[-1][0]} each came through a connection of their own."
-            raise Mistake("new-each-time", seen, kept)
-    writers = dict.fromkeys(by for _, _, by, _ in exam)
+    expected_reuse = "One connection, for as long as it works."
+    for half in (exam[:ANSWERS_BEFORE_FAILOVER], exam[ANSWERS_BEFORE_FAILOVER:]):
+        if len({session for *_, session in half}) == len(half):
+            seen = f"{stored} {half[0][0]} to {half[-1][0]} each came through a connection of their own."
+            raise Mistake("new-each-time", seen, expected_reuse)
+    writers = dict.fromkeys(instance for _, _, instance, _ in exam)
     return Passed(f"{stored} They went to {', and then to '.join(writers)}.")

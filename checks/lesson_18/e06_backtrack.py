@@ -3,16 +3,16 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, ids, tables, the_school
+from .looks import CLUSTER, list_tables, require_cluster_and_writer, row_ids
 
-WANTED = set(range(1, 10))
-GRADED = "grade 9 is entered"
-LAST = "select at, did from school.diary order by at desc limit 1"
-"""The diary is rewound with everything else, so its last line says where the cluster is."""
+EXPECTED_GRADE_IDS = set(range(1, 10))
+GRADE_9_ENTRY = "grade 9 is entered"
+LAST_ENTRY_QUERY = "select at, did from school.diary order by at desc limit 1"
+"""A backtrack rewinds the diary too, so its last entry shows the point that the cluster is at."""
 
 
-def _to(moment: str) -> str:
-    return f'rds.backtrack_db_cluster(DBClusterIdentifier="school", BacktrackTo={moment})\nschool.settle()\n'
+def _backtrack_cell(target_time: str) -> str:
+    return f'rds.backtrack_db_cluster(DBClusterIdentifier="school", BacktrackTo={target_time})\nschool.settle()\n'
 
 
 @exercise(
@@ -32,7 +32,7 @@ def _to(moment: str) -> str:
             "and if it ends with an error, read that.",
         ),
         "too-late": Wrong(
-            _to("mistake + timedelta(seconds=1.5)"),
+            _backtrack_cell("mistake + timedelta(seconds=1.5)"),
             "`BacktrackTo` is the moment you want to go back to. Choose one between grade 9 and the `delete` that "
             "follows it, and backtrack again.",
         ),
@@ -40,7 +40,7 @@ def _to(moment: str) -> str:
             "with school.connect() as mine, mine.cursor() as cursor:\n"
             '    cursor.execute("select min(at) from diary")\n'
             "    graded = cursor.fetchone()[0].replace(tzinfo=mistake.tzinfo)\n"
-            + _to("graded - timedelta(seconds=0.1)"),
+            + _backtrack_cell("graded - timedelta(seconds=0.1)"),
             "Everything after that moment is undone, the good with the bad. Nothing is lost yet: backtrack again, to a "
             "moment between grade 9 and the `delete`.",
         ),
@@ -57,25 +57,26 @@ def _to(moment: str) -> str:
     ),
 )
 def check_backtrack(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster was rewound to a moment between the last grade and the `delete`."""
-    _, writer = the_school(region)
+    """Check that the cluster was backtracked to a time between grade 9 and the `delete`."""
+    _, writer = require_cluster_and_writer(region)
     expected = "The cluster as it was just before the `delete`, with grades 1 to 9."
-    last = region.mysql(writer, LAST) if "diary" in tables(region, writer) else []
-    written = [datetime.fromisoformat(at).replace(tzinfo=UTC) for at, _ in last]
-    done = [
+    last_entry = region.mysql(writer, LAST_ENTRY_QUERY) if "diary" in list_tables(region, writer) else []
+    entry_times = [datetime.fromisoformat(at).replace(tzinfo=UTC) for at, _ in last_entry]
+    backtracks = [
         item
         for item in region.backtracks(CLUSTER)
-        if item["Status"] == "completed" and all(item["BacktrackRequestCreationTime"] > at for at in written)
+        if item["Status"] == "completed"
+        and all(item["BacktrackRequestCreationTime"] > at for at in entry_times)
     ]
-    if not done:
-        since = " since the `delete`" if last else ""
+    if not backtracks:
+        since = " since the `delete`" if last_entry else ""
         raise Mistake("not-rewound", f"The cluster hasn't been backtracked{since}.", expected)
-    seen = f"The cluster was backtracked to {done[0]['BacktrackTo'].astimezone(UTC):%H:%M:%S} UTC."
-    if not last:
+    seen = f"The cluster was backtracked to {backtracks[0]['BacktrackTo'].astimezone(UTC):%H:%M:%S} UTC."
+    if not last_entry:
         raise Mistake("too-early", f"{seen} Grade 9 hadn't been entered yet.", expected)
-    if last[0][1] != GRADED:
+    if last_entry[0][1] != GRADE_9_ENTRY:
         raise Mistake("too-late", f"{seen} By then, the grades had been deleted.", expected)
-    if missing := sorted(WANTED - ids(region, writer, "grades")):
+    if missing := sorted(EXPECTED_GRADE_IDS - row_ids(region, writer, "grades")):
         raise Mistake(
             "changed-since",
             f"{seen} That's the right moment, but grade {missing[0]} isn't there now.",

@@ -1,15 +1,15 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import setting, the_school, waits_for_a_reboot
+from .looks import build_parameter_cell, is_writer_pending_reboot, require_cluster_and_writer
 
-HOURS = 3 * 24
-RETENTION = "select value from mysql.rds_configuration where name = 'binlog retention hours'"
+RETENTION_HOURS = 3 * 24
+RETENTION_QUERY = "select value from mysql.rds_configuration where name = 'binlog retention hours'"
 
-_ROW = setting("binlog_format", "ROW", "pending-reboot")
+_SET_ROW_FORMAT = build_parameter_cell("binlog_format", "ROW", "pending-reboot")
 
 
-def _keep(hours: int) -> str:
+def _retention_cell(hours: int) -> str:
     return f"""school.sql("call mysql.rds_set_configuration('binlog retention hours', {hours})")\n"""
 
 
@@ -29,17 +29,17 @@ def _keep(hours: int) -> str:
     ],
     wrong={
         "not-row": Wrong(
-            _keep(HOURS),
+            _retention_cell(RETENTION_HOURS),
             "The lab's binlog is always on, but on AWS this parameter decides. Set it in the cluster's own group, as "
             "you set `sql_mode` in 18.3.",
         ),
         "too-short": Wrong(
-            _keep(3) + _ROW,
+            _retention_cell(3) + _SET_ROW_FORMAT,
             "The number is in hours. Without one, Aurora usually drops the log within a day [12.24]. Call "
             "`mysql.rds_set_configuration` with enough for three days.",
         ),
         "writer-not-rebooted": Wrong(
-            _keep(HOURS) + _ROW,
+            _retention_cell(RETENTION_HOURS) + _SET_ROW_FORMAT,
             "The binlog starts when the writer is rebooted [12.24]. If you did reboot, was it the instance that "
             "writes now, and after you had set the parameter?",
         ),
@@ -55,16 +55,18 @@ def _keep(hours: int) -> str:
         "write to MySQL's binlog, in ROW format?",
     ),
 )
-def check_binlog(region: RegionView, _evidence: Evidence) -> Passed:
-    """The writer has started with `binlog_format` ROW, and keeps its log for three days."""
-    cluster, writer = the_school(region)
+def check_binlog_enabled(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the writer was rebooted with `binlog_format` ROW, and keeps its binlog for three days."""
+    cluster, writer = require_cluster_and_writer(region)
     group = cluster["DBClusterParameterGroup"]
-    if (found := region.parameters(group).get("binlog_format", "OFF")).upper() != "ROW":
-        raise Mistake("not-row", f"In the cluster's group, `{group}`, `binlog_format` is {found}.", "ROW.")
-    ((hours,),) = region.mysql(writer, RETENTION)
-    if hours is None or int(hours) < HOURS:
+    if (binlog_format := region.parameters(group).get("binlog_format", "OFF")).upper() != "ROW":
+        raise Mistake(
+            "not-row", f"In the cluster's group, `{group}`, `binlog_format` is {binlog_format}.", "ROW."
+        )
+    ((hours,),) = region.mysql(writer, RETENTION_QUERY)
+    if hours is None or int(hours) < RETENTION_HOURS:
         raise Mistake("too-short", f"`binlog retention hours` is {hours or 'not set'}.", "Three days.")
-    if waits_for_a_reboot(cluster):
+    if is_writer_pending_reboot(cluster):
         seen = f"The group says ROW, but the writer, {writer}, is `pending-reboot`."
         raise Mistake("writer-not-rebooted", seen, "A writer that is `in-sync`.")
     return Passed(f"{writer} has started with `binlog_format` ROW, and keeps its binlog for {hours} hours.")

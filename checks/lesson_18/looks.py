@@ -1,16 +1,18 @@
+"""Helpers that the checks of lesson 18 share to inspect the school's Aurora MySQL cluster."""
+
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import cluster_of, running_writer
+from ..looks import require_available_writer, require_cluster
 
-CLUSTER, GROUP = "school", "school-settings"
+CLUSTER, PARAMETER_GROUP = "school", "school-settings"
 MYSQL = True
-CELL_SECONDS = 120  # MySQL takes seconds to start, and the first cluster of a region longer
+CELL_SECONDS = 120  # MySQL takes seconds to start, and longer for a region's first cluster
 
 
-def the_school(region: RegionView) -> tuple[Document, str]:
-    """The cluster, and its running writer. Raises Mistake."""
-    cluster = cluster_of(region, CLUSTER, "You create it in 18.1.")
+def require_cluster_and_writer(region: RegionView) -> tuple[Document, str]:
+    """Return the cluster and the name of its writer. Raise Mistake unless it runs MySQL and is available."""
+    cluster = require_cluster(region, CLUSTER, "You create it in 18.1.")
     if cluster["Engine"] != "aurora-mysql":
         raise Mistake(
             "other-engine",
@@ -25,37 +27,35 @@ def the_school(region: RegionView) -> tuple[Document, str]:
             "A writer.",
             'Add one, as in 18.1: `school.add("school-a", "us-west-2a")`.',
         )
-    return cluster, running_writer(region, cluster)
+    return cluster, require_available_writer(region, cluster)
 
 
-def tables(region: RegionView, writer: str) -> set[str]:
-    """The school's tables and views."""
+def list_tables(region: RegionView, writer: str) -> set[str]:
+    """Return the names of the school's tables and views."""
     query = "select table_name from information_schema.tables where table_schema = 'school'"
     return {str(name) for (name,) in region.mysql(writer, query)}
 
 
-def ids(region: RegionView, writer: str, table: str) -> set[int]:
-    """The ids in one of the school's tables; none if it isn't there."""
-    if table not in tables(region, writer):
+def row_ids(region: RegionView, writer: str, table: str) -> set[int]:
+    """Return the ids in one of the school's tables, or an empty set if the table doesn't exist."""
+    if table not in list_tables(region, writer):
         return set()
-    return {int(each) for (each,) in region.mysql(writer, f"select id from school.{table}")}
+    return {int(row_id) for (row_id,) in region.mysql(writer, f"select id from school.{table}")}
 
 
-def waits_for_a_reboot(cluster: Document) -> bool:
-    """Whether the writer doesn't have the values of the cluster's parameter group yet."""
+def is_writer_pending_reboot(cluster: Document) -> bool:
+    """Return whether the writer needs a reboot to apply the cluster's parameter group."""
     return any(
         member["IsClusterWriter"] and member["DBClusterParameterGroupStatus"] == "pending-reboot"
         for member in cluster["DBClusterMembers"]
     )
 
 
-# What wrong answers are made of.
-
-
-def setting(name: str, value: str, method: str) -> str:
+def build_parameter_cell(name: str, value: str, apply_method: str) -> str:
+    """Return notebook code that sets a parameter in the school's cluster parameter group."""
     return f"""
 rds.modify_db_cluster_parameter_group(
-    DBClusterParameterGroupName="{GROUP}",
-    Parameters=[{{"ParameterName": "{name}", "ParameterValue": "{value}", "ApplyMethod": "{method}"}}],
+    DBClusterParameterGroupName="{PARAMETER_GROUP}",
+    Parameters=[{{"ParameterName": "{name}", "ParameterValue": "{value}", "ApplyMethod": "{apply_method}"}}],
 )
 """

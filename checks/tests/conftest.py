@@ -1,4 +1,4 @@
-"""Being here, it lets every test import the helpers that lie beside it; and gives tests servers to run."""
+"""pytest hooks, and fixtures for runtimes. Because this file is here, every test can import `support`."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from hypothesis import HealthCheck, settings
 
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
 from aurora_lab.emulator.runtime.select import select_runtime
-from support import first_imports, left_out, read_once, shares, side_by_side
-from support.aws_programs import version_2
-from support.local_region import remove_template
-from support.server_place import server_place
+from support.aws_cli import find_or_install_aws_cli_v2
+from support.live.region import remove_template
+from support.plugins import caching, ci_only, precompile, scheduling, shares
+from support.temp_folders import temporary_server_folder
 
-SECONDS = 300
-"""What a test may take, unless its mark `timeout` says more."""
+DEFAULT_TIMEOUT_SECONDS = 300
+"""The time limit of a test that has no `timeout` mark."""
 
-# Making up inputs takes long where the machine is busy: that says nothing about them.
+# On a busy machine, generating inputs is slow even if the strategies are fine.
 settings.register_profile(
     "busy machine", deadline=None, max_examples=50, suppress_health_check=[HealthCheck.too_slow]
 )
@@ -33,7 +33,7 @@ settings.load_profile("busy machine")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """How `.ci/run` takes turns."""
+    """Add the options with which `.ci/run` selects its share of the tests."""
     group = parser.getgroup("general")
     group.addoption(
         "--share", metavar="K/N", help="run one of N shares of the chosen tests; together they are all"
@@ -44,56 +44,58 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure() -> None:
-    """Surroundings in which the tests' programs run as a learner's do."""
-    # Where Python may keep no bytecode, each of thousands of processes compiles its program anew.
+    """Set up this process so that its subprocesses behave as they do for a learner."""
+    # Without cached bytecode, each of thousands of subprocesses would compile its modules again.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
-    # A script's job in the background ignores Ctrl-C, and so would the programs that the tests interrupt.
+    # A script's background job ignores SIGINT, and the programs that the tests interrupt would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
-    # So would those that `nohup` has started ignore a closed terminal. What is caught is not ignored by programs.
+    # The same goes for SIGHUP under `nohup`. Unlike SIG_IGN, a handler isn't inherited across exec.
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, lambda _number, _frame: None)
-    # Root's servers run as another user, who may not enter a temporary folder of root's own, as `pam_tmpdir` makes it.
+    # Root's servers run as another user, who can't enter the private temporary folder that `pam_tmpdir` creates.
     temporary = Path(tempfile.gettempdir()).resolve()
     if os.geteuid() == 0 and not all(path.stat().st_mode & 0o001 for path in (temporary, *temporary.parents)):
         os.environ["TMPDIR"] = tempfile.tempdir = "/tmp"
-    read_once.share_service_models()
-    read_once.share_rsa_keys()
+    caching.cache_service_models()
+    caching.reuse_rsa_keys()
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_cmdline_main(config: pytest.Config) -> None:
-    """What nobody has to type. In pyproject.toml it would also hold for who grades and has no such plugins."""
-    chosen = config.option
-    if chosen.timeout is None:
-        chosen.timeout = SECONDS
-    if chosen.numprocesses is None and not hasattr(config, "workerinput"):
-        chosen.numprocesses = "auto"
-        chosen.loadscopereorder = False
+    """Set default options. In pyproject.toml they would also apply to grading, where these plugins are missing."""
+    options = config.option
+    if options.timeout is None:
+        options.timeout = DEFAULT_TIMEOUT_SECONDS
+    if options.numprocesses is None and not hasattr(config, "workerinput"):
+        options.numprocesses = "auto"
+        options.loadscopereorder = False
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    """How many processes that is."""
-    return side_by_side.processes(config.args)
+    """Return the number of workers for `-n auto`."""
+    return scheduling.worker_count(config.args)
 
 
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> side_by_side.SideBySide:
-    return side_by_side.SideBySide(config, log)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> scheduling.WorkUnitScheduling:
+    return scheduling.WorkUnitScheduling(config, log)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection(session: pytest.Session) -> Generator[None, object, object]:
-    """One of several processes that run all tests reads other files first than the others.
+    """Precompile this worker's part of the test files, and collect with the garbage collector off.
 
-    Modules and tests stay to the end, so the garbage collector need not go through them again and again.
+    Modules and test items live until the end of the run, so they are frozen to save repeated scans.
     """
     gc.disable()
     config = session.config
     worker = getattr(config, "workerinput", None)
     if worker and config.args_source is pytest.Config.ArgsSource.TESTPATHS:
         files = sorted(Path(__file__).parent.glob("*/test_*.py"))
-        first_imports.import_own(files, int(worker["workerid"].removeprefix("gw")), worker["workercount"])
+        precompile.import_worker_files(
+            files, int(worker["workerid"].removeprefix("gw")), worker["workercount"]
+        )
     try:
         return (yield)
     finally:
@@ -105,70 +107,74 @@ def pytest_collection(session: pytest.Session) -> Generator[None, object, object
 def pytest_collection_modifyitems(
     config: pytest.Config, items: list[pytest.Item]
 ) -> Generator[None, None, None]:
-    """Marks before pytest looks at them; the order after pytest-randomly has shuffled it."""
-    left_out.mark_containers(items)
+    """Add marks before pytest selects by them. Deselect and sort after pytest-randomly has shuffled the tests."""
+    ci_only.mark_container_tests_ci(items)
     yield
     share, and_share = config.getoption("--share"), config.getoption("--and-share")
-    # Of a share's failed tests, all are in that share; dealt anew, they would be in another one.
+    # With --lf, all remaining tests come from one share. Splitting them again would move some to other shares.
     if config.getoption("lf", default=False):
         share, and_share = None, and_share and "1/1"
     try:
-        left_out.leave_out(config, items, and_share)
+        ci_only.deselect_ci_tests(config, items, and_share)
         if share:
-            config.hook.pytest_deselected(items=shares.deal(items, share))
-    except shares.NoShareError as error:
+            config.hook.pytest_deselected(items=shares.select_share(items, share))
+    except shares.InvalidShareError as error:
         raise pytest.UsageError(str(error)) from error
-    side_by_side.longest_first(items)
+    scheduling.sort_longest_first(items)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """A process of several tells the first one what it left out."""
+    """On an xdist worker, report the counts of deselected tests to the controller."""
     if hasattr(session.config, "workeroutput"):
-        session.config.workeroutput[left_out.OUTPUT] = dict(session.config.stash.get(left_out.LEFT_OUT, {}))
+        session.config.workeroutput[ci_only.WORKER_OUTPUT_KEY] = dict(
+            session.config.stash.get(ci_only.DESELECTED_COUNTS, {})
+        )
 
 
 def pytest_unconfigure() -> None:
-    """What regions had in common goes after the last of them."""
+    """Delete the cluster template that the regions have shared."""
     remove_template()
-    gc.unfreeze()  # otherwise Python, as it ends, warns of sockets that libraries' modules hold
+    gc.unfreeze()  # otherwise Python warns at exit about sockets that libraries' modules hold
 
 
 def pytest_testnodedown(node: Any) -> None:
-    """All processes collect the same tests, and so leave out the same."""
-    node.config.stash[left_out.LEFT_OUT] = Counter(getattr(node, "workeroutput", {}).get(left_out.OUTPUT, {}))
+    """Store a worker's counts of deselected tests. They are the same on all workers."""
+    node.config.stash[ci_only.DESELECTED_COUNTS] = Counter(
+        getattr(node, "workeroutput", {}).get(ci_only.WORKER_OUTPUT_KEY, {})
+    )
 
 
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    """The last lines of a run name what it has left out."""
-    if left := config.stash.get(left_out.LEFT_OUT, None):
+    """Print which tests were left out."""
+    if deselected := config.stash.get(ci_only.DESELECTED_COUNTS, None):
         terminalreporter.write_sep("-", "not everything was run")
-        terminalreporter.write_line(left_out.sentence(left))
+        terminalreporter.write_line(ci_only.format_summary(deselected))
     if share := config.getoption("--share"):
         terminalreporter.write_line(f"This was share {share} of the chosen tests. All of them: --share=1/1")
 
 
 @pytest.fixture
 def server_folder() -> Iterator[Path]:
-    """A folder with a short path that the servers' user can reach, on memory-backed disk where it fits.
+    """A folder with a short path that the servers' user can access, in memory if there is room.
 
-    Afterwards it is gone, and so is every server that still runs on files in it.
+    Teardown kills every server that still runs in the folder, and deletes it.
     """
-    with server_place() as folder:
+    with temporary_server_folder() as folder:
         yield folder
 
 
 @pytest.fixture(scope="session")
-def aws_2() -> Iterator[str]:
-    """The program `aws` of version 2; skipped with the reason where there is none."""
+def aws_cli_v2() -> Iterator[str]:
+    """The path of AWS CLI version 2. Skips the test if it isn't available."""
     with tempfile.TemporaryDirectory(prefix="aurora-lab-aws-") as folder:
         Path(folder).chmod(0o755)  # submissions run as another user
-        yield version_2(Path(folder))
+        yield find_or_install_aws_cli_v2(Path(folder))
 
 
 @pytest.fixture(scope="session")
-def no_engine() -> str | None:
-    """Why no container can run here; None where one can. Makes the node image where it is missing."""
+def container_skip_reason() -> str | None:
+    """The reason why containers can't run here, or None if they can. Builds the node image if it is missing."""
     try:
         runtime, _ = select_runtime("containers", Path("/nowhere"))
     except RuntimeUnavailableError as error:
@@ -179,25 +185,27 @@ def no_engine() -> str | None:
 
 @pytest.fixture(scope="session")
 def embedded_runtime() -> Iterator[Runtime]:
-    chosen, _ = select_runtime("embedded", Path("/nowhere"))
-    yield chosen
-    chosen.close()
+    embedded, _ = select_runtime("embedded", Path("/nowhere"))
+    yield embedded
+    embedded.close()
 
 
 @pytest.fixture(scope="session")
-def containers_runtime(no_engine: str | None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Runtime]:
-    """The container runtime, one for a run; skipped with the reason where there is no engine."""
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
-    chosen, _ = select_runtime("containers", tmp_path_factory.mktemp("home"))
-    yield chosen
-    chosen.close()
+def containers_runtime(
+    container_skip_reason: str | None, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Runtime]:
+    """The container runtime. Skips the test if there is no container engine."""
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
+    containers, _ = select_runtime("containers", tmp_path_factory.mktemp("home"))
+    yield containers
+    containers.close()
 
 
 @pytest.fixture(params=["embedded", pytest.param("containers", marks=pytest.mark.containers)])
 def runtime(request: pytest.FixtureRequest, server_folder: Path) -> Iterator[Runtime]:
-    """Each runtime in turn; what it runs below `server_folder` ends with the test."""
-    chosen: Runtime = request.getfixturevalue(f"{request.param}_runtime")
-    yield chosen
-    for server in chosen.find_orphans(server_folder, ()):
+    """Each runtime in turn. Teardown kills the servers that run below `server_folder`."""
+    selected: Runtime = request.getfixturevalue(f"{request.param}_runtime")
+    yield selected
+    for server in selected.find_orphans(server_folder, ()):
         server.kill()

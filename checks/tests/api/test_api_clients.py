@@ -21,8 +21,8 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.api.long_polling import WAITER_SLOTS, is_waiter, long_poll
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.runtime.timeouts import wait_until
-from support.running import ran
-from support.stub_region import boto, serving
+from support.api.stub_server import boto_client, serve_providers
+from support.commands import run_command
 
 AWS = Path(sys.executable).with_name("aws")
 
@@ -60,7 +60,7 @@ def clusters() -> Clusters:
 
 @pytest.fixture
 def server(clusters: Clusters) -> Iterator[HttpServer]:
-    with serving({"rds": clusters}) as running:
+    with serve_providers({"rds": clusters}) as running:
         yield running
 
 
@@ -76,11 +76,11 @@ def cli(server: HttpServer, *arguments: str) -> subprocess.CompletedProcess[str]
         "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
         "AWS_MAX_ATTEMPTS": "1",
     }
-    return ran([sys.executable, str(AWS), *arguments], env=environment)
+    return run_command([sys.executable, str(AWS), *arguments], env=environment)
 
 
 def test_boto3_raises_the_modelled_exceptions(server: HttpServer) -> None:
-    client = boto(server, "rds")
+    client = boto_client(server, "rds")
     with pytest.raises(client.exceptions.DBClusterNotFoundFault) as caught:
         client.describe_db_clusters(DBClusterIdentifier="gone")
     assert caught.value.response["Error"]["Message"] == "DBCluster gone not found."
@@ -107,7 +107,7 @@ def test_the_cli_shows_errors_and_pages(server: HttpServer, clusters: Clusters) 
 def test_a_boto3_waiter_is_recognised_and_held(server: HttpServer, clusters: Clusters) -> None:
     threading.Timer(0.3, clusters.settle).start()
     began = time.monotonic()
-    boto(server, "rds").get_waiter("db_cluster_available").wait(DBClusterIdentifier="c0")
+    boto_client(server, "rds").get_waiter("db_cluster_available").wait(DBClusterIdentifier="c0")
     # A waiter that is not held asks again after 30 s.
     assert time.monotonic() - began < 15
     assert len(clusters.waited) >= 1
@@ -129,13 +129,13 @@ def test_a_cli_waiter_is_recognised_and_held(server: HttpServer, clusters: Clust
 
 
 def test_a_person_is_not_held(server: HttpServer, clusters: Clusters) -> None:
-    answer = boto(server, "rds").describe_db_clusters()
+    answer = boto_client(server, "rds").describe_db_clusters()
     assert answer["DBClusters"][0]["Status"] == "creating"
     assert not clusters.waited[0]
 
 
 def test_a_waiter_for_what_is_gone_is_answered(server: HttpServer) -> None:
-    boto(server, "rds").get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="i")
+    boto_client(server, "rds").get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="i")
 
 
 @pytest.mark.parametrize(
@@ -155,7 +155,7 @@ def test_what_a_waiter_says_of_itself(agent: str, waiter: bool) -> None:
 
 
 def test_a_presigned_address_works(server: HttpServer) -> None:
-    client = boto(server, "rds")
+    client = boto_client(server, "rds")
     address = client.generate_presigned_url("describe_db_clusters", Params={}, HttpMethod="GET")
     with urllib.request.urlopen(address, timeout=10) as answer:
         assert b"<DBClusterIdentifier>c0</DBClusterIdentifier>" in answer.read()
@@ -184,7 +184,7 @@ def test_services_that_are_not_here_say_so_in_their_own_protocol(
 ) -> None:
     arguments = {"ServiceType": "RDS", "ResourceARN": "arn:aws:pi:us-west-2:1:x"} if service == "pi" else {}
     with pytest.raises(ClientError) as caught:
-        getattr(boto(server, service), operation)(**arguments)
+        getattr(boto_client(server, service), operation)(**arguments)
     error = caught.value.response
     assert error["Error"]["Code"] == "NotImplemented"
     assert service in error["Error"]["Message"]
@@ -223,8 +223,10 @@ class DataApi:
 
 
 def test_the_other_protocols() -> None:
-    with serving({"application-autoscaling": Scaling(), "dsql": Dsql(), "rds-data": DataApi()}) as server:
-        scaling = boto(server, "application-autoscaling")
+    with serve_providers(
+        {"application-autoscaling": Scaling(), "dsql": Dsql(), "rds-data": DataApi()}
+    ) as server:
+        scaling = boto_client(server, "application-autoscaling")
         target = {
             "ServiceNamespace": "rds",
             "ResourceId": "cluster:c",
@@ -236,7 +238,7 @@ def test_the_other_protocols() -> None:
         )
         with pytest.raises(scaling.exceptions.LimitExceededException):
             scaling.register_scalable_target(**target, MinCapacity=16)
-        dsql = boto(server, "dsql")
+        dsql = boto_client(server, "dsql")
         found = dsql.get_cluster(identifier="a" * 26)
         assert (found["status"], found["creationTime"].microsecond) == ("ACTIVE", 678_000)
         with pytest.raises(dsql.exceptions.ResourceNotFoundException) as caught:
@@ -244,7 +246,7 @@ def test_the_other_protocols() -> None:
         assert caught.value.response["resourceId"] == "z" * 26
         arn = "arn:aws:dsql:us-west-2:123456789012:cluster/" + "a" * 26
         assert dsql.list_tags_for_resource(resourceArn=arn)["tags"] == {"arn": arn}
-        data = boto(server, "rds-data")
+        data = boto_client(server, "rds-data")
         common = {"resourceArn": "arn:aws:rds:us-west-2:1:cluster:c", "secretArn": "arn:aws:secret"}
         assert data.execute_statement(**common, sql="ä")["records"] == [
             [{"stringValue": "ä"}, {"longValue": 7}, {"isNull": True}]
@@ -258,7 +260,7 @@ def test_a_service_error_without_a_model_reaches_the_client() -> None:
         def describe_events(self) -> dict[str, Any]:
             raise AwsError("Custom", "Déjà vu <&>", 409)
 
-    with serving({"rds": Rds()}) as server, pytest.raises(ClientError, match="Déjà vu <&>") as caught:
-        boto(server, "rds").describe_events()
+    with serve_providers({"rds": Rds()}) as server, pytest.raises(ClientError, match="Déjà vu <&>") as caught:
+        boto_client(server, "rds").describe_events()
     assert caught.value.response["Error"]["Code"] == "Custom"
     assert caught.value.response["ResponseMetadata"]["HTTPStatusCode"] == 409

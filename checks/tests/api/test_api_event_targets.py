@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.notifications.eventbridge import render_target_input
-from support.stub_region import boto, serving
+from support.api.stub_server import boto_client, serve_providers
 
 EVENT = {
     "version": "0",
@@ -31,7 +31,7 @@ PATHS = {
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[HttpServer]:
-    with serving({}) as running:
+    with serve_providers({}) as running:
         yield running
 
 
@@ -64,7 +64,7 @@ def test_a_part_or_a_text_instead_of_the_event() -> None:
 
 
 def test_events_of_ones_own_get_there_too(server: HttpServer) -> None:
-    events, sqs = boto(server, "events"), boto(server, "sqs")
+    events, sqs = boto_client(server, "events"), boto_client(server, "sqs")
     queue = sqs.create_queue(QueueName="orders")["QueueUrl"]
     arn = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
     for name, state in (("on", "ENABLED"), ("off", "DISABLED")):
@@ -83,7 +83,9 @@ def test_events_of_ones_own_get_there_too(server: HttpServer) -> None:
 def test_a_pattern_can_be_tried(server: HttpServer) -> None:
     for kind, fits in (("failover", True), ("backup", False)):
         pattern = json.dumps({"detail": {"EventCategories": [kind]}})
-        found = boto(server, "events").test_event_pattern(EventPattern=pattern, Event=json.dumps(EVENT))
+        found = boto_client(server, "events").test_event_pattern(
+            EventPattern=pattern, Event=json.dumps(EVENT)
+        )
         assert found["Result"] is fits
 
 
@@ -99,7 +101,7 @@ QUEUE = "arn:aws:sqs:us-west-2:123456789012:q"
     ],
 )
 def test_what_would_get_nothing_is_refused(server: HttpServer, target: dict[str, Any], code: str) -> None:
-    events = boto(server, "events")
+    events = boto_client(server, "events")
     events.put_rule(Name="refused", EventPattern='{"source": ["shop"]}')
     with pytest.raises(ClientError) as caught:
         events.put_targets(Rule="refused", Targets=[{"Id": "t", **target}])
@@ -108,7 +110,7 @@ def test_what_would_get_nothing_is_refused(server: HttpServer, target: dict[str,
 
 
 def test_nothing_comes_on_a_schedule(server: HttpServer) -> None:
-    events = boto(server, "events")
+    events = boto_client(server, "events")
     with pytest.raises(ClientError, match="ScheduleExpression") as caught:
         events.put_rule(Name="hourly", ScheduleExpression="rate(1 hour)")
     assert caught.value.response["Error"]["Code"] == "NotImplemented"

@@ -20,10 +20,10 @@ from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from aurora_lab.emulator.endpoints import peers
-from support.another_user import printed_by
-from support.browser_session import ARGUMENTS, chromium
-from support.fuzzing import authorization
-from support.stub_region import StubProvider, boto, call, error_of, serving
+from support.api.fuzzing import authorization_header
+from support.api.stub_server import StubProvider, boto_client, call_wsgi, parse_xml_error, serve_providers
+from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
+from support.other_user import run_as_user
 
 SERVICES = ("rds", "s3", "iam", "sqs")
 """The region's own, and moto's in three protocols."""
@@ -57,8 +57,8 @@ def app() -> ApiApplication:
 
 def asked(app: ApiApplication, service: str, **headers: str) -> str:
     """The code of the error that a request to a service gets, or nothing."""
-    signed = {"Authorization": authorization(service)}
-    status, _, body = call(app, "Action=DescribeDBClusters&Version=2014-10-31", **(signed | headers))
+    signed = {"Authorization": authorization_header(service)}
+    status, _, body = call_wsgi(app, "Action=DescribeDBClusters&Version=2014-10-31", **(signed | headers))
     return "refused" if status == 403 and b"AccessDenied" in body else ""
 
 
@@ -117,21 +117,21 @@ def test_no_web_page_gets_an_answer(app: ApiApplication, service: str, headers: 
 
 
 def test_the_refusal_can_be_read_by_each_client(app: ApiApplication) -> None:
-    status, code, message = error_of(call(app, "Action=DescribeDBClusters", Host="evil.example"))
+    status, code, message = parse_xml_error(call_wsgi(app, "Action=DescribeDBClusters", Host="evil.example"))
     assert (status, code) == (403, "AccessDenied")
     assert "`host evil.example`" in message
-    status, _, body = call(app, method="GET", path="/_lab/status", Host="evil.example")
+    status, _, body = call_wsgi(app, method="GET", path="/_lab/status", Host="evil.example")
     assert status == 403
     assert "evil.example" in json.loads(body)["error"]
 
 
 def test_a_browser_may_look_at_what_it_shows_by_itself(app: ApiApplication) -> None:
     typed = {"Host": "127.0.0.1:4566", "User_Agent": "Mozilla/5.0", "Sec_Fetch_Site": "none"}
-    assert call(app, method="GET", path="/_lab/status", **typed)[0] == 200
-    signed = {"Authorization": authorization("s3")}
+    assert call_wsgi(app, method="GET", path="/_lab/status", **typed)[0] == 200
+    signed = {"Authorization": authorization_header("s3")}
     link = {**typed, **signed, "Sec_Fetch_Site": "cross-site", "Referer": EVIL}
-    assert call(app, method="GET", path="/nothing/here", **link, Sec_Fetch_Dest="document")[0] == 404
-    assert call(app, method="GET", path="/nothing/here", **link, Sec_Fetch_Dest="image")[0] == 403
+    assert call_wsgi(app, method="GET", path="/nothing/here", **link, Sec_Fetch_Dest="document")[0] == 404
+    assert call_wsgi(app, method="GET", path="/nothing/here", **link, Sec_Fetch_Dest="image")[0] == 403
 
 
 def test_guests_are_let_in(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -192,10 +192,10 @@ def pages(text: str) -> Iterator[int]:
 @contextmanager
 def browser() -> Iterator[Page]:
     """A browser for which every name below evil.example leads to this machine."""
-    path = chromium()
+    path = require_chromium()
     with sync_playwright() as playwright:
         rules = "--host-resolver-rules=MAP *.evil.example 127.0.0.1"
-        opened = playwright.chromium.launch(executable_path=path, args=[*ARGUMENTS, rules])
+        opened = playwright.chromium.launch(executable_path=path, args=[*CHROMIUM_ARGUMENTS, rules])
         try:
             page = opened.new_page()
             page.set_default_timeout(SECONDS)
@@ -211,8 +211,8 @@ def presigned(server: HttpServer, service: str, query: str) -> str:
 
 @pytest.mark.browser
 def test_a_page_in_a_browser_changes_nothing_and_reads_nothing() -> None:
-    with serving({"rds": StubProvider("rds")}) as server, browser() as page:
-        s3, iam, sqs = (boto(server, service) for service in ("s3", "iam", "sqs"))
+    with serve_providers({"rds": StubProvider("rds")}) as server, browser() as page:
+        s3, iam, sqs = (boto_client(server, service) for service in ("s3", "iam", "sqs"))
         s3.create_bucket(Bucket="mine", CreateBucketConfiguration={"LocationConstraint": "us-west-2"})
         s3.put_object(Bucket="mine", Key="thesis", Body=b"four years")
         text = PAGE.format(
@@ -250,12 +250,12 @@ print(answer.status, answer.read().decode())"""
 
 
 def as_user(number: int, server: HttpServer) -> str:
-    return printed_by(number, ASK, str(server.port), authorization("iam"))
+    return run_as_user(number, ASK, str(server.port), authorization_header("iam"))
 
 
 @pytest.mark.root
 def test_another_user_of_the_machine_gets_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
-    with serving({}) as server:
+    with serve_providers({}) as server:
         refused = as_user(4711, server)
         assert refused.startswith("403")
         assert "belongs to another user of this machine, root" in refused
@@ -269,8 +269,8 @@ def test_another_user_of_the_machine_gets_no_answer(monkeypatch: pytest.MonkeyPa
 
 @pytest.mark.user
 def test_the_owners_own_programs_are_let_in() -> None:
-    with serving({}) as server:
+    with serve_providers({}) as server:
         connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=20)
-        connection.request("GET", "/", headers={"Authorization": authorization("iam")})
+        connection.request("GET", "/", headers={"Authorization": authorization_header("iam")})
         assert connection.getresponse().status != 403
         connection.close()

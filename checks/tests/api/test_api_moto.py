@@ -19,22 +19,22 @@ from botocore.exceptions import ClientError, ReadTimeoutError
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.moto import mount as moto_mount
 from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
-from support.stub_region import boto, call, serving
+from support.api.stub_server import boto_client, call_wsgi, serve_providers
 
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[HttpServer]:
-    with serving({}) as running:
+    with serve_providers({}) as running:
         yield running
 
 
 def test_sts(server: HttpServer) -> None:
-    assert boto(server, "sts").get_caller_identity()["Account"] == "123456789012"
-    assert boto(server, "sts", region="us-east-1").get_caller_identity()["Account"] == "123456789012"
+    assert boto_client(server, "sts").get_caller_identity()["Account"] == "123456789012"
+    assert boto_client(server, "sts", region="us-east-1").get_caller_identity()["Account"] == "123456789012"
 
 
 def test_s3_keys_and_uploads(server: HttpServer) -> None:
-    s3 = boto(server, "s3")
+    s3 = boto_client(server, "s3")
     s3.create_bucket(Bucket="lesson-1", CreateBucketConfiguration={"LocationConstraint": "us-west-2"})
     for key in ("with space/and more.txt", "100% + ü?.txt", "a%2Fb", "double//slash"):
         s3.put_object(Bucket="lesson-1", Key=key, Body=key.encode())
@@ -56,21 +56,21 @@ def test_s3_keys_and_uploads(server: HttpServer) -> None:
 
 
 def test_s3_multipart_and_presigned(server: HttpServer) -> None:
-    s3 = boto(server, "s3")
+    s3 = boto_client(server, "s3")
     s3.create_bucket(Bucket="lesson-2", CreateBucketConfiguration={"LocationConstraint": "us-west-2"})
     data = b"x" * (9 << 20)
     s3.upload_fileobj(io.BytesIO(data), "lesson-2", "parts")  # above 8 MB boto3 uploads in parts
     assert s3.head_object(Bucket="lesson-2", Key="parts")["ContentLength"] == len(data)
     s3.put_object(Bucket="lesson-2", Key="a b", Body=b"shared")
     for signature in ("s3", "s3v4"):
-        client = boto(server, "s3", signature_version=signature)
+        client = boto_client(server, "s3", signature_version=signature)
         address = client.generate_presigned_url("get_object", Params={"Bucket": "lesson-2", "Key": "a b"})
         with urllib.request.urlopen(address, timeout=10) as answer:
             assert answer.read() == b"shared"
 
 
 def test_kms(server: HttpServer) -> None:
-    kms = boto(server, "kms")
+    kms = boto_client(server, "kms")
     key = kms.create_key(Description="lesson")["KeyMetadata"]
     assert key["Arn"].startswith("arn:aws:kms:us-west-2:123456789012:key/")
     secret = kms.encrypt(KeyId=key["KeyId"], Plaintext=b"\x00secret")["CiphertextBlob"]
@@ -91,7 +91,7 @@ def test_kms(server: HttpServer) -> None:
 
 
 def test_iam(server: HttpServer) -> None:
-    iam = boto(server, "iam")
+    iam = boto_client(server, "iam")
     policy = {"Version": "2012-10-17", "Statement": []}
     role = iam.create_role(RoleName="monitoring", AssumeRolePolicyDocument=json.dumps(policy))["Role"]
     assert role["Arn"] == "arn:aws:iam::123456789012:role/monitoring"
@@ -101,7 +101,7 @@ def test_iam(server: HttpServer) -> None:
 
 
 def test_cloudwatch(server: HttpServer) -> None:
-    cloudwatch = boto(server, "cloudwatch")
+    cloudwatch = boto_client(server, "cloudwatch")
     now = datetime.now(UTC).replace(microsecond=0)
     data: list[dict[str, Any]] = [
         {
@@ -127,7 +127,7 @@ def test_cloudwatch(server: HttpServer) -> None:
 
 @pytest.mark.parametrize(("period", "taken"), [(1, True), (20, True), (45, False), (90, False), (300, True)])
 def test_cloudwatch_takes_the_periods_that_aws_takes(server: HttpServer, period: int, taken: bool) -> None:
-    cloudwatch, now = boto(server, "cloudwatch"), datetime.now(UTC)
+    cloudwatch, now = boto_client(server, "cloudwatch"), datetime.now(UTC)
     metric = {"Namespace": "Lesson", "MetricName": "Load"}
     times = {"StartTime": now - timedelta(minutes=5), "EndTime": now}
     query = {"Id": "load", "MetricStat": {"Metric": metric, "Period": period, "Stat": "Sum"}}
@@ -165,7 +165,7 @@ def test_cloudwatch_takes_the_periods_that_aws_takes(server: HttpServer, period:
     [("p99", "NotImplemented"), ("TM(10%:90%)", "NotImplemented"), ("Median", "ValidationError")],
 )
 def test_cloudwatch_says_which_statistics_it_lacks(server: HttpServer, statistic: str, code: str) -> None:
-    cloudwatch, now = boto(server, "cloudwatch"), datetime.now(UTC)
+    cloudwatch, now = boto_client(server, "cloudwatch"), datetime.now(UTC)
     metric = {"Namespace": "Lesson", "MetricName": "Load"}
     cloudwatch.put_metric_data(Namespace="Lesson", MetricData=[{"MetricName": "Load", "Value": 1.0}])
     query = {"Id": "a", "MetricStat": {"Metric": metric, "Period": 60, "Stat": statistic}}
@@ -177,7 +177,7 @@ def test_cloudwatch_says_which_statistics_it_lacks(server: HttpServer, statistic
 
 @pytest.mark.parametrize("expression", ["load * 2", 'SELECT AVG(Load) FROM "Lesson"'])
 def test_cloudwatch_refuses_the_expressions_that_it_lacks(server: HttpServer, expression: str) -> None:
-    cloudwatch, now = boto(server, "cloudwatch"), datetime.now(UTC)
+    cloudwatch, now = boto_client(server, "cloudwatch"), datetime.now(UTC)
     times = {"StartTime": now - timedelta(minutes=5), "EndTime": now + timedelta(minutes=5)}
     cloudwatch.put_metric_data(Namespace="Lesson", MetricData=[{"MetricName": "Load", "Value": 1.0}])
     metric = {"Metric": {"Namespace": "Lesson", "MetricName": "Load"}, "Period": 60, "Stat": "Sum"}
@@ -207,7 +207,7 @@ def test_cloudwatch_has_statistics_of_a_limited_time(
     asked = {**asked, **about, "StartTime": now - timedelta(days=asked["days"])}
     del asked["days"]
     try:
-        boto(server, "cloudwatch").get_metric_statistics(**asked)
+        boto_client(server, "cloudwatch").get_metric_statistics(**asked)
         found = ""
     except ClientError as error:
         found = error.response["Error"]["Code"]
@@ -215,7 +215,7 @@ def test_cloudwatch_has_statistics_of_a_limited_time(
 
 
 def test_secretsmanager(server: HttpServer) -> None:
-    secrets = boto(server, "secretsmanager")
+    secrets = boto_client(server, "secretsmanager")
     secrets.create_secret(Name="lesson/password", SecretString="s3cret")
     assert secrets.get_secret_value(SecretId="lesson/password")["SecretString"] == "s3cret"
     with pytest.raises(secrets.exceptions.ResourceNotFoundException):
@@ -223,14 +223,14 @@ def test_secretsmanager(server: HttpServer) -> None:
 
 
 def test_logs(server: HttpServer) -> None:
-    logs = boto(server, "logs")
+    logs = boto_client(server, "logs")
     logs.create_log_group(logGroupName="/aws/rds/cluster/c/postgresql")
     assert logs.describe_log_groups()["logGroups"][0]["logGroupName"] == "/aws/rds/cluster/c/postgresql"
 
 
 def subscribed(server: HttpServer, name: str) -> tuple[str, str]:
     """A topic, and the address of a queue that has subscribed to it."""
-    sqs, sns = boto(server, "sqs"), boto(server, "sns")
+    sqs, sns = boto_client(server, "sqs"), boto_client(server, "sns")
     queue = sqs.create_queue(QueueName=name)["QueueUrl"]
     asked = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["QueueArn"])
     topic = sns.create_topic(Name=name)["TopicArn"]
@@ -240,38 +240,38 @@ def subscribed(server: HttpServer, name: str) -> tuple[str, str]:
 
 def test_a_long_poll_holds_nobody_up_and_hears_at_once() -> None:
     # What waits belongs to the newest server of a process.
-    with serving({}) as server, ThreadPoolExecutor(1) as pool:
+    with serve_providers({}) as server, ThreadPoolExecutor(1) as pool:
         topic, queue = subscribed(server, "long-poll")
         begun = time.monotonic()
-        answer = pool.submit(boto(server, "sqs").receive_message, QueueUrl=queue, WaitTimeSeconds=20)
+        answer = pool.submit(boto_client(server, "sqs").receive_message, QueueUrl=queue, WaitTimeSeconds=20)
         with pytest.raises(FutureTimeout):
             answer.result(timeout=0.5)
-        boto(server, "sns").publish(TopicArn=topic, Message="hello")
+        boto_client(server, "sns").publish(TopicArn=topic, Message="hello")
         (message,) = answer.result(timeout=10)["Messages"]
         assert json.loads(message["Body"])["Message"] == "hello"
         assert time.monotonic() - begun < 10
         # It is over when its time is, and nothing has come.
         begun = time.monotonic()
-        assert "Messages" not in boto(server, "sqs").receive_message(QueueUrl=queue, WaitTimeSeconds=1)
+        assert "Messages" not in boto_client(server, "sqs").receive_message(QueueUrl=queue, WaitTimeSeconds=1)
         assert 1 <= time.monotonic() - begun < 10
 
 
 def test_who_has_gone_takes_no_message() -> None:
-    with serving({}) as server:
+    with serve_providers({}) as server:
         topic, queue = subscribed(server, "gone")
-        impatient = boto(server, "sqs", read_timeout=0.5)
+        impatient = boto_client(server, "sqs", read_timeout=0.5)
         for _ in range(3):
             with pytest.raises(ReadTimeoutError):
                 impatient.receive_message(QueueUrl=queue, WaitTimeSeconds=20)
-        boto(server, "sns").publish(TopicArn=topic, Message="hello")
-        (message,) = boto(server, "sqs").receive_message(QueueUrl=queue, WaitTimeSeconds=5)["Messages"]
+        boto_client(server, "sns").publish(TopicArn=topic, Message="hello")
+        (message,) = boto_client(server, "sqs").receive_message(QueueUrl=queue, WaitTimeSeconds=5)["Messages"]
         assert json.loads(message["Body"])["Message"] == "hello"
 
 
 def test_a_long_poll_ends_with_the_region() -> None:
-    with serving({}) as server, ThreadPoolExecutor(1) as pool:
+    with serve_providers({}) as server, ThreadPoolExecutor(1) as pool:
         _, queue = subscribed(server, "end")
-        answer = pool.submit(boto(server, "sqs").receive_message, QueueUrl=queue, WaitTimeSeconds=20)
+        answer = pool.submit(boto_client(server, "sqs").receive_message, QueueUrl=queue, WaitTimeSeconds=20)
         with pytest.raises(FutureTimeout):
             answer.result(timeout=0.5)
         server.close()
@@ -279,7 +279,7 @@ def test_a_long_poll_ends_with_the_region() -> None:
 
 
 def test_sns_delivers_what_it_takes(server: HttpServer) -> None:
-    sns = boto(server, "sns")
+    sns = boto_client(server, "sns")
     topic, queue = subscribed(server, "takes")
     for refused in (
         lambda: sns.subscribe(TopicArn=topic, Protocol="email", Endpoint="me@example.com"),
@@ -289,12 +289,12 @@ def test_sns_delivers_what_it_takes(server: HttpServer) -> None:
             refused()
         assert caught.value.response["Error"]["Code"] == "NotImplemented"
     # A queue that is gone takes nothing from the others.
-    boto(server, "sqs").delete_queue(QueueUrl=queue)
+    boto_client(server, "sqs").delete_queue(QueueUrl=queue)
     assert sns.publish(TopicArn=topic, Message="hello")["MessageId"]
 
 
 def test_from_many_threads(server: HttpServer) -> None:
-    s3 = boto(server, "s3")
+    s3 = boto_client(server, "s3")
     s3.create_bucket(Bucket="lesson-3", CreateBucketConfiguration={"LocationConstraint": "us-west-2"})
 
     def put(n: int) -> bytes:
@@ -307,7 +307,7 @@ def test_from_many_threads(server: HttpServer) -> None:
 
 def test_what_moto_lacks_is_an_aws_error(server: HttpServer) -> None:
     with pytest.raises(ClientError) as caught:
-        boto(server, "iam").get_organizations_access_report(JobId="a" * 36)
+        boto_client(server, "iam").get_organizations_access_report(JobId="a" * 36)
     assert caught.value.response["Error"]["Code"] == "NotImplemented"
     assert caught.value.response["ResponseMetadata"]["HTTPStatusCode"] == 501
 
@@ -315,7 +315,7 @@ def test_what_moto_lacks_is_an_aws_error(server: HttpServer) -> None:
 def test_a_request_that_is_no_operation_is_no_failure_of_the_region() -> None:
     """Signed as S3's oldest clients did, and for no bucket: some versions of moto list the buckets then."""
     app = create_wsgi_app({}, moto_mount.MotoMount())
-    status, _, body = call(app, "Action=DescribeDBClusters", Authorization="AWS key:signature")
+    status, _, body = call_wsgi(app, "Action=DescribeDBClusters", Authorization="AWS key:signature")
     if status == 200:
         assert b"<ListAllMyBucketsResult" in body
     else:
@@ -324,7 +324,7 @@ def test_a_request_that_is_no_operation_is_no_failure_of_the_region() -> None:
 
 def test_the_region_is_checked_here_too(server: HttpServer) -> None:
     with pytest.raises(ClientError, match="us-west-2") as caught:
-        boto(server, "kms", region="eu-west-1").list_keys()
+        boto_client(server, "kms", region="eu-west-1").list_keys()
     assert caught.value.response["Error"]["Code"] == "InvalidSignatureException"
 
 
@@ -346,7 +346,7 @@ def test_a_page_never_reaches_a_client(
     }
     json_headers = {"Content_Type": "application/x-amz-json-1.1", "X_Amz_Target": "TrentService.X"}
     monkeypatch.setattr(mount, "_load_app", lambda _service: _answering("404 NOT FOUND", b"<html>"))
-    status, _, body = call(app, "{}", **signed, **json_headers)
+    status, _, body = call_wsgi(app, "{}", **signed, **json_headers)
     assert (status, json.loads(body)["__type"]) == (400, "UnknownOperationException")
 
     def broken(_environ: object, _start: Any) -> list[bytes]:
@@ -354,6 +354,6 @@ def test_a_page_never_reaches_a_client(
 
     monkeypatch.setattr(mount, "_load_app", lambda _service: broken)
     with caplog.at_level(logging.ERROR):
-        status, _, body = call(app, "{}", **signed, **json_headers)
+        status, _, body = call_wsgi(app, "{}", **signed, **json_headers)
     assert (status, json.loads(body)["__type"]) == (500, "InternalFailure")
     assert caplog.records

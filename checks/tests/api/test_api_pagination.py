@@ -11,7 +11,7 @@ from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputEr
 from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.models import paginator_configs, service_model
 from aurora_lab.emulator.controlplane.api.pagination import find_paginator
-from support.stub_region import boto, serving
+from support.api.stub_server import boto_client, serve_providers
 
 PAGED = [
     (service, name)
@@ -110,8 +110,8 @@ class Many:
 
 
 def test_boto3_paginators() -> None:
-    with serving({"rds": Many()}) as server:
-        client = boto(server, "rds")
+    with serve_providers({"rds": Many()}) as server:
+        client = boto_client(server, "rds")
         pages = list(client.get_paginator("describe_db_clusters").paginate(PaginationConfig={"PageSize": 40}))
         assert [len(page["DBClusters"]) for page in pages] == [40] * 6 + [10]
         assert len({c["DBClusterIdentifier"] for page in pages for c in page["DBClusters"]}) == 250

@@ -10,13 +10,13 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.codec.validation import compile_java_pattern, matches_java_pattern
 from aurora_lab.emulator.controlplane.api.models import service_model
-from support.stub_region import OWN_SERVICES
+from support.api.stub_server import NATIVE_SERVICES
 
 
 def patterns() -> dict[str, int]:
     """Every pattern of the services that the region answers, and the longest text that it is asked about."""
     found: dict[str, int] = {}
-    for service in OWN_SERVICES:
+    for service in NATIVE_SERVICES:
         model = service_model(service)
         for name in model.shape_names:
             shape: Any = model.shape_for(name)

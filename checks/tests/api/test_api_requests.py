@@ -15,8 +15,8 @@ from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
 from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
-from support.fuzzing import authorization
-from support.stub_region import StubProvider, call, error_of, rds
+from support.api.fuzzing import authorization_header
+from support.api.stub_server import StubProvider, call_wsgi, parse_xml_error, rds_error
 
 
 class Rds:
@@ -117,13 +117,13 @@ BAD = "InvalidParameterValue"
     ],
 )  # fmt: skip
 def test_bad_parameters(app: ApiApplication, action: str, fields: str, code: str, words: str) -> None:
-    status, found, message = rds(app, action, fields)
+    status, found, message = rds_error(app, action, fields)
     assert (status, found) == (400, code)
     assert words in message
 
 
 def test_a_good_request(app: ApiApplication) -> None:
-    status, headers, body = call(app, "Action=DescribeDBClusters&Version=2014-10-31&Unknown.1=ignored")
+    status, headers, body = call_wsgi(app, "Action=DescribeDBClusters&Version=2014-10-31&Unknown.1=ignored")
     assert status == 200
     assert headers["content-type"] == "text/xml"
     assert b"<Status>available</Status>" in body
@@ -153,7 +153,7 @@ def test_an_empty_option_is_none_where_nothing_is_changed(
     "body", ["Action=DescribeDBClusters&Version=2014-09-01", "Action=DescribeDBClusters"]
 )
 def test_unsupported_version(app: ApiApplication, body: str) -> None:
-    assert error_of(call(app, body))[:2] == (400, "InvalidAction")
+    assert parse_xml_error(call_wsgi(app, body))[:2] == (400, "InvalidAction")
 
 
 @pytest.mark.parametrize(
@@ -166,22 +166,25 @@ def test_unsupported_version(app: ApiApplication, body: str) -> None:
     ],
 )
 def test_malformed_forms(app: ApiApplication, body: bytes) -> None:
-    assert error_of(call(app, body))[:2] == (404, "MalformedQueryString")
+    assert parse_xml_error(call_wsgi(app, body))[:2] == (404, "MalformedQueryString")
 
 
 def test_oversized_body(app: ApiApplication) -> None:
-    status, code, message = rds(app, "DescribeDBClusters", "X=" + "y" * (1 << 20))
+    status, code, message = rds_error(app, "DescribeDBClusters", "X=" + "y" * (1 << 20))
     assert (status, code) == (413, "RequestEntityTooLarge")
     assert "1048576" in message
 
 
 @pytest.mark.parametrize("method", ["PUT", "DELETE", "PATCH"])
 def test_wrong_method(app: ApiApplication, method: str) -> None:
-    assert error_of(call(app, "Action=DescribeDBClusters", method=method))[:2] == (405, "MethodNotAllowed")
+    assert parse_xml_error(call_wsgi(app, "Action=DescribeDBClusters", method=method))[:2] == (
+        405,
+        "MethodNotAllowed",
+    )
 
 
 def test_head_has_no_body(app: ApiApplication) -> None:
-    status, headers, body = call(app, method="HEAD")
+    status, headers, body = call_wsgi(app, method="HEAD")
     assert (status, headers["content-length"], body) == (405, "0", b"")
 
 
@@ -198,36 +201,39 @@ def test_head_has_no_body(app: ApiApplication) -> None:
             "IncompleteSignature",
         ),
         ("AWS4-HMAC-SHA256 nonsense", 400, "IncompleteSignature"),
-        (authorization(region="eu-west-1"), 403, "SignatureDoesNotMatch"),
-        (authorization(service="../etc"), 400, "IncompleteSignature"),
-        (authorization(service="RDS"), 403, "SignatureDoesNotMatch"),
-        (authorization().replace("aws4_request", "aws5"), 403, "SignatureDoesNotMatch"),
+        (authorization_header(region="eu-west-1"), 403, "SignatureDoesNotMatch"),
+        (authorization_header(service="../etc"), 400, "IncompleteSignature"),
+        (authorization_header(service="RDS"), 403, "SignatureDoesNotMatch"),
+        (authorization_header().replace("aws4_request", "aws5"), 403, "SignatureDoesNotMatch"),
     ],
 )
 def test_authorization(app: ApiApplication, header: str, status: int, code: str) -> None:
-    assert rds(app, "DescribeDBClusters", Authorization=header)[:2] == (status, code)
+    assert rds_error(app, "DescribeDBClusters", Authorization=header)[:2] == (status, code)
 
 
 def test_another_region_is_told_which_one_this_is(app: ApiApplication) -> None:
-    assert "us-west-2" in rds(app, "DescribeDBClusters", Authorization=authorization(region="eu-west-1"))[2]
+    assert (
+        "us-west-2"
+        in rds_error(app, "DescribeDBClusters", Authorization=authorization_header(region="eu-west-1"))[2]
+    )
 
 
 def test_web_pages_are_refused(app: ApiApplication) -> None:
-    assert rds(app, "DescribeDBClusters", Origin="http://example.com")[:2] == (403, "AccessDenied")
-    assert rds(app, "DescribeDBClusters", Sec_Fetch_Site="cross-site")[:2] == (403, "AccessDenied")
+    assert rds_error(app, "DescribeDBClusters", Origin="http://example.com")[:2] == (403, "AccessDenied")
+    assert rds_error(app, "DescribeDBClusters", Sec_Fetch_Site="cross-site")[:2] == (403, "AccessDenied")
 
 
 def test_a_modelled_error(app: ApiApplication) -> None:
     expected = (404, "DBClusterNotFoundFault", "DBCluster gone not found.")
-    assert rds(app, "DescribeDBClusters", "DBClusterIdentifier=gone") == expected
-    assert rds(app, "DeleteDBCluster", "DBClusterIdentifier=c") == (409, "SomethingElse", "Why.")
+    assert rds_error(app, "DescribeDBClusters", "DBClusterIdentifier=gone") == expected
+    assert rds_error(app, "DeleteDBCluster", "DBClusterIdentifier=c") == (409, "SomethingElse", "Why.")
 
 
 def test_operations_and_parameters_that_are_not_implemented(app: ApiApplication) -> None:
-    status, code, message = rds(app, "CreateGlobalCluster")
+    status, code, message = rds_error(app, "CreateGlobalCluster")
     assert (status, code) == (501, "NotImplemented")
     assert "CreateGlobalCluster" in message
-    status, code, message = rds(
+    status, code, message = rds_error(
         app, "DescribeDBInstances", "Filters.Filter.1.Name=a&Filters.Filter.1.Values.Value.1=b"
     )
     assert (status, code) == (501, "NotImplemented")
@@ -242,7 +248,7 @@ def test_a_mistake_in_a_provider(
     app: ApiApplication, action: str, fields: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     with caplog.at_level(logging.ERROR):
-        status, code, message = rds(app, action, fields)
+        status, code, message = rds_error(app, action, fields)
     assert (status, code) == (500, "InternalFailure")
     assert "mistake" not in message
     assert action in message
@@ -255,8 +261,8 @@ def test_the_lab_has_its_own_paths() -> None:
         return [environ["PATH_INFO"].encode()]
 
     app = create_wsgi_app({}, lab=lab)
-    assert call(app, path="/_lab/status", Authorization="")[2] == b"/_lab/status"
-    assert call(app, path="/_laboratory", Authorization="")[0] == 403
+    assert call_wsgi(app, path="/_lab/status", Authorization="")[2] == b"/_lab/status"
+    assert call_wsgi(app, path="/_laboratory", Authorization="")[0] == 403
 
 
 def as_json(app: ApiApplication, operation: str, document: Any, **headers: str) -> tuple[int, str, str]:
@@ -264,9 +270,9 @@ def as_json(app: ApiApplication, operation: str, document: Any, **headers: str) 
     given = {
         "Content_Type": "application/x-amz-json-1.1",
         "X_Amz_Target": f"AnyScaleFrontendService.{operation}",
-        "Authorization": authorization("application-autoscaling"),
+        "Authorization": authorization_header("application-autoscaling"),
     } | headers
-    status, _, answer = call(app, body, **given)
+    status, _, answer = call_wsgi(app, body, **given)
     read = json.loads(answer)
     return status, read.get("__type", ""), read.get("message", "")
 
@@ -306,31 +312,31 @@ def test_json_refusals_before_the_operation(app: ApiApplication) -> None:
     assert as_json(app, "PutScalingPolicy", {})[:2] == (501, "NotImplemented")
     assert as_json(app, "X", {}, Authorization="")[:2] == (403, "MissingAuthenticationTokenException")
     assert as_json(app, "X", {}, Authorization="AWS4-HMAC-SHA256 x")[1] == "IncompleteSignatureException"
-    wrong_region = authorization("application-autoscaling", "eu-west-1")
+    wrong_region = authorization_header("application-autoscaling", "eu-west-1")
     assert as_json(app, "X", {}, Authorization=wrong_region)[:2] == (403, "InvalidSignatureException")
 
 
 def test_rest_json_errors(app: ApiApplication) -> None:
-    signed = {"Authorization": authorization("dsql"), "Content_Type": "application/json"}
-    status, headers, body = call(app, method="GET", path="/nowhere", **signed)
+    signed = {"Authorization": authorization_header("dsql"), "Content_Type": "application/json"}
+    status, headers, body = call_wsgi(app, method="GET", path="/nowhere", **signed)
     assert (status, headers["x-amzn-errortype"]) == (404, "UnknownOperationException")
-    status, headers, body = call(app, method="GET", path="/cluster/short", **signed)
+    status, headers, body = call_wsgi(app, method="GET", path="/cluster/short", **signed)
     assert (status, headers["x-amzn-errortype"]) == (400, "ValidationException")
     assert json.loads(body)["reason"] == "fieldValidationFailed"
     assert "'identifier'" in json.loads(body)["message"]
-    assert call(app, method="GET", path="/cluster/%ff", **signed)[0] == 400
+    assert call_wsgi(app, method="GET", path="/cluster/%ff", **signed)[0] == 400
 
 
 def test_repeated_text_is_cut_and_made_harmless(app: ApiApplication) -> None:
-    _, _, message = rds(app, "CreateDBCluster", f"{CREATE}&Port={'z' * 100_000}%1b")
+    _, _, message = rds_error(app, "CreateDBCluster", f"{CREATE}&Port={'z' * 100_000}%1b")
     assert len(message) < 400
-    _, _, message = rds(app, "CreateDBCluster", f"{CREATE}&Port=%1b%3Cb%3E")
+    _, _, message = rds_error(app, "CreateDBCluster", f"{CREATE}&Port=%1b%3Cb%3E")
     assert "\ufffd<b>" in message
 
 
 def test_markers_are_opaque_but_checked(app: ApiApplication) -> None:
     forged = base64.b64encode(b"20:DescribeEvents").decode().replace("=", "%3D")
-    assert rds(app, "DescribeEvents", f"Marker={forged}")[1] == "InvalidParameterValue"
+    assert rds_error(app, "DescribeEvents", f"Marker={forged}")[1] == "InvalidParameterValue"
 
 
 def test_what_does_not_fit_the_model_is_found() -> None:

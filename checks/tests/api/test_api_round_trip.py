@@ -20,8 +20,8 @@ from aurora_lab.emulator.controlplane.api.codec.select import select_codec
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.models import error_code, service_model
-from support.chance import seeded
-from support.shapes import full_value
+from support.api.random_values import random_value
+from support.random_seed import seeded_random
 
 SERVICES = ("rds", "application-autoscaling", "dsql", "rds-data")
 ROUNDS = 3
@@ -33,7 +33,7 @@ def operations() -> list[tuple[str, str]]:
 
 @pytest.fixture
 def rng() -> random.Random:
-    return seeded()
+    return seeded_random()
 
 
 def client_request(operation: OperationModel, parameters: dict[str, Any]) -> HttpRequest:
@@ -68,7 +68,7 @@ def test_inputs(service: str, name: str, rng: random.Random) -> None:
     operation = service_model(service).operation_model(name)
     codec = select_codec(service)
     for _ in range(ROUNDS):
-        given = full_value(operation.input_shape, rng) if operation.input_shape else {}
+        given = random_value(operation.input_shape, rng) if operation.input_shape else {}
         request = client_request(operation, given)
         assert codec.resolve_operation(request).name == name
         assert codec.parse_params(request, operation) == given
@@ -79,7 +79,7 @@ def test_outputs(service: str, name: str, rng: random.Random) -> None:
     operation = service_model(service).operation_model(name)
     shape = operation.output_shape
     for _ in range(ROUNDS):
-        output = full_value(shape, rng, milliseconds=True) if shape else {}
+        output = random_value(shape, rng, milliseconds=True) if shape else {}
         response = select_codec(service).serialize_result(output, operation, "request-1")
         read = client_reads(response, operation, shape)
         metadata = read.pop("ResponseMetadata")

@@ -17,7 +17,7 @@ from aurora_lab.emulator.controlplane.api.long_polling import (
     long_poll_context,
 )
 from aurora_lab.emulator.controlplane.api.server import MAX_THREADS
-from support.stub_region import WAITER_AGENT, post, serving
+from support.api.stub_server import WAITER_USER_AGENT, post_rds, serve_providers
 
 ASK = "Action=DescribeDBClusters&Version=2014-10-31"
 
@@ -26,7 +26,7 @@ ASK = "Action=DescribeDBClusters&Version=2014-10-31"
 def holds() -> Iterator[LongPollSlots]:
     """Of the waiter who asks in the test."""
     found = LongPollSlots()
-    with long_poll_context(WAITER_AGENT, found):
+    with long_poll_context(WAITER_USER_AGENT, found):
         yield found
 
 
@@ -79,7 +79,11 @@ def test_the_condition_is_free_while_it_is_asked() -> None:
 
 def test_only_so_many_are_held() -> None:
     holds = LongPollSlots(1)
-    with long_poll_context(WAITER_AGENT, holds), holds.try_acquire() as first, holds.try_acquire() as second:
+    with (
+        long_poll_context(WAITER_USER_AGENT, holds),
+        holds.try_acquire() as first,
+        holds.try_acquire() as second,
+    ):
         assert (first, second) == (True, False)
         began = time.monotonic()
         assert long_poll(lambda: False, threading.Condition(), 5.0) is False
@@ -117,13 +121,13 @@ class Held:
 @pytest.mark.parametrize("waiters", [30, 2 * MAX_THREADS])
 def test_held_answers_leave_room_for_others(waiters: int) -> None:
     held = Held()
-    with serving({"rds": held}) as server, ThreadPoolExecutor(waiters) as pool:
-        answers = [pool.submit(post, server.port, ASK, WAITER_AGENT) for _ in range(waiters)]
+    with serve_providers({"rds": held}) as server, ThreadPoolExecutor(waiters) as pool:
+        answers = [pool.submit(post_rds, server.port, ASK, WAITER_USER_AGENT) for _ in range(waiters)]
         for _ in range(waiters):
             assert held.asked.acquire(timeout=20)
         began = time.monotonic()
         for _ in range(20):
-            assert b"creating" in post(server.port, ASK)[1]
+            assert b"creating" in post_rds(server.port, ASK)[1]
         assert time.monotonic() - began < 5.0
         held.release()
         found = [future.result(timeout=20) for future in answers]
@@ -136,8 +140,8 @@ def test_held_answers_leave_room_for_others(waiters: int) -> None:
 def test_a_server_that_closes_answers_whom_it_holds() -> None:
     held = Held()
     with ThreadPoolExecutor(1) as pool:
-        with serving({"rds": held}) as server:
-            answer = pool.submit(post, server.port, ASK, WAITER_AGENT)
+        with serve_providers({"rds": held}) as server:
+            answer = pool.submit(post_rds, server.port, ASK, WAITER_USER_AGENT)
             assert held.asked.acquire(timeout=20)
         status, body = answer.result(timeout=10)
     assert status == 200

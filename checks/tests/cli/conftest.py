@@ -1,4 +1,4 @@
-"""A home, a course and a workspace of the test's own, in an environment that leads nowhere else."""
+"""Fixtures that give each CLI test a temporary home, course and workspace in an isolated environment."""
 
 from __future__ import annotations
 
@@ -12,31 +12,31 @@ import pytest
 
 from aurora_lab.cli.main import main
 from aurora_lab.emulator.controlplane.home import Home
-from support.stand_in_region import Run, StandIn, stand_in_region
+from support.fakes.lab_api import RunCli, StubLabApi, serve_stub_lab_api
 
 
 @pytest.fixture(autouse=True)
-def own_environment() -> Iterator[None]:
-    """No variable of the machine's, nor one that a command sets, gets from one test to another."""
-    before = dict(os.environ)
+def isolated_environment() -> Iterator[None]:
+    """Hide the machine's settings from the test, and undo changes that a command makes to the environment."""
+    original = dict(os.environ)
     for name in list(os.environ):
         if name.startswith(("AURORA_LAB_", "AWS_", "PG", "JUPYTER")) or name == "UV":
             del os.environ[name]
     yield
     os.environ.clear()
-    os.environ.update(before)
+    os.environ.update(original)
 
 
 @pytest.fixture(autouse=True)
-def home(tmp_path: Path, own_environment: None) -> Home:  # noqa: ARG001 - after it
+def home(tmp_path: Path, isolated_environment: None) -> Home:  # noqa: ARG001 - orders the fixtures
     folder = tmp_path / "home"
     os.environ["AURORA_LAB_HOME"] = str(folder)
     return Home(folder)
 
 
 @pytest.fixture(autouse=True)
-def course(tmp_path: Path, own_environment: None) -> Path:  # noqa: ARG001 - after it
-    """The lessons folder of a course of two lessons."""
+def course(tmp_path: Path, isolated_environment: None) -> Path:  # noqa: ARG001 - orders the fixtures
+    """The lessons folder of a course with two lessons."""
     root = tmp_path / "course"
     (root / "checks").mkdir(parents=True)
     lessons = root / "lessons"
@@ -50,20 +50,20 @@ def course(tmp_path: Path, own_environment: None) -> Path:  # noqa: ARG001 - aft
 
 
 @pytest.fixture(autouse=True)
-def workspace(tmp_path: Path, own_environment: None) -> Path:  # noqa: ARG001 - after it
+def workspace(tmp_path: Path, isolated_environment: None) -> Path:  # noqa: ARG001 - orders the fixtures
     folder = tmp_path / "my notebooks"
     os.environ["AURORA_LAB_WORKSPACE"] = str(folder)
     return folder
 
 
 @pytest.fixture
-def region(home: Home) -> Iterator[StandIn]:
-    with stand_in_region(home) as found:
-        yield found
+def region(home: Home) -> Iterator[StubLabApi]:
+    with serve_stub_lab_api(home) as lab_api:
+        yield lab_api
 
 
 @pytest.fixture
-def run() -> Run:
+def run_cli() -> RunCli:
     def invoke(*arguments: str, **options: object) -> click.testing.Result:
         return click.testing.CliRunner().invoke(main, list(arguments), prog_name="aurora-lab", **options)
 

@@ -14,9 +14,9 @@ from botocore.stub import Stubber
 
 from aurora_lab.cli.region import aws as commands
 from aurora_lab.course.real_aws.api import RealAws
-from support.lab_surroundings import lab_shell, plain_shell, write_profiles
-from support.no_way_out import no_way_out
-from support.stand_in_region import Run
+from support.course.aws_environment import patch_lab_shell, patch_plain_shell, write_profiles
+from support.fakes.lab_api import RunCli
+from support.network_guard import block_network
 
 LESSON = "%%real_aws 05 | 1 Aurora db.t4g.medium\nmake()"
 
@@ -24,7 +24,7 @@ LESSON = "%%real_aws 05 | 1 Aurora db.t4g.medium\nmake()"
 @pytest.fixture(autouse=True)
 def tried() -> Iterator[list[str]]:
     """What a test tried to reach on other machines. Nothing gets there."""
-    with no_way_out() as hosts:
+    with block_network() as hosts:
         yield hosts
 
 
@@ -40,7 +40,7 @@ def lesson(course: Path) -> None:
 @pytest.fixture
 def shell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A shell of its user, without anything of AWS."""
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     return tmp_path
 
 
@@ -56,47 +56,47 @@ def failed(result: click.testing.Result) -> str:
     "command", [("check",), ("plan", "05"), ("prices",), ("teardown",), ("teardown", "05", "--yes")]
 )
 def test_without_credentials_there_is_one_line_and_nothing_is_sent(
-    command: tuple[str, ...], lab: bool, run: Run, tmp_path: Path, tried: list[str]
+    command: tuple[str, ...], lab: bool, run_cli: RunCli, tmp_path: Path, tried: list[str]
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
-        (lab_shell if lab else plain_shell)(patch, tmp_path)
-        result = run("aws", *command)
+        (patch_lab_shell if lab else patch_plain_shell)(patch, tmp_path)
+        result = run_cli("aws", *command)
     assert result.exit_code == commands.EXIT_NO_CREDENTIALS == 3
     assert "default" in failed(result) if lab else "There are no AWS credentials" in failed(result)
     assert tried == []
 
 
-def test_the_exit_codes_are_documented(run: Run) -> None:
-    assert "3 no credentials" in " ".join(run("aws", "--help").output.split())
+def test_the_exit_codes_are_documented(run_cli: RunCli) -> None:
+    assert "3 no credentials" in " ".join(run_cli("aws", "--help").output.split())
 
 
 def test_with_credentials_only_aws_itself_is_asked(
-    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, tried: list[str]
+    run_cli: RunCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, tried: list[str]
 ) -> None:
     # In a shell of the lab, whose endpoint and keys are set; and the profile names an endpoint, too.
-    lab_shell(monkeypatch, tmp_path)
+    patch_lab_shell(monkeypatch, tmp_path)
     write_profiles(tmp_path / ".aws")
-    result = run("aws", "check", "--profile", "mine")
+    result = run_cli("aws", "check", "--profile", "mine")
     assert result.exit_code == 1
     assert "AWS could not be reached" in failed(result)
     assert set(tried) == {"sts.us-east-1.amazonaws.com"}
 
 
 def test_other_commands_use_no_account(
-    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, tried: list[str]
+    run_cli: RunCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, tried: list[str]
 ) -> None:
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     write_profiles(tmp_path / ".aws")
     monkeypatch.setenv("AWS_PROFILE", "mine")
     monkeypatch.setattr(boto3.Session, "client", lambda *_given, **_named: pytest.fail("a client was made"))
     for command in ("status", "progress", "facts", "env"):
-        run(command)
+        run_cli(command)
     assert tried == []
 
 
 @pytest.mark.usefixtures("shell")
-def test_plan_says_the_price_before_it_needs_an_account(run: Run) -> None:
-    result = run("aws", "plan", "5")
+def test_plan_says_the_price_before_it_needs_an_account(run_cli: RunCli) -> None:
+    result = run_cli("aws", "plan", "5")
     assert result.exit_code == 3
     assert (
         "1 x Aurora db.t4g.medium: $0.073 an hour (price of us-east-1: [8.13], 2026-03-28)" in result.stdout
@@ -124,9 +124,9 @@ def test_plan_says_the_price_before_it_needs_an_account(run: Run) -> None:
     ],
 )
 def test_what_is_wrong_is_said_before_anything_is_sent(
-    arguments: tuple[str, ...], says: str, run: Run, tried: list[str]
+    arguments: tuple[str, ...], says: str, run_cli: RunCli, tried: list[str]
 ) -> None:
-    assert says in failed(run("aws", *arguments))
+    assert says in failed(run_cli("aws", *arguments))
     assert tried == []
 
 
@@ -154,10 +154,10 @@ def answers(monkeypatch: pytest.MonkeyPatch) -> Iterator[Stubber]:
     ],
 )
 def test_what_aws_refuses_is_one_sentence(
-    code: str, exit_code: int, says: str, run: Run, answers: Stubber
+    code: str, exit_code: int, says: str, run_cli: RunCli, answers: Stubber
 ) -> None:
     answers.add_client_error("get_caller_identity", code)
-    result = run("aws", "check")
+    result = run_cli("aws", "check")
     assert result.exit_code == exit_code
     assert says in failed(result)
 
@@ -171,7 +171,9 @@ def pricing(monkeypatch: pytest.MonkeyPatch) -> Stubber:
     return Stubber(client)
 
 
-def test_todays_prices_are_a_book_for_bill(run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_todays_prices_are_a_book_for_bill(
+    run_cli: RunCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     attributes = {"usagetype": "Aurora:ServerlessV2Usage", "databaseEngine": "Aurora PostgreSQL"}
     dimension = {"unit": "ACU-Hr", "beginRange": "0", "pricePerUnit": {"USD": "0.2000000000"}}
     product = {
@@ -188,21 +190,23 @@ def test_todays_prices_are_a_book_for_bill(run: Run, tmp_path: Path, monkeypatch
         stub.add_response(
             "get_products", {"PriceList": [json.dumps(product)]}, {**asked, "NextToken": "more"}
         )
-        printed = run("aws", "prices")
+        printed = run_cli("aws", "prices")
         stub.assert_no_pending_responses()
     assert printed.exit_code == 0
     book, plan = tmp_path / "prices.toml", tmp_path / "plan.toml"
     book.write_text(printed.stdout)
     plan.write_text("[cluster]\nserverless = [ { acu = 0.5 } ]")
-    (bill,) = json.loads(run("bill", "--config", str(plan), "--prices", str(book), "--json").stdout)["bills"]
+    (bill,) = json.loads(run_cli("bill", "--config", str(plan), "--prices", str(book), "--json").stdout)[
+        "bills"
+    ]
     assert (bill["total"], bill["lines"][0]["date"]) == ("73.00", "2026-12-01")
 
 
 @pytest.mark.parametrize("products", [[], ["{"]])
 def test_a_price_list_without_prices_is_one_sentence(
-    products: list[str], run: Run, monkeypatch: pytest.MonkeyPatch
+    products: list[str], run_cli: RunCli, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with pricing(monkeypatch) as stub:
         stub.add_response("get_products", {"PriceList": products})
-        result = run("aws", "prices")
+        result = run_cli("aws", "prices")
     assert "price list" in failed(result)

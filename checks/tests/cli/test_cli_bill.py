@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from support.stand_in_region import Run, StandIn
+from support.fakes.lab_api import RunCli, StubLabApi
 
 TWO = """
 [cluster]
@@ -27,8 +27,8 @@ def plan(tmp_path: Path) -> Path:
     return file
 
 
-def test_a_plan_as_a_table(run: Run, plan: Path) -> None:
-    shown = run("bill", "--config", str(plan)).stdout
+def test_a_plan_as_a_table(run_cli: RunCli, plan: Path) -> None:
+    shown = run_cli("bill", "--config", str(plan)).stdout
     assert re.search(
         r"db\.r6g\.2xlarge \(2 instances\) +1,460\.00 +hour +\$1\.038 +\$1,515\.48 +\[8\.16\]", shown
     )
@@ -41,8 +41,8 @@ def test_a_plan_as_a_table(run: Run, plan: Path) -> None:
     assert "Prices of us-east-1, on demand, without tax, read 2026-03…09, 2026-07-28." in shown
 
 
-def test_a_plan_as_json(run: Run, plan: Path) -> None:
-    found = json.loads(run("bill", "--config", str(plan), "--json").stdout)
+def test_a_plan_as_json(run_cli: RunCli, plan: Path) -> None:
+    found = json.loads(run_cli("bill", "--config", str(plan), "--json").stdout)
     (bill,) = found["bills"]
     assert (bill["total"], bill["hours"]) == ("1730.48", 730.0)
     assert sum(float(line["amount"]) for line in bill["lines"]) == pytest.approx(1730.48)
@@ -56,9 +56,9 @@ def test_a_plan_as_json(run: Run, plan: Path) -> None:
     assert found["break_even"]["io_optimized"] == "2003.29"
 
 
-def test_a_plan_as_a_picture(run: Run, plan: Path, tmp_path: Path) -> None:
+def test_a_plan_as_a_picture(run_cli: RunCli, plan: Path, tmp_path: Path) -> None:
     file = tmp_path / "bill.svg"
-    assert f"Drawn: {file}" in run("bill", "--config", str(plan), "--plot", str(file)).stdout
+    assert f"Drawn: {file}" in run_cli("bill", "--config", str(plan), "--plot", str(file)).stdout
     said = [each.text for each in ElementTree.parse(file).iter() if each.text]
     assert {
         "$1,730.48",
@@ -69,24 +69,24 @@ def test_a_plan_as_a_picture(run: Run, plan: Path, tmp_path: Path) -> None:
     } <= set(said)
 
 
-def test_the_example_is_a_plan_that_can_be_priced(run: Run, tmp_path: Path) -> None:
+def test_the_example_is_a_plan_that_can_be_priced(run_cli: RunCli, tmp_path: Path) -> None:
     file = tmp_path / "example.toml"
-    file.write_text(run("bill", "--example").stdout)
-    shown = run("bill", "--config", str(file)).stdout
+    file.write_text(run_cli("bill", "--example").stdout)
+    shown = run_cli("bill", "--config", str(file)).stdout
     assert "Side by side" in shown
     assert re.search(r"rds +█+\S* +\$363\.00", shown)
     assert "note  [8.3] the price list says 0.16, AWS's usual text 0.156" in shown
 
 
-def test_a_cheap_plan_is_shown_with_more_places(run: Run, tmp_path: Path) -> None:
+def test_a_cheap_plan_is_shown_with_more_places(run_cli: RunCli, tmp_path: Path) -> None:
     file = tmp_path / "plan.toml"
     file.write_text("hours = 0.1\n[cluster]\nserverless = [ { acu = 0.5 } ]")
-    shown = run("bill", "--config", str(file)).stdout
+    shown = run_cli("bill", "--config", str(file)).stdout
     assert "6.0 min" in shown
     assert re.search(r"total +\$0\.006000", shown)
 
 
-def test_another_price_book(run: Run, plan: Path, tmp_path: Path) -> None:
+def test_another_price_book(run_cli: RunCli, plan: Path, tmp_path: Path) -> None:
     book = tmp_path / "prices.toml"
     rows = [
         '{ item = "instance.db.r6g.2xlarge", price = 2, unit = "hour", date = "today" }',
@@ -96,11 +96,11 @@ def test_another_price_book(run: Run, plan: Path, tmp_path: Path) -> None:
         '{ item = "io.standard", price = 0.5, unit = "million I/Os", date = "today" }',
     ]
     book.write_text(f'region = "eu-west-1"\nprices = [ {", ".join(rows)} ]')
-    shown = run("bill", "--config", str(plan), "--prices", str(book)).stdout
+    shown = run_cli("bill", "--config", str(plan), "--prices", str(book)).stdout
     assert re.search(r"total +\$3,570\.00", shown)
     assert "Prices of eu-west-1" in shown
     book.write_text(f'region = "eu-west-1"\nprices = [ {rows[0]} ]')
-    result = run("bill", "--config", str(plan), "--prices", str(book))
+    result = run_cli("bill", "--config", str(plan), "--prices", str(book))
     assert f"{book} has no price of storage.standard." in one_sentence(result.stderr)
 
 
@@ -119,37 +119,37 @@ def test_another_price_book(run: Run, plan: Path, tmp_path: Path) -> None:
         (["shop", "--since", "noon"], "'noon' is no time: write --since as 2026-12-01T10:00:00Z."),
     ],
 )
-def test_each_mistake_is_one_sentence(run: Run, arguments: list[str], sentence: str) -> None:
-    result = run("bill", *arguments)
+def test_each_mistake_is_one_sentence(run_cli: RunCli, arguments: list[str], sentence: str) -> None:
+    result = run_cli("bill", *arguments)
     assert result.exit_code == 1
     assert sentence in one_sentence(result.stderr)
 
 
-def test_a_plan_as_editors_save_it(run: Run, plan: Path) -> None:
+def test_a_plan_as_editors_save_it(run_cli: RunCli, plan: Path) -> None:
     text = plan.read_text()
-    as_it_was = run("bill", "--config", str(plan)).stdout
+    as_it_was = run_cli("bill", "--config", str(plan)).stdout
     for content in (text.encode("utf-8-sig"), text.replace("\n", "\r\n").encode()):
         plan.write_bytes(content)
-        assert run("bill", "--config", str(plan)).stdout == as_it_was
+        assert run_cli("bill", "--config", str(plan)).stdout == as_it_was
     for encoding in ("utf-16", "utf-16-le"):
         plan.write_bytes(text.encode(encoding))
-        assert "is not in UTF-8" in one_sentence(run("bill", "--config", str(plan)).stderr)
+        assert "is not in UTF-8" in one_sentence(run_cli("bill", "--config", str(plan)).stderr)
 
 
-def test_files_that_are_no_plans(run: Run, plan: Path, tmp_path: Path) -> None:
+def test_files_that_are_no_plans(run_cli: RunCli, plan: Path, tmp_path: Path) -> None:
     plan.write_text("[cluster]\nstorage_gb = 'many'")
-    result = run("bill", "--config", str(plan))
+    result = run_cli("bill", "--config", str(plan))
     assert "cluster.storage_gb must be a number from 0 to" in one_sentence(result.stderr)
     plan.write_bytes(b"\xff\xfe\x00")
-    assert "is not in UTF-8" in one_sentence(run("bill", "--config", str(plan)).stderr)
+    assert "is not in UTF-8" in one_sentence(run_cli("bill", "--config", str(plan)).stderr)
     plan.write_bytes(b"#" * (1 << 21))
-    assert "is larger than 1 MB" in one_sentence(run("bill", "--config", str(plan)).stderr)
+    assert "is larger than 1 MB" in one_sentence(run_cli("bill", "--config", str(plan)).stderr)
     plan.write_text(TWO)
-    result = run("bill", "--config", str(plan), "--plot", str(tmp_path / "no" / "bill.svg"))
+    result = run_cli("bill", "--config", str(plan), "--plot", str(tmp_path / "no" / "bill.svg"))
     assert "cannot be written (no such file or directory). Name another file." in one_sentence(result.stderr)
 
 
-def test_a_cluster_that_there_is_not(run: Run, region: StandIn) -> None:
+def test_a_cluster_that_there_is_not(run_cli: RunCli, region: StubLabApi) -> None:
     region.ledger = {
         "now": "2026-12-01T12:00:00.000Z",
         "scales": [],
@@ -157,7 +157,7 @@ def test_a_cluster_that_there_is_not(run: Run, region: StandIn) -> None:
         "clusters": [{"cluster": "shop", "end": None, "start": ""}],
         "snapshots": [],
     }
-    result = run("bill", "nope")
+    result = run_cli("bill", "nope")
     assert result.exit_code == 1
     assert "There is, and was, no cluster nope in the region. There are: shop." in one_sentence(result.stderr)
 

@@ -8,8 +8,14 @@ import time
 import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
-from support.browser_session import ARGUMENTS, cell, chromium, run, says
-from support.hub_session import Hub, running_hub
+from support.course.browser import (
+    CHROMIUM_ARGUMENTS,
+    expect_output,
+    find_code_cell,
+    require_chromium,
+    run_cell,
+)
+from support.course.jupyterhub import Hub, start_hub
 
 LEARNERS = 10
 SECONDS = 300
@@ -34,26 +40,26 @@ def signs_in(browser: Browser, hub: Hub, name: str, password: str, address: str 
 @pytest.mark.timeout(900)
 @pytest.mark.skipif(not importlib.util.find_spec("jupyterhub"), reason="not installed: jupyterhub")
 def test_ten_browsers_at_once_all_get_in_and_do_their_first_exercise() -> None:
-    path = chromium()
+    path = require_chromium()
     expect.set_options(timeout=SECONDS * 1000)
-    with running_hub() as hub, sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=path, args=ARGUMENTS)
+    with start_hub() as hub, sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
         password = (hub.folder / "password").read_text()
         pages = [signs_in(browser, hub, f"learner{number}", password) for number in range(LEARNERS)]
         for page in pages:
-            run(page, cell(page, "from aurora_lab import lab"))
+            run_cell(page, find_code_cell(page, "from aurora_lab import lab"))
         for page in pages:
-            first = cell(page, 'lab.check("00.1")')
-            run(page, first)
-            says(first, "00.1")
+            first = find_code_cell(page, 'lab.check("00.1")')
+            run_cell(page, first)
+            expect_output(first, "00.1")
 
         secret = (hub.folder / "teacher-password").read_text()
         teacher = signs_in(browser, hub, "teacher", secret, "services/class/")
         row = teacher.locator("tr", has_text="learner3")
         expect(row).to_be_visible(timeout=ON_THE_BOARD * 1000)
-        tried = cell(pages[3], 'lab.check("00.1")')
+        tried = find_code_cell(pages[3], 'lab.check("00.1")')
         before, begun = row.inner_text(), time.monotonic()
-        run(pages[3], tried)
+        run_cell(pages[3], tried)
         expect(row).not_to_have_text(before, timeout=ON_THE_BOARD * 1000)
         assert time.monotonic() - begun < ON_THE_BOARD
         browser.close()

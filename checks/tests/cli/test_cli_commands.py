@@ -19,27 +19,29 @@ from aurora_lab.cli.region import connect
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from support.running import ran
-from support.stand_in_region import DOMAIN, Run, StandIn, cluster, instance
+from support.commands import run_command
+from support.fakes.lab_api import DOMAIN, RunCli, StubLabApi, cluster_status, instance_status
 
 NOT_RUNNING = "aurora-lab: The region is not running. Start it with `aurora-lab start`.\n"
 
 
 @pytest.fixture
-def shop(region: StandIn) -> StandIn:
+def shop(region: StubLabApi) -> StubLabApi:
     """A region with a cluster of two instances and a custom endpoint."""
     custom = {"endpoint": f"reports.cluster-custom-{DOMAIN}", "type": "READER"}
     region.clusters = [
-        cluster("shop", instance("shop-1", "writer"), instance("shop-2", "reader"), custom=[custom])
+        cluster_status(
+            "shop", instance_status("shop-1", "writer"), instance_status("shop-2", "reader"), custom=[custom]
+        )
     ]
     return region
 
 
-def test_every_command_says_what_it_does(run: Run) -> None:
-    listed = run("--help").output
+def test_every_command_says_what_it_does(run_cli: RunCli) -> None:
+    listed = run_cli("--help").output
     assert "`aurora-lab open --help` says how to choose a port" in listed
     for name in COMMANDS:
-        shown = run(name, "--help")
+        shown = run_cli(name, "--help")
         assert shown.exit_code == 0
         assert "Usage: aurora-lab" in shown.output
         assert re.search(rf"^  {name} ", listed, re.MULTILINE)
@@ -48,27 +50,27 @@ def test_every_command_says_what_it_does(run: Run) -> None:
 @pytest.mark.parametrize(
     "arguments", [["status"], ["status", "--json"], ["events"], ["env"], ["psql", "shop"]]
 )
-def test_a_stopped_region_is_one_sentence(run: Run, arguments: list[str]) -> None:
-    result = run(*arguments)
+def test_a_stopped_region_is_one_sentence(run_cli: RunCli, arguments: list[str]) -> None:
+    result = run_cli(*arguments)
     assert (result.exit_code, result.stdout, result.stderr) == (1, "", NOT_RUNNING)
 
 
 @pytest.mark.usefixtures("region")
-def test_a_region_that_was_killed_counts_as_stopped(run: Run, home: Home) -> None:
+def test_a_region_that_was_killed_counts_as_stopped(run_cli: RunCli, home: Home) -> None:
     text = home.info_file.read_text()
     home.info_file.write_text(re.sub(r'"http_port": \d+', '"http_port": 1', text))
-    assert run("status").stderr == NOT_RUNNING
+    assert run_cli("status").stderr == NOT_RUNNING
     home.info_file.write_text(text[: len(text) // 2])
-    assert run("status").stderr == NOT_RUNNING
+    assert run_cli("status").stderr == NOT_RUNNING
 
 
-def test_stop_where_nothing_runs_is_no_failure(run: Run) -> None:
-    result = run("stop")
+def test_stop_where_nothing_runs_is_no_failure(run_cli: RunCli) -> None:
+    result = run_cli("stop")
     assert (result.exit_code, result.stdout) == (0, "The region is not running.\n")
 
 
-def test_status_shows_all_of_the_region(run: Run, shop: StandIn) -> None:
-    shown = run("status").stdout
+def test_status_shows_all_of_the_region(run_cli: RunCli, shop: StubLabApi) -> None:
+    shown = run_cli("status").stdout
     for part in (
         shop.url,
         "embedded: no container engine answers; PostgreSQL 17.10",
@@ -85,55 +87,59 @@ def test_status_shows_all_of_the_region(run: Run, shop: StandIn) -> None:
     assert re.search(r"shop-2 +reader +available .* 3 ms +18 MB", reader)
 
 
-def test_status_before_there_is_anything(run: Run, region: StandIn) -> None:
-    assert "There is no cluster yet" in run("status").stdout
-    region.clusters = [cluster("empty")]
-    assert "no instance yet" in run("status").stdout
+def test_status_before_there_is_anything(run_cli: RunCli, region: StubLabApi) -> None:
+    assert "There is no cluster yet" in run_cli("status").stdout
+    region.clusters = [cluster_status("empty")]
+    assert "no instance yet" in run_cli("status").stdout
 
 
-def test_status_as_json_is_what_the_region_said(run: Run, shop: StandIn) -> None:
-    state = json.loads(run("status", "--json").stdout)
+def test_status_as_json_is_what_the_region_said(run_cli: RunCli, shop: StubLabApi) -> None:
+    state = json.loads(run_cli("status", "--json").stdout)
     assert state["clusters"] == shop.clusters
     assert state["url"] == shop.url
 
 
-def test_start_of_a_running_region_changes_its_scale_only_when_asked(run: Run, region: StandIn) -> None:
-    again = run("start")
+def test_start_of_a_running_region_changes_its_scale_only_when_asked(
+    run_cli: RunCli, region: StubLabApi
+) -> None:
+    again = run_cli("start")
     assert again.exit_code == 0
     assert again.stderr.startswith("This region runs already: ")
     assert region.calls == []
-    result = run("start", "--scale", "50", "--runtime", "containers")
+    result = run_cli("start", "--scale", "50", "--runtime", "containers")
     assert region.calls == [("scale", {"scale": 50.0})]
     assert "It runs with the embedded runtime." in result.stderr
 
 
-def test_a_region_of_a_later_release_stays_and_how_to_end_it_is_said(run: Run, region: StandIn) -> None:
+def test_a_region_of_a_later_release_stays_and_how_to_end_it_is_said(
+    run_cli: RunCli, region: StubLabApi
+) -> None:
     region.releases = [region_code_digest(), "ffffffffff"]
-    result = run("start")
+    result = run_cli("start")
     assert result.exit_code == 0
     assert "came after this one" in result.stderr
     assert "`aurora-lab stop`" in result.stderr
     assert region.calls == []
 
 
-def test_the_lag_of_the_readers_is_shown_and_set(run: Run, region: StandIn) -> None:
-    assert run("lag").stdout == "Readers show a commit 20 ms after it was made.\n"
+def test_the_lag_of_the_readers_is_shown_and_set(run_cli: RunCli, region: StubLabApi) -> None:
+    assert run_cli("lag").stdout == "Readers show a commit 20 ms after it was made.\n"
     assert region.calls == []
-    assert run("lag", "500").exit_code == 0
+    assert run_cli("lag", "500").exit_code == 0
     assert region.calls == [("replica-lag", {"milliseconds": 500})]
 
 
-def test_events_are_those_of_the_last_hour(run: Run, region: StandIn) -> None:
+def test_events_are_those_of_the_last_hour(run_cli: RunCli, region: StubLabApi) -> None:
     def event(minutes: int, message: str) -> dict[str, str]:
         at = iso_timestamp(datetime.now(UTC) - timedelta(minutes=minutes))
         return {"at": at, "SourceType": "db-cluster", "SourceIdentifier": "shop", "Message": message}
 
     region.events = [event(90, "long ago"), event(5, "DB cluster created")]
-    shown = run("events").stdout
+    shown = run_cli("events").stdout
     assert "shop: DB cluster created" in shown
     assert "long ago" not in shown
-    assert "long ago" in run("events", "--minutes", "120").stdout
-    assert len(json.loads(run("events", "--json").stdout)) == 1
+    assert "long ago" in run_cli("events", "--minutes", "120").stdout
+    assert len(json.loads(run_cli("events", "--json").stdout)) == 1
 
 
 @pytest.mark.parametrize(
@@ -148,14 +154,14 @@ def test_events_are_those_of_the_last_hour(run: Run, region: StandIn) -> None:
 )
 @pytest.mark.usefixtures("shop")
 def test_psql_goes_to_the_right_name(
-    run: Run, monkeypatch: pytest.MonkeyPatch, wanted: list[str], host: str
+    run_cli: RunCli, monkeypatch: pytest.MonkeyPatch, wanted: list[str], host: str
 ) -> None:
     became: list[tuple[list[str], dict[str, str]]] = []
     words = ["-Atc", "SELECT 1", "--", "-x"]
     monkeypatch.setattr(connect, "_exec", lambda command, environment: became.append((command, environment)))
     os.environ["PGPASSWORD"] = "given"
     os.environ["PGSERVICE"] = "production"
-    result = run("psql", "Shop", *wanted, "--", *words)
+    result = run_cli("psql", "Shop", *wanted, "--", *words)
     assert result.exit_code == 0, result.output
     ((command, environment),) = became
     assert Path(command[0]).name == "psql"
@@ -185,8 +191,8 @@ def test_psql_goes_to_the_right_name(
     ],
 )
 @pytest.mark.usefixtures("shop")
-def test_what_cannot_be_done_is_one_sentence(run: Run, arguments: list[str], sentence: str) -> None:
-    result = run(*arguments)
+def test_what_cannot_be_done_is_one_sentence(run_cli: RunCli, arguments: list[str], sentence: str) -> None:
+    result = run_cli(*arguments)
     assert result.exit_code == 1
     assert sentence in result.stderr
     assert result.stderr.startswith("aurora-lab: ")
@@ -195,12 +201,12 @@ def test_what_cannot_be_done_is_one_sentence(run: Run, arguments: list[str], sen
 
 
 @pytest.mark.usefixtures("region")
-def test_an_unknown_cluster_where_there_is_none(run: Run) -> None:
-    assert "the region has no cluster yet" in run("psql", "shop").stderr
+def test_an_unknown_cluster_where_there_is_none(run_cli: RunCli) -> None:
+    assert "the region has no cluster yet" in run_cli("psql", "shop").stderr
 
 
 def test_the_unexpected_is_a_sentence_and_its_traceback_is_kept(
-    run: Run, home: Home, monkeypatch: pytest.MonkeyPatch
+    run_cli: RunCli, home: Home, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home.folder.mkdir()
 
@@ -208,7 +214,7 @@ def test_the_unexpected_is_a_sentence_and_its_traceback_is_kept(
         raise KeyError("a line\nand another")
 
     monkeypatch.setattr("aurora_lab.cli.context.get_home", fail)
-    result = run("status")
+    result = run_cli("status")
     assert result.exit_code == 1
     assert len(result.stderr.splitlines()) == 1
     assert f"The details are in {home.folder / 'cli.log'}" in result.stderr
@@ -216,7 +222,7 @@ def test_the_unexpected_is_a_sentence_and_its_traceback_is_kept(
     assert "Traceback" in (home.folder / "cli.log").read_text()
     home.folder.joinpath("cli.log").unlink()
     home.folder.rmdir()
-    kept = re.search(r"details are in (\S+)\. Please", run("status").stderr)
+    kept = re.search(r"details are in (\S+)\. Please", run_cli("status").stderr)
     assert kept is not None
     log = Path(kept[1])
     assert "Traceback" in log.read_text()
@@ -249,8 +255,8 @@ def test_without_a_command_the_lessons_are_opened(arguments: list[str], opens: l
     assert (given == ["open", *(opens or [])]) == (opens is not None)
 
 
-def test_a_home_before_the_command_counts(run: Run, tmp_path: Path) -> None:
-    assert run("--home", str(tmp_path / "there"), "stop").exit_code == 0
+def test_a_home_before_the_command_counts(run_cli: RunCli, tmp_path: Path) -> None:
+    assert run_cli("--home", str(tmp_path / "there"), "stop").exit_code == 0
     assert os.environ["AURORA_LAB_HOME"] == str(tmp_path / "there")
 
 
@@ -260,7 +266,7 @@ def test_the_command_line_starts_fast_by_importing_late() -> None:
         "import sys; import aurora_lab.cli.main, aurora_lab.cli.region.connect, aurora_lab.cli.region.control;"
         "print(*[name for name in sys.modules])"
     )
-    done = ran([sys.executable, "-c", code], check=True, timeout=None)
+    done = run_command([sys.executable, "-c", code], check=True, timeout=None)
     loaded = set(done.stdout.split())
     assert "aurora_lab.cli.region.connect" in loaded
     assert not heavy & loaded

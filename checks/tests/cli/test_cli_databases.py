@@ -7,11 +7,18 @@ import re
 import pytest
 
 from aurora_lab.cli.region import connect
-from support.stand_in_region import DOMAIN, Run, StandIn, cluster, database, instance
+from support.fakes.lab_api import (
+    DOMAIN,
+    RunCli,
+    StubLabApi,
+    cluster_status,
+    instance_status,
+    rds_instance_status,
+)
 
 
 @pytest.fixture
-def sales(region: StandIn) -> StandIn:
+def sales(region: StubLabApi) -> StubLabApi:
     """A region with a Multi-AZ instance, its read replica, and a cluster."""
     standby = {
         "az": "us-west-2b",
@@ -20,18 +27,18 @@ def sales(region: StandIn) -> StandIn:
         "lag_ms": 0.0,
         "memory_bytes": 10 * 2**20,
     }
-    region.clusters = [cluster("shop", instance("shop-1", "writer"))]
+    region.clusters = [cluster_status("shop", instance_status("shop-1", "writer"))]
     region.databases = [
-        database("sales", multi_az=True, standby=standby),
-        database("copy", role="read replica", source="sales", lag_ms=12.0),
-        database("young", status="creating", endpoint=None),
+        rds_instance_status("sales", multi_az=True, standby=standby),
+        rds_instance_status("copy", role="read replica", source="sales", lag_ms=12.0),
+        rds_instance_status("young", status="creating", endpoint=None),
     ]
     return region
 
 
 @pytest.mark.usefixtures("sales")
-def test_status_shows_a_standby_without_a_name(run: Run) -> None:
-    shown = run("status").stdout
+def test_status_shows_a_standby_without_a_name(run_cli: RunCli) -> None:
+    shown = run_cli("status").stdout
     assert "region 60 MB, servers 88 MB" in shown
     for name in ("sales", "copy"):
         assert f"endpoint  {name}.{DOMAIN}  port 5432" in shown
@@ -45,36 +52,36 @@ def test_status_shows_a_standby_without_a_name(run: Run) -> None:
     assert re.search(r"copy +replica of sales +available .* 12 ms +20 MB", replica)
 
 
-def test_status_shows_acus_and_says_what_is_not_enforced(run: Run, region: StandIn) -> None:
+def test_status_shows_acus_and_says_what_is_not_enforced(run_cli: RunCli, region: StubLabApi) -> None:
     awake = {"acus": 4.5, "max": 8.0, "pause": None, "enforced": False}
     paused = {"acus": 0.0, "max": 8.0, "pause": "paused", "enforced": False}
     region.clusters = [
-        cluster(
+        cluster_status(
             "shop",
-            instance("shop-1", "writer", serverless=awake),
-            instance("shop-2", "reader", serverless=paused, server="paused"),
+            instance_status("shop-1", "writer", serverless=awake),
+            instance_status("shop-2", "reader", serverless=paused, server="paused"),
         )
     ]
-    shown = run("status").stdout
+    shown = run_cli("status").stdout
     assert re.search(r"shop-1 .* running .* 4.5 of 8 ", shown)
     assert re.search(r"shop-2 .* paused .* 0 of 8 ", shown)
     assert "not enforced" in shown
     awake["enforced"] = True
-    assert "not enforced" not in run("status").stdout
+    assert "not enforced" not in run_cli("status").stdout
 
 
-def test_status_without_a_cluster_shows_the_instances(run: Run, region: StandIn) -> None:
-    region.databases = [database("sales")]
-    shown = run("status").stdout
+def test_status_without_a_cluster_shows_the_instances(run_cli: RunCli, region: StubLabApi) -> None:
+    region.databases = [rds_instance_status("sales")]
+    shown = run_cli("status").stdout
     assert "There is no cluster yet" not in shown
     assert f"sales.{DOMAIN}" in shown
 
 
 @pytest.mark.usefixtures("sales")
-def test_psql_reaches_an_instance_by_its_one_name(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_psql_reaches_an_instance_by_its_one_name(run_cli: RunCli, monkeypatch: pytest.MonkeyPatch) -> None:
     became: list[list[str]] = []
     monkeypatch.setattr(connect, "_exec", lambda command, _environment: became.append(command))
-    assert run("psql", "Sales", "--", "-l").exit_code == 0
+    assert run_cli("psql", "Sales", "--", "-l").exit_code == 0
     assert became[0][1:] == ["-h", f"sales.{DOMAIN}", "-p", "5432", "-U", "owner", "-d", "sales", "-l"]
 
 
@@ -87,8 +94,8 @@ def test_psql_reaches_an_instance_by_its_one_name(run: Run, monkeypatch: pytest.
     ],
 )
 @pytest.mark.usefixtures("sales")
-def test_what_cannot_be_reached_is_one_sentence(run: Run, arguments: list[str], sentence: str) -> None:
-    result = run("psql", *arguments)
+def test_what_cannot_be_reached_is_one_sentence(run_cli: RunCli, arguments: list[str], sentence: str) -> None:
+    result = run_cli("psql", *arguments)
     assert result.exit_code == 1
     assert sentence in result.stderr
     assert len(result.stderr.splitlines()) == 1

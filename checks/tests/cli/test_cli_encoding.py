@@ -6,13 +6,15 @@ import sys
 import pytest
 
 from aurora_lab.cli import encoding
-from support.running import ran
+from support.commands import run_command
 
 
 @pytest.mark.parametrize("command", [["progress"], ["facts", "3.11"], ["drill", "--help"]], ids=" ".join)
 def test_commands_print_to_a_latin_1_terminal(command: list[str], tmp_path) -> None:
     environment = {**os.environ, "PYTHONIOENCODING": "iso-8859-1", "AURORA_LAB_HOME": str(tmp_path)}
-    done = ran([sys.executable, "-m", "aurora_lab.cli", *command], env=environment, encoding="iso-8859-1")
+    done = run_command(
+        [sys.executable, "-m", "aurora_lab.cli", *command], env=environment, encoding="iso-8859-1"
+    )
     assert done.returncode == 0, done.stderr
     assert done.stdout
 

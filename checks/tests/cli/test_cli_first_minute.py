@@ -12,12 +12,12 @@ from aurora_lab.cli.region.doctor import check_ports
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.grader.sandbox.process import ProcessSandbox
-from support.stand_in_region import Run, StandIn
+from support.fakes.lab_api import RunCli, StubLabApi
 
 
 def test_a_container_prints_its_link_between_the_words_about_it(
-    run: Run,
-    region: StandIn,  # noqa: ARG001 - it runs
+    run_cli: RunCli,
+    region: StubLabApi,  # noqa: ARG001 - it runs
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def serve(*given: Any, ip: str) -> None:  # noqa: ARG001 - as it is called
@@ -26,13 +26,13 @@ def test_a_container_prints_its_link_between_the_words_about_it(
 
     monkeypatch.setattr(jupyter, "serve_jupyterlab", serve)
     monkeypatch.setattr(client, "stop_region", lambda home: None)  # noqa: ARG005 - as it is called
-    printed = run("serve", "--port", "8899").stdout.splitlines()
+    printed = run_cli("serve", "--port", "8899").stdout.splitlines()
     assert printed[-3].endswith("Open this address in your browser:")
     assert printed[-2].startswith("http://")
     assert "Ctrl-C" in printed[-1]
 
 
-def test_the_doctor_knows_the_regions_own_port(home: Home, region: StandIn) -> None:  # noqa: ARG001 - it runs
+def test_the_doctor_knows_the_regions_own_port(home: Home, region: StubLabApi) -> None:  # noqa: ARG001 - it runs
     info = home.info()
     assert info is not None
     home.write_info(replace(info, address="127.0.0.1", port=5432))
@@ -49,5 +49,5 @@ def test_root_is_not_told_to_become_root(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.mark.parametrize("command", ["notes", "build"])
-def test_what_needs_the_repository_says_so(run: Run, command: str) -> None:
-    assert "are in the project's repository" in run(command, "05").stderr
+def test_what_needs_the_repository_says_so(run_cli: RunCli, command: str) -> None:
+    assert "are in the project's repository" in run_cli(command, "05").stderr

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.region import connect
-from support.stand_in_region import DOMAIN, Run, StandIn
+from support.fakes.lab_api import DOMAIN, RunCli, StubLabApi
 
 NAMES = {
     f"shop.cluster-{DOMAIN}": "127.9.8.7",
@@ -20,7 +20,7 @@ PLAIN = "127.0.0.1 localhost\n"
 
 
 @pytest.fixture
-def shop(region: StandIn) -> StandIn:
+def shop(region: StubLabApi) -> StubLabApi:
     region.names = NAMES
     return region
 
@@ -33,25 +33,25 @@ def file(tmp_path: Path) -> Path:
 
 
 @pytest.mark.usefixtures("shop")
-def test_there_is_a_line_for_every_endpoint(run: Run) -> None:
-    result = run("hosts")
+def test_there_is_a_line_for_every_endpoint(run_cli: RunCli) -> None:
+    result = run_cli("hosts")
     assert (result.exit_code, result.stdout.splitlines()) == (0, LINES)
 
 
 @pytest.mark.usefixtures("shop")
-def test_they_are_put_in_and_taken_out(run: Run, file: Path) -> None:
-    done = run("hosts", "--install", "--yes", "--file", str(file))
+def test_they_are_put_in_and_taken_out(run_cli: RunCli, file: Path) -> None:
+    done = run_cli("hosts", "--install", "--yes", "--file", str(file))
     assert done.exit_code == 0, done.stderr
     assert "has 3 endpoints" in done.stdout
     assert file.read_text() == "\n".join([PLAIN + "# aurora-lab begin", *LINES, "# aurora-lab end\n"])
-    assert "needs no change" in run("hosts", "--install", "--file", str(file)).stdout
-    assert run("hosts", "--remove", "--yes", "--file", str(file)).exit_code == 0
+    assert "needs no change" in run_cli("hosts", "--install", "--file", str(file)).stdout
+    assert run_cli("hosts", "--remove", "--yes", "--file", str(file)).exit_code == 0
     assert file.read_text() == PLAIN
 
 
 @pytest.mark.usefixtures("shop")
-def test_nothing_is_changed_unasked(run: Run, file: Path) -> None:
-    result = run("hosts", "--install", "--file", str(file))
+def test_nothing_is_changed_unasked(run_cli: RunCli, file: Path) -> None:
+    result = run_cli("hosts", "--install", "--file", str(file))
     assert result.exit_code == 1
     assert "Run it with --yes" in result.stderr
     assert file.read_text() == PLAIN
@@ -59,10 +59,10 @@ def test_nothing_is_changed_unasked(run: Run, file: Path) -> None:
 
 @pytest.mark.usefixtures("shop")
 def test_who_may_not_change_it_is_told_the_command_for_root(
-    run: Run, file: Path, monkeypatch: pytest.MonkeyPatch
+    run_cli: RunCli, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connect.os, "access", lambda _path, mode: mode != os.W_OK)
-    result = run("hosts", "--install", "--file", str(file))
+    result = run_cli("hosts", "--install", "--file", str(file))
     assert result.exit_code == 1
     assert (
         f"run sudo {connect.sys.executable} -P -m aurora_lab.cli hosts --install --file {file}"
@@ -71,19 +71,19 @@ def test_who_may_not_change_it_is_told_the_command_for_root(
     assert file.read_text() == PLAIN
 
 
-def test_one_thing_at_a_time(run: Run, file: Path) -> None:
-    assert "opposites" in run("hosts", "--install", "--remove", "--yes", "--file", str(file)).stderr
+def test_one_thing_at_a_time(run_cli: RunCli, file: Path) -> None:
+    assert "opposites" in run_cli("hosts", "--install", "--remove", "--yes", "--file", str(file)).stderr
     assert file.read_text() == PLAIN
 
 
-def test_markers_that_somebody_has_damaged_are_left_alone(run: Run, file: Path) -> None:
+def test_markers_that_somebody_has_damaged_are_left_alone(run_cli: RunCli, file: Path) -> None:
     file.write_text(f"{PLAIN}# aurora-lab begin\n")
-    result = run("hosts", "--remove", "--yes", "--file", str(file))
+    result = run_cli("hosts", "--remove", "--yes", "--file", str(file))
     assert result.exit_code == 1
     assert "Nothing was changed" in result.stderr
     assert file.read_text() == f"{PLAIN}# aurora-lab begin\n"
 
 
 @pytest.mark.usefixtures("region")
-def test_a_region_without_endpoints_says_so(run: Run) -> None:
-    assert "create a cluster first" in run("hosts").stderr
+def test_a_region_without_endpoints_says_so(run_cli: RunCli) -> None:
+    assert "create a cluster first" in run_cli("hosts").stderr

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from support.running import ran
+from support.commands import run_command
 from support.waiting import eventually
 
 SENT = "import os, signal\nos.kill(os.getpid(), signal.{0})\n"
@@ -59,7 +59,7 @@ def status(folder: Path, *program: str, **options: Any) -> subprocess.CompletedP
     """`aurora-lab status`, with modules from `folder` in place of others."""
     environment = {**os.environ, "PYTHONPATH": str(folder), "AURORA_LAB_HOME": str(folder / "home")}
     command = [sys.executable, *(program or ("-m", "aurora_lab.cli")), "status"]
-    return ran(command, env=environment, stdin=subprocess.DEVNULL, **options)
+    return run_command(command, env=environment, stdin=subprocess.DEVNULL, **options)
 
 
 @pytest.mark.parametrize("moment", MOMENTS)

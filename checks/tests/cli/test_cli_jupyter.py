@@ -25,17 +25,24 @@ from aurora_lab.cli.learning.jupyter import (
     standalone_arguments,
 )
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
-from support.another_user import skip_unless_let_in
-from support.aws_programs import pretended
-from support.jupyter_session import SECONDS, Lab, environment, opened, run_in_kernel, run_in_terminal
-from support.running import ran
-from support.stand_in_region import StandIn, stand_in_region
+from support.aws_cli import write_fake_aws_cli
+from support.commands import run_command
+from support.course.jupyterlab import (
+    TIMEOUT_SECONDS,
+    JupyterLab,
+    learner_environment,
+    run_in_kernel,
+    run_in_terminal,
+    start_jupyterlab,
+)
+from support.fakes.lab_api import StubLabApi, serve_stub_lab_api
+from support.other_user import skip_unless_world_accessible
 
 pytestmark = pytest.mark.user
 
 
 @pytest.fixture(scope="module")
-def lab() -> Iterator[Lab]:
+def lab() -> Iterator[JupyterLab]:
     """One JupyterLab on a stand-in for the region, for all looks at it."""
     folder = Path(tempfile.mkdtemp(prefix="aurora-lab-test-"))
     lessons = folder / "course" / "lessons"
@@ -45,31 +52,31 @@ def lab() -> Iterator[Lab]:
     notebook = {"cells": [cell], "metadata": {}, "nbformat": 4, "nbformat_minor": 5}
     (lessons / "05_hands_on_psql.ipynb").write_text(json.dumps(notebook))
     environ = {
-        **environment(folder),
+        **learner_environment(folder),
         "AURORA_LAB_HOME": str(folder / "home"),
         "AURORA_LAB_COURSE": str(folder / "course"),
         "AURORA_LAB_WORKSPACE": str(folder / "work"),
     }
-    with stand_in_region(Home(folder / "home")), opened(folder, environ) as found:
+    with serve_stub_lab_api(Home(folder / "home")), start_jupyterlab(folder, environ) as found:
         yield found
     shutil.rmtree(folder)
 
 
-def test_the_address_opens_the_first_lesson(lab: Lab) -> None:
-    assert urlsplit(lab.address).path == "/lab/tree/05_hands_on_psql.ipynb"
-    assert "JupyterLab" in lab.ask("lab/tree/05_hands_on_psql.ipynb")
-    assert [item["name"] for item in lab.ask("api/contents")["content"]] == ["05_hands_on_psql.ipynb"]
+def test_the_address_opens_the_first_lesson(lab: JupyterLab) -> None:
+    assert urlsplit(lab.url).path == "/lab/tree/05_hands_on_psql.ipynb"
+    assert "JupyterLab" in lab.call_api("lab/tree/05_hands_on_psql.ipynb")
+    assert [item["name"] for item in lab.call_api("api/contents")["content"]] == ["05_hands_on_psql.ipynb"]
 
 
-def test_nobody_gets_in_without_the_token(lab: Lab) -> None:
+def test_nobody_gets_in_without_the_token(lab: JupyterLab) -> None:
     for token in ("", "not-this-one"):
         with pytest.raises(urllib.error.HTTPError) as refusal:
-            lab.ask("api/kernels", token=token)
+            lab.call_api("api/kernels", token=token)
         assert refusal.value.code == 403
         refusal.value.close()
 
 
-def test_a_kernel_has_the_environment(lab: Lab) -> None:
+def test_a_kernel_has_the_environment(lab: JupyterLab) -> None:
     code = (
         "import json, os, shutil, sys; print(json.dumps({'environ': dict(os.environ), 'python': sys.prefix,"
         "'cwd': os.getcwd(), **{name: shutil.which(name) for name in ('aws', 'psql', 'aurora-lab')}}))"
@@ -89,22 +96,22 @@ def test_a_kernel_has_the_environment(lab: Lab) -> None:
     assert seen["psql"]
 
 
-def test_programs_called_from_a_cell_have_it_too(lab: Lab) -> None:
+def test_programs_called_from_a_cell_have_it_too(lab: JupyterLab) -> None:
     printed = run_in_kernel(lab, "!psql --version\n!aws --version\n!echo $PGHOSTADDR")
     assert "psql (PostgreSQL)" in printed
     assert "aws-cli/" in printed
     assert "127.0.0.1" in printed
 
 
-def test_a_terminal_has_the_environment(lab: Lab) -> None:
+def test_a_terminal_has_the_environment(lab: JupyterLab) -> None:
     command = 'echo "$(command -v aws psql aurora-lab | wc -l) $PGHOSTADDR <$AWS_PROFILE> d""one"'
     assert "3 127.0.0.1 <> done" in run_in_terminal(lab, command, "done\r\n")
 
 
-def test_nothing_is_fetched_from_outside(lab: Lab) -> None:
-    assert lab.ask("lab/api/news")["news"] == []
-    assert lab.ask("lab/api/update")["notification"] is None
-    page = lab.ask("lab/tree/05_hands_on_psql.ipynb")
+def test_nothing_is_fetched_from_outside(lab: JupyterLab) -> None:
+    assert lab.call_api("lab/api/news")["news"] == []
+    assert lab.call_api("lab/api/update")["notification"] is None
+    page = lab.call_api("lab/tree/05_hands_on_psql.ipynb")
     config = json.loads(
         page.split('id="jupyter-config-data" type="application/json">')[1].split("</script>")[0]
     )
@@ -114,31 +121,31 @@ def test_nothing_is_fetched_from_outside(lab: Lab) -> None:
     assert {"@jupyter/nbgrader", "@jupyterlab/extensionmanager-extension"} <= set(
         config["disabledExtensions"]
     )
-    setting = lab.ask("lab/api/settings/@jupyterlab/apputils-extension:notification")
+    setting = lab.call_api("lab/api/settings/@jupyterlab/apputils-extension:notification")
     assert setting["schema"]["properties"]["fetchNews"]["default"] == "false"
     assert setting["schema"]["properties"]["checkForUpdates"]["default"] is False
 
 
-def test_autosave_is_on(lab: Lab) -> None:
-    setting = lab.ask("lab/api/settings/@jupyterlab/docmanager-extension:plugin")
+def test_autosave_is_on(lab: JupyterLab) -> None:
+    setting = lab.call_api("lab/api/settings/@jupyterlab/docmanager-extension:plugin")
     assert setting["schema"]["properties"]["autosave"]["default"] is True
     assert setting["schema"]["properties"]["autosaveInterval"]["default"] == 30
 
 
 def test_ctrl_c_ends_it_with_one_sentence_and_a_second_start_is_found_at_the_same_place(
-    tmp_path: Path, region: StandIn
+    tmp_path: Path, region: StubLabApi
 ) -> None:
-    environ = environment(tmp_path)
-    with opened(tmp_path, environ) as first:
-        again = ran(
+    environ = learner_environment(tmp_path)
+    with start_jupyterlab(tmp_path, environ) as first:
+        again = run_command(
             [sys.executable, "-m", "aurora_lab.cli", "--no-browser", "07"],
             env=environ,
-            timeout=SECONDS,
+            timeout=TIMEOUT_SECONDS,
             check=True,
         )
         assert "JupyterLab runs already" in again.stderr
-        assert again.stdout.strip() == first.address.replace("05_hands_on_psql", "07_auto_scaling")
-        said = first.end()
+        assert again.stdout.strip() == first.url.replace("05_hands_on_psql", "07_auto_scaling")
+        said = first.shut_down()
         assert first.process.returncode == 0
     assert said.splitlines()[-1] == (
         "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."
@@ -149,9 +156,9 @@ def test_ctrl_c_ends_it_with_one_sentence_and_a_second_start_is_found_at_the_sam
 
 @pytest.mark.root
 @pytest.mark.ci("another user runs this checkout", every=1)
-def test_an_ordinary_user_without_a_home_folder(region: StandIn, home: Home, tmp_path: Path) -> None:
+def test_an_ordinary_user_without_a_home_folder(region: StubLabApi, home: Home, tmp_path: Path) -> None:
     nobody = pwd.getpwnam("nobody").pw_uid
-    skip_unless_let_in(Path(sys.executable).resolve())
+    skip_unless_world_accessible(Path(sys.executable).resolve())
     with tempfile.TemporaryDirectory(prefix="aurora-lab-test-") as folder:
         own = Path(folder)
         shutil.copytree(home.folder, own / "home")
@@ -159,12 +166,12 @@ def test_an_ordinary_user_without_a_home_folder(region: StandIn, home: Home, tmp
         for path in (own, *own.rglob("*")):
             os.chown(path, nobody, nobody)
         environ = {
-            **environment(own),
+            **learner_environment(own),
             "AURORA_LAB_HOME": str(own / "home"),
             "AURORA_LAB_COURSE": str(own / "course"),
             "AURORA_LAB_WORKSPACE": str(own / "work"),
         }
-        with opened(own, environ, user=nobody) as lab:
+        with start_jupyterlab(own, environ, user=nobody) as lab:
             assert run_in_kernel(lab, "import os; print(os.getuid())").strip() == str(nobody)
     assert region.calls == []
 
@@ -224,14 +231,14 @@ def test_a_browser_in_the_terminal_is_never_opened(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_a_terminals_shell_keeps_ones_own_settings_and_ends_in_the_region(
-    shell: str, tmp_path: Path, home: Home, region: StandIn
+    shell: str, tmp_path: Path, home: Home, region: StubLabApi
 ) -> None:
     program = shutil.which(shell)
     if program is None:
         pytest.skip(f"{shell} is not installed here")
     # Start-up files that do the worst: another PATH, another account.
     own = tmp_path / "own"
-    pretended(own, "2.99.0")
+    write_fake_aws_cli(own, "2.99.0")
     posix = f"PATH={own}:/usr/bin:/bin; export AWS_PROFILE=work OWN_SETTING=kept\n"
     fish = f"set -gx PATH {own} /usr/bin /bin; set -gx AWS_PROFILE work; set -gx OWN_SETTING kept\n"
     for name, text in ((".bashrc", posix), (".zshrc", posix), (".config/fish/config.fish", fish)):
@@ -246,8 +253,12 @@ def test_a_terminals_shell_keeps_ones_own_settings_and_ends_in_the_region(
         "AURORA_LAB_HOME": str(home.folder),
     }
     show = 'echo "$OWN_SETTING $AWS_ENDPOINT_URL <$AWS_PROFILE>"; command -v aws; command -v psql; exit\n'
-    done = ran(
-        terminal.terminal_command(tmp_path, environ), env=environ, input=show, cwd=tmp_path, timeout=SECONDS
+    done = run_command(
+        terminal.terminal_command(tmp_path, environ),
+        env=environ,
+        input=show,
+        cwd=tmp_path,
+        timeout=TIMEOUT_SECONDS,
     )
     assert f"kept {region.url} <>" in done.stdout, done.stderr
     assert f"{home.programs_folder}/aws" in done.stdout, "which runs the shell's own"

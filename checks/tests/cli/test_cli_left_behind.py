@@ -17,8 +17,8 @@ import pytest
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import SHARED_MEMORY_DIR, Home
 from aurora_lab.emulator.runtime.processes import is_alive, process_tree
-from support import further
-from support.server_place import server_place
+from support import marks
+from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
@@ -66,7 +66,7 @@ LAST_WORDS = {
 """What each prints once it has come through its start, or to its end."""
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
 
-pytestmark = further.slow(
+pytestmark = marks.slow(
     "aurora_lab/emulator/runtime/ownership.py", "aurora_lab/emulator/client/", "aurora_lab/cli/signals.py"
 )
 
@@ -157,7 +157,7 @@ class Machine:
 
 @pytest.fixture(scope="module")
 def machine() -> Iterator[Machine]:
-    with server_place() as folder:
+    with temporary_server_folder() as folder:
         found = Machine(folder)
         try:
             yield found

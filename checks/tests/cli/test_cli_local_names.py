@@ -9,13 +9,13 @@ import pytest
 
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.resolver import EndpointResolver, install_resolver
-from support.stand_in_region import DOMAIN, StandIn
+from support.fakes.lab_api import DOMAIN, StubLabApi
 
 GLOBAL = "world.global-gabc.global.rds.amazonaws.com"
 
 
 @pytest.fixture
-def names(region: StandIn, home: Home) -> EndpointResolver:
+def names(region: StubLabApi, home: Home) -> EndpointResolver:
     """Answers that show who is asked for what."""
     region.names = {
         f"shop.cluster-{DOMAIN}": "127.9.8.7",

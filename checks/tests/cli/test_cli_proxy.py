@@ -17,8 +17,8 @@ import websocket
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.reverse_proxy import ADDRESS_VARIABLE, detect_reverse_proxy
-from support.jupyter_session import SECONDS, environment, opened
-from support.stand_in_region import Run, StandIn
+from support.course.jupyterlab import TIMEOUT_SECONDS, learner_environment, start_jupyterlab
+from support.fakes.lab_api import RunCli, StubLabApi
 
 CODESPACE = {
     "CODESPACES": "true",
@@ -41,7 +41,7 @@ class Browser:
         headers = self.headers | ({"X-XSRFToken": known["_xsrf"]} if body is not None else {})
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(f"http://{self.local}/{path}", data, headers)
-        with self.opener.open(request, timeout=SECONDS) as answer:
+        with self.opener.open(request, timeout=TIMEOUT_SECONDS) as answer:
             return str(answer.read().decode())
 
     def open_kernel(self) -> None:
@@ -50,7 +50,7 @@ class Browser:
         cookies = "; ".join(f"{cookie.name}={cookie.value}" for cookie in self.cookies)
         websocket.create_connection(
             f"ws://{self.local}/api/kernels/{kernel['id']}/channels",
-            timeout=SECONDS,
+            timeout=TIMEOUT_SECONDS,
             host=self.headers["Host"],
             origin=self.headers["Origin"],
             cookie=cookies,
@@ -73,11 +73,15 @@ def refused(browser: Browser, path: str) -> int:
 
 
 @pytest.mark.ci("long scenes")
-def test_a_codespace_prints_the_address_that_works_there(region: StandIn, tmp_path: Path, port: int) -> None:
+def test_a_codespace_prints_the_address_that_works_there(
+    region: StubLabApi, tmp_path: Path, port: int
+) -> None:
     outside = f"fuzzy-disco-x1-{port}.app.github.dev"
-    environ = {**environment(tmp_path), **CODESPACE}
-    with opened(tmp_path, environ, "--port", str(port), begins=f"https://{outside}/lab/tree/05_") as lab:
-        page = urlsplit(lab.address)._replace(scheme="", netloc="").geturl().lstrip("/")
+    environ = {**learner_environment(tmp_path), **CODESPACE}
+    with start_jupyterlab(
+        tmp_path, environ, "--port", str(port), url_prefix=f"https://{outside}/lab/tree/05_"
+    ) as lab:
+        page = urlsplit(lab.url)._replace(scheme="", netloc="").geturl().lstrip("/")
         # Codespaces passes the name on and rewrites the page's own origin; another proxy may do neither, or both.
         for host, origin in (
             (outside, f"http://localhost:{port}"),
@@ -112,9 +116,9 @@ def test_a_setting_names_any_other_proxy() -> None:
 @pytest.mark.parametrize(
     "given", ["lab.example.org", "https://", "https://lab.example.org/user/ana", "https://[", "ftp://a"]
 )
-def test_an_address_that_is_none_is_refused_before_anything_starts(given: str, run: Run) -> None:
+def test_an_address_that_is_none_is_refused_before_anything_starts(given: str, run_cli: RunCli) -> None:
     with pytest.raises(CommandError, match="no path"):
         detect_reverse_proxy({ADDRESS_VARIABLE: given})
-    said = run("--no-browser", env={ADDRESS_VARIABLE: given})
+    said = run_cli("--no-browser", env={ADDRESS_VARIABLE: given})
     assert said.exit_code == 1
     assert repr(given) in said.stderr

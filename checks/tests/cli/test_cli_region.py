@@ -19,10 +19,10 @@ from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.client.environment import program_folders
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.processes import is_alive
-from support.jupyter_session import environment as jupyter_environment
-from support.jupyter_session import opened
-from support.local_region import PASSWORD, LocalRegion, eventually, local_region, short_folder
-from support.running import ran
+from support.commands import run_command
+from support.course.jupyterlab import learner_environment as jupyter_environment
+from support.course.jupyterlab import start_jupyterlab
+from support.live.region import PASSWORD, LocalRegion, eventually, make_short_temp_folder, start_local_region
 
 pytestmark = pytest.mark.user
 
@@ -40,15 +40,17 @@ def bash(script: str, home: Home, *, check: bool = True, **more: str) -> subproc
         "AWS_REGION": "eu-west-1",
         **more,
     }
-    done = ran(["bash", "--norc", "-eu", "-o", "pipefail", "-c", script], env=environ, timeout=SECONDS)
+    done = run_command(
+        ["bash", "--norc", "-eu", "-o", "pipefail", "-c", script], env=environ, timeout=SECONDS
+    )
     assert not check or done.returncode == 0, f"{script}\n{done.stdout}\n{done.stderr}"
     return done
 
 
 @pytest.fixture(scope="module")
 def real() -> Iterator[LocalRegion]:
-    with local_region() as found:
-        found.name = found.cluster(1, prefix="cli")  # type: ignore[attr-defined]
+    with start_local_region() as found:
+        found.name = found.create_cluster(1, prefix="cli")  # type: ignore[attr-defined]
         yield found
 
 
@@ -61,16 +63,16 @@ def readme_session() -> str:
 
 @pytest.mark.ci("long scenes")
 def test_a_region_that_jupyterlab_started_stops_from_another_process(tmp_path: Path) -> None:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     home = Home(folder / "home")
     environ = {**jupyter_environment(tmp_path), "AURORA_LAB_HOME": str(home.folder)}
     try:
-        with opened(tmp_path, environ, "--runtime", "embedded") as lab:
+        with start_jupyterlab(tmp_path, environ, "--runtime", "embedded") as lab:
             begun = time.monotonic()
             bash("aurora-lab stop", home)
             assert time.monotonic() - begun < 30
             bash("aurora-lab start --runtime embedded", home)
-            assert "The region goes on" in lab.end()
+            assert "The region goes on" in lab.shut_down()
         assert client.find_running_region(home) is not None
     finally:
         client.stop_region(home)
@@ -80,7 +82,7 @@ def test_a_region_that_jupyterlab_started_stops_from_another_process(tmp_path: P
 
 @pytest.mark.ci("everything that the README has one type")
 def test_what_the_readme_has_one_type_in_a_terminal_works() -> None:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     home = Home(folder / "home")
     try:
         started = bash("aurora-lab start --runtime embedded; aurora-lab start", home)
@@ -129,7 +131,7 @@ def test_psql_reaches_the_cluster_by_its_names(real: LocalRegion) -> None:
 
 @pytest.mark.ci("long scenes")
 def test_a_driver_that_looks_up_names_itself_finds_the_cluster(real: LocalRegion) -> None:
-    host = real.describe(real.name)["Endpoint"]  # type: ignore[attr-defined]
+    host = real.describe_cluster(real.name)["Endpoint"]  # type: ignore[attr-defined]
     driver = f"""
 from aurora_lab import lab
 import os, socket, ssl
@@ -156,11 +158,11 @@ def test_logs_of_the_region_and_of_a_server(real: LocalRegion) -> None:
 
 @pytest.mark.ci("long scenes")
 def test_reset_ends_the_servers_of_a_region_that_was_killed() -> None:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     region = LocalRegion(folder / "home")
     try:
         info = region.start()
-        name = region.cluster(1)
+        name = region.create_cluster(1)
         servers = [each for each in psutil.process_iter() if _works_below(each, region.home.data)]
         assert servers
         killed = psutil.Process(info.pid)

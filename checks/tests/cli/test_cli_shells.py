@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.cli.region.env import SHELLS, detect_shell, format_shell_commands
 from aurora_lab.emulator.client.environment import EnvironmentChange
-from support.running import ran
+from support.commands import run_command
 
 NASTY = {
     "A_QUOTES": """it's "so" `quoted` $HOME $(id) \\ \\' !x""",
@@ -51,7 +51,7 @@ def test_a_real_shell_gets_every_value_as_it_is(shell: str, tmp_path: Path) -> N
 
 def test_an_eval_without_quotes_works_for_plain_values() -> None:
     lines = format_shell_commands(EnvironmentChange({"ONE": "1", "TWO": "two"}, ("GONE",)), "bash")
-    done = ran(
+    done = run_command(
         ["bash", "--norc", "-c", 'eval $1; echo "$ONE $TWO ${GONE-gone}"', "-", lines],
         env={"PATH": os.environ["PATH"], "GONE": "x"},
         check=True,

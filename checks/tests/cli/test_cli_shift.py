@@ -17,12 +17,12 @@ from aurora_lab.course.places import HOME_PAGE
 from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
 from aurora_lab.emulator.controlplane.home import Home
-from support import further
-from support.local_region import eventually, local_region
+from support import marks
+from support.live.region import eventually, start_local_region
 
 SECONDS = 60.0
 
-pytestmark = further.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shift.py")
+pytestmark = marks.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shift.py")
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_a_night_that_is_cut_short_leaves_what_there_is(
 ) -> None:
     said, page = tmp_path / "said", tmp_path / "night.md"
     command = [sys.executable, "-m", "aurora_lab.cli", "shift"]
-    with local_region() as region, said.open("wb") as output:
+    with start_local_region() as region, said.open("wb") as output:
         shift = subprocess.Popen(
             [*command, "--seed", "7", "--minutes", "3", "--page", str(page)],
             env=region.environment(),
@@ -71,7 +71,7 @@ WELL = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
 def test_a_night_of_what_was_missed_has_nothing_else_and_the_home_page_knows(tmp_path: Path) -> None:
     lost = Outcome("old password", "loyalty", 200.0, 9.0, False)
     (tmp_path / HOME_PAGE).write_text("")
-    with local_region() as region:
+    with start_local_region() as region:
         save_shift(region.home, ShiftRecord(7, 45, "2027-01-02", 5, [WELL, lost]))
         done = subprocess.run(
             [

@@ -15,7 +15,7 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from support.stand_in_region import Run
+from support.fakes.lab_api import RunCli
 
 SILENT = """
 import signal, socket, sys, time
@@ -72,8 +72,8 @@ def test_it_is_not_called_stopped(home: Home, silent: Silent) -> None:
 
 
 @pytest.mark.parametrize("command", ["status", "events", "start", "env"])
-def test_commands_say_what_to_do(run: Run, silent: Silent, command: str) -> None:
-    failed = run(command)
+def test_commands_say_what_to_do(run_cli: RunCli, silent: Silent, command: str) -> None:
+    failed = run_cli(command)
     assert failed.exit_code == 1
     assert f"The region runs (process {silent.process.pid}) and does not answer." in failed.stderr
     assert "`aurora-lab stop` ends it" in failed.stderr

@@ -19,7 +19,8 @@ from aurora_lab.emulator.client.aws_cli import (
 )
 from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, configure_shell_clients
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
-from support.running import ran
+from support import SCRIPTS_FOLDER, TESTS_FOLDER
+from support.commands import run_command
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 
@@ -28,7 +29,7 @@ def alone() -> list[str]:
     """What runs a program on a machine that has no network but itself; skips where the system does not let us."""
     maker = ["unshare", "--net"] if os.geteuid() == 0 else ["unshare", "--user", "--map-root-user", "--net"]
     try:
-        tried = ran([*maker, "true"], timeout=20)
+        tried = run_command([*maker, "true"], timeout=20)
     except OSError as error:
         pytest.skip(f"No network namespace can be made here: {error}")
     if tried.returncode:
@@ -43,10 +44,10 @@ def test_no_command_of_a_lab_shell_wants_another_machine(
 ) -> None:
     path = os.environ["PATH"]
     if version == "2":
-        path += os.pathsep + str(Path(request.getfixturevalue("aws_2")).parent)
-    script = Path(__file__).with_name("alone.py")
-    tests = os.pathsep.join(str(folder) for folder in (script.parents[1], script.parents[3]))
-    done = ran(
+        path += os.pathsep + str(Path(request.getfixturevalue("aws_cli_v2")).parent)
+    script = SCRIPTS_FOLDER / "offline_commands.py"
+    tests = os.pathsep.join(str(folder) for folder in (TESTS_FOLDER, TESTS_FOLDER.parents[1]))
+    done = run_command(
         [*alone(), sys.executable, script, tmp_path, version],
         env={**os.environ, "PYTHONPATH": tests, "PATH": path},
         timeout=200,

@@ -12,7 +12,7 @@ import pytest
 
 from aurora_lab.cli import invocation
 from aurora_lab.cli.main import main
-from support.stand_in_region import Run
+from support.fakes.lab_api import RunCli
 
 SCRIPTS = sysconfig.get_path("scripts")
 
@@ -88,7 +88,7 @@ def test_uv_tool_run_of_an_installed_copy_is_no_uv_run(
     )
 
 
-def test_every_command_in_a_sentence_is_named_so(run: Run, capfd: pytest.CaptureFixture[str]) -> None:
+def test_every_command_in_a_sentence_is_named_so(run_cli: RunCli, capfd: pytest.CaptureFixture[str]) -> None:
     sentence = (
         'aurora-lab did not: `aurora-lab start`, eval "$(aurora-lab env)", `aurora-lab`; /x/aurora-lab env'
     )
@@ -96,7 +96,7 @@ def test_every_command_in_a_sentence_is_named_so(run: Run, capfd: pytest.Capture
         'aurora-lab did not: `uv run aurora-lab start`, eval "$(uv run aurora-lab env)", `uv run aurora-lab`; '
         "/x/aurora-lab env"
     )
-    assert run("status").stderr.endswith("Start it with `aurora-lab start`.\n")
+    assert run_cli("status").stderr.endswith("Start it with `aurora-lab start`.\n")
     for arguments, said in (
         (["status"], "aurora-lab: The region is not running. Start it with `uvx lab start`.\n"),
         (["strat"], "See `uvx lab --help`."),

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from support.running import ran
+from support.commands import run_command
 
 WINDOWS = """
 import builtins, sys
@@ -28,7 +28,7 @@ SENTENCE = (
 @pytest.mark.parametrize("module", ["aurora_lab.cli.main", "aurora_lab.cli"])
 def test_a_command_typed_in_windows_says_where_it_runs(module: str) -> None:
     """`aurora-lab` imports the first, `python -m aurora_lab.cli` the second."""
-    done = ran([sys.executable, "-c", f"{WINDOWS}\nimport {module}"])
+    done = run_command([sys.executable, "-c", f"{WINDOWS}\nimport {module}"])
     assert (done.returncode, done.stdout) == (1, "")
     (line,) = done.stderr.splitlines()
     assert line.startswith(SENTENCE)
@@ -46,7 +46,7 @@ with capture_output() as captured:
 sys.platform = "linux"
 print(json.dumps([type(result.error_in_exec).__name__, captured.stdout]))
 """
-    done = ran([sys.executable, "-W", "ignore", "-c", code], check=True)
+    done = run_command([sys.executable, "-W", "ignore", "-c", code], check=True)
     kind, shown = json.loads(done.stdout.splitlines()[-1])
     assert kind == "WrongSystemError"
     assert shown.startswith(SENTENCE)

@@ -18,8 +18,8 @@ from docker.types import Mount
 from aurora_lab.emulator.runtime import container_engine
 from aurora_lab.emulator.runtime.image import ensure_image
 from aurora_lab.grader.sandbox.base import visible_paths
-from support.jupyter_session import SECONDS, Lab, run_in_kernel
-from support.stand_in_region import Run
+from support.course.jupyterlab import TIMEOUT_SECONDS, JupyterLab, run_in_kernel
+from support.fakes.lab_api import RunCli
 from support.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -31,7 +31,7 @@ def filled(text: str, **given: str) -> Any:
     return yaml.safe_load(re.sub(r"\$\{(\w+):-([^}]*)\}", lambda found: given.get(found[1], found[2]), text))
 
 
-def test_compose_up_serves_one_learner_and_only_this_machine(run: Run) -> None:
+def test_compose_up_serves_one_learner_and_only_this_machine(run_cli: RunCli) -> None:
     named = dict(line.split("=") for line in (ROOT / ".env").read_text().splitlines() if line[0] != "#")
     file = ROOT / named["COMPOSE_FILE"]
     for port, given in (("8888", {}), ("9999", {"AURORA_LAB_PORT": "9999"})):
@@ -39,7 +39,7 @@ def test_compose_up_serves_one_learner_and_only_this_machine(run: Run) -> None:
         ((_, lessons),) = compose["services"].items()
         program, command, *options = lessons["command"]
         assert program == "aurora-lab"
-        shown = run(command, "--help").stdout
+        shown = run_cli(command, "--help").stdout
         assert all(option in shown for option in options if option.startswith("--"))
         assert options[options.index("--port") + 1] == port
         assert lessons["ports"] == [f"127.0.0.1:{port}:{port}"]
@@ -58,7 +58,7 @@ def test_the_build_gets_what_it_copies() -> None:
     assert all((ROOT / name).exists() for name in sent)
 
 
-def test_a_dev_container_opens_the_first_lesson_with_its_kernel(run: Run) -> None:
+def test_a_dev_container_opens_the_first_lesson_with_its_kernel(run_cli: RunCli) -> None:
     text = (ROOT / ".devcontainer" / "devcontainer.json").read_text()
     container = json.loads(re.sub(r"^\s*//.*$", "", text, flags=re.MULTILINE))
     opened, started = (shlex.split(command) for command in container["postAttachCommand"].split(";"))
@@ -67,15 +67,15 @@ def test_a_dev_container_opens_the_first_lesson_with_its_kernel(run: Run) -> Non
     settings = container["customizations"]["vscode"]["settings"]
     assert settings["python.defaultInterpreterPath"] == "${containerWorkspaceFolder}/.venv/bin/python"
     options = started[started.index("aurora-lab") + 1 :]
-    shown = run("open", "--help").stdout
+    shown = run_cli("open", "--help").stdout
     assert options and all(option in shown for option in options)
 
 
 @pytest.mark.containers
-def test_what_compose_starts_serves_the_lessons_and_ends_by_itself(no_engine: str | None) -> None:
+def test_what_compose_starts_serves_the_lessons_and_ends_by_itself(container_skip_reason: str | None) -> None:
     """Its command as an ordinary user in a container made of this machine's files: the image takes minutes to build."""
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = str(probe.getsockname()[1])
@@ -109,8 +109,8 @@ def test_what_compose_starts_serves_the_lessons_and_ends_by_itself(no_engine: st
             assert container.status == "running", container.logs().decode()
             return re.findall(r"^http\S+token=\w+$", container.logs().decode(), re.MULTILINE)
 
-        (found,) = eventually(address, "JupyterLab says where it is", SECONDS)
-        lab = Lab(None, found, Path())
+        (found,) = eventually(address, "JupyterLab says where it is", TIMEOUT_SECONDS)
+        lab = JupyterLab(None, found, Path())
         assert found.startswith(f"http://127.0.0.1:{port}/lab/tree/00_")
         assert "us-west-2" in run_in_kernel(lab, "!aurora-lab status")
         container.stop(timeout=60)

@@ -22,9 +22,9 @@ from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from support.hub_session import Hub, Learner, running_hub, sign_in
-from support.jupyter_session import SECONDS, run_in_kernel, run_in_terminal
-from support.stand_in_region import Run
+from support.course.jupyterhub import Hub, HubUser, sign_in, start_hub
+from support.course.jupyterlab import TIMEOUT_SECONDS, run_in_kernel, run_in_terminal
+from support.fakes.lab_api import RunCli
 
 ROOT = Path(__file__).resolve().parents[3]
 WORKSHOP = ROOT / "docker" / "workshop"
@@ -38,7 +38,7 @@ MISSING = [
 @pytest.fixture
 def hub() -> Iterator[Hub]:
     """The hub as jupyterhub_config.py has it, on ports of the test's own."""
-    with running_hub() as hub:
+    with start_hub() as hub:
         yield hub
 
 
@@ -60,9 +60,9 @@ def test_each_learner_of_a_hub_has_a_region_of_their_own(hub: Hub) -> None:
     assert refusal.value.code == 403
     refusal.value.close()
 
-    def begin(name: str) -> tuple[Learner, str]:
+    def begin(name: str) -> tuple[HubUser, str]:
         learner = sign_in(hub.url, name, password)
-        learner.begin()
+        learner.start_server()
         return learner, run_in_kernel(learner, CREATE)
 
     with ThreadPoolExecutor() as pool:
@@ -74,11 +74,11 @@ def test_each_learner_of_a_hub_has_a_region_of_their_own(hub: Hub) -> None:
     assert sys.platform != "linux" or psutil.Process(region.pid).name() == "daemon"
     assert str(hub.home("ben").folder) in run_in_terminal(ben, "echo $AURORA_LAB_HOME; echo do''ne", "done")
     with pytest.raises(urllib.error.HTTPError) as refusal:
-        ben.ask("api/contents", token=ana.token)
+        ben.call_api("api/contents", token=ana.token)
     assert refusal.value.code == 403
     refusal.value.close()
     hub.process.send_signal(signal.SIGINT)
-    assert hub.process.wait(SECONDS) == 0
+    assert hub.process.wait(TIMEOUT_SECONDS) == 0
     assert [client.find_running_region(hub.home(name)) for name in ("ana", "ben")] == [None, None], (
         "it ends everything"
     )
@@ -92,9 +92,9 @@ def test_ten_learners_who_begin_at_once_all_get_in_and_the_teacher_sees_them(hub
 
     def begin(name: str) -> str:
         learner = sign_in(hub.url, name, password)
-        learner.ask_hub("server", {})
+        learner.call_hub_api("server", {})
         # What the waiting page asks, and from which it learns that it can go on.
-        return str(learner.ask_hub("server/progress"))
+        return str(learner.call_hub_api("server/progress"))
 
     names = [f"learner{number}" for number in range(10)]
     with ThreadPoolExecutor(len(names)) as pool:
@@ -104,12 +104,12 @@ def test_ten_learners_who_begin_at_once_all_get_in_and_the_teacher_sees_them(hub
     record = LessonRecord(hub.home("learner3"), "05")
     record.record_failure("05.1", "no-database")
     teacher = sign_in(hub.url, "teacher", (hub.folder / "teacher-password").read_text())
-    seen = json.loads(teacher.page("services/class/now"))
+    seen = json.loads(teacher.fetch_page("services/class/now"))
     assert [row["name"] for row in seen["learners"]] == names
     assert seen["learners"][3]["tries"]["05.1"] == {"passed": False, "failed": 1, "mistake": "no-database"}
-    assert "The class" in teacher.page("services/class/")
+    assert "The class" in teacher.fetch_page("services/class/")
     with pytest.raises(urllib.error.HTTPError) as refusal:
-        sign_in(hub.url, "learner3", password).page("services/class/now")
+        sign_in(hub.url, "learner3", password).fetch_page("services/class/now")
     assert refusal.value.code == 403
     refusal.value.close()
 
@@ -124,7 +124,7 @@ def test_a_hub_that_cannot_start_leaves_no_process(tmp_path: Path) -> None:
         "assert c.JupyterHub.services[0]['timeout'] == 300\n"
         "c.JupyterHub.services[0] |= {'timeout': 1, 'command': ['sleep', '600.5']}\n"
     )
-    with pytest.raises(AssertionError, match="Cannot connect to class service"), running_hub(config):
+    with pytest.raises(AssertionError, match="Cannot connect to class service"), start_hub(config):
         pass
     left = [process.info["cmdline"] or [] for process in psutil.process_iter(["cmdline"])]
     assert not [command for command in left if "600.5" in command]
@@ -153,19 +153,19 @@ def test_every_option_of_the_hubs_exists(tmp_path: Path, monkeypatch: pytest.Mon
     assert config.JupyterHub.spawner_class == "docker"
 
 
-def test_an_instructor_sees_where_a_class_is(run: Run, tmp_path: Path) -> None:
-    assert "There is no learner's region" in run("progress", "--class", str(tmp_path)).stderr
+def test_an_instructor_sees_where_a_class_is(run_cli: RunCli, tmp_path: Path) -> None:
+    assert "There is no learner's region" in run_cli("progress", "--class", str(tmp_path)).stderr
     for name in ("ana", "ben"):
         (tmp_path / name / "region").mkdir(parents=True)
     progress = ProgressLog(Home(tmp_path / "ana" / "region"))
     for exercise in ("05.2", "01.1"):
         progress.record_pass(exercise)
-    seen = [line.split() for line in run("progress", "--class", str(tmp_path)).stdout.splitlines()]
+    seen = [line.split() for line in run_cli("progress", "--class", str(tmp_path)).stdout.splitlines()]
     assert seen[1][:3] == ["ana", "2", "01.1"]
     assert seen[2] == ["ben", "0"]
 
 
-def test_the_files_for_containers_name_what_there_is(run: Run) -> None:
+def test_the_files_for_containers_name_what_there_is(run_cli: RunCli) -> None:
     compose = yaml.safe_load((WORKSHOP / "compose.yml").read_text())
     hub = compose["services"]["hub"]
     build = hub["build"]
@@ -186,16 +186,16 @@ def test_the_files_for_containers_name_what_there_is(run: Run) -> None:
     started = re.findall(r'^CMD \["aurora-lab", "(\w+)", "(--\w+)"', image, re.MULTILINE)
     ((command, option),) = started
     assert values["cmd"] == ["aurora-lab", command]
-    assert option in run(command, "--help").stdout
+    assert option in run_cli(command, "--help").stdout
 
 
 @pytest.mark.ci("a class on a hub")
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_the_hub_ends_regions_of_learners_who_are_signed_out() -> None:
     """A checkpoint for all starts them, and no JupyterLab ends them."""
-    with running_hub() as another:
+    with start_hub() as another:
         for name in ("ann", "bo"):
             client.start_region(another.home(name), "embedded")
         another.process.send_signal(signal.SIGINT)
-        another.process.wait(SECONDS)
+        another.process.wait(TIMEOUT_SECONDS)
         assert [client.find_running_region(another.home(name)) for name in ("ann", "bo")] == [None, None]

@@ -13,7 +13,7 @@ from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, RestoreSource
-from support.small_cluster import DATABASE, MASTER, Ground, SmallCluster
+from support.live.cluster import DATABASE, MASTER, ClusterFactory, DataPlaneCluster
 
 pytestmark = pytest.mark.ci("long scenes", unless="aurora_lab/emulator/dataplane/")
 SLOTS = "SELECT slot_name FROM pg_replication_slots"
@@ -22,7 +22,7 @@ SLOTS = "SELECT slot_name FROM pg_replication_slots"
 class Instance:
     """An RDS instance with a table, and its backup."""
 
-    def __init__(self, ground: Ground, cluster: SmallCluster, images: Path) -> None:
+    def __init__(self, ground: ClusterFactory, cluster: DataPlaneCluster, images: Path) -> None:
         self.ground, self.cluster, self.images = ground, cluster, images
         self.plane = cluster.plane = RdsInstancePlane(
             cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password
@@ -32,7 +32,7 @@ class Instance:
         self.plane.create_volume(MASTER, DATABASE)
         self.backup.initialize()
         self.plane.start_writer(self.primary)
-        cluster.ask(self.primary, "CREATE TABLE t (i int)")
+        cluster.query(self.primary, "CREATE TABLE t (i int)")
         self.backup.reconcile(self.primary.name, 0.0)
 
     def write(self, *numbers: int) -> float:
@@ -60,15 +60,17 @@ class Instance:
         return image
 
     def restore(self, until: float | None, image: Path | None = None) -> list[int]:
-        with self.ground.heir(self.cluster) as other:
+        with self.ground.restore_target(self.cluster) as other:
             other.plane.restore_volume(RestoreSource(image or self.export(until), until), MASTER, DATABASE)
             other.plane.start_writer(other.one)
-            return [row[0] for row in other.ask(other.one, "SELECT i FROM t ORDER BY i")]
+            return [row[0] for row in other.query(other.one, "SELECT i FROM t ORDER BY i")]
 
 
 @pytest.fixture
-def instance(embedded_ground: Ground, cluster: SmallCluster, image: Path) -> Instance:
-    return Instance(embedded_ground, cluster, image)
+def instance(
+    embedded_cluster_factory: ClusterFactory, cluster: DataPlaneCluster, export_folder: Path
+) -> Instance:
+    return Instance(embedded_cluster_factory, cluster, export_folder)
 
 
 def test_wal_written_during_a_new_base_backup_is_archived(

@@ -8,25 +8,25 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.runtime.extensions import TRUSTED_EXTENSIONS
-from support.small_cluster import MASTER, SmallCluster, shared_on_each_runtime
+from support.live.cluster import MASTER, DataPlaneCluster, shared_on_each_runtime
 
 ALWAYS_OFFERED = ("btree_gin", "citext", "cube", "fuzzystrmatch", "hstore", "intarray", "ltree", "pg_trgm")
 ALWAYS_OFFERED += ("pgcrypto", "tablefunc", "unaccent")
 
 
 @pytest.fixture
-def master(shared: SmallCluster) -> Iterator[psycopg.Connection[tuple[object, ...]]]:
+def master(shared_cluster: DataPlaneCluster) -> Iterator[psycopg.Connection[tuple[object, ...]]]:
     """The master user in a database that is not there afterwards."""
     trusted = "SELECT bool_or(trusted) FROM pg_available_extension_versions WHERE name = 'amcheck'"
-    if not shared.value(shared.one, trusted):
+    if not shared_cluster.query_value(shared_cluster.one, trusted):
         pytest.skip(
             "this PostgreSQL is not the lab's own copy, in which the master user may create extensions"
         )
-    shared.ask(shared.one, "DROP DATABASE IF EXISTS workbench")
-    shared.ask(shared.one, "CREATE DATABASE workbench")
-    with shared.connect(shared.one, dbname="workbench") as connection:
+    shared_cluster.query(shared_cluster.one, "DROP DATABASE IF EXISTS workbench")
+    shared_cluster.query(shared_cluster.one, "CREATE DATABASE workbench")
+    with shared_cluster.connect(shared_cluster.one, dbname="workbench") as connection:
         yield connection
-    shared.ask(shared.one, "DROP DATABASE workbench WITH (FORCE)")
+    shared_cluster.query(shared_cluster.one, "DROP DATABASE workbench WITH (FORCE)")
 
 
 @shared_on_each_runtime
@@ -54,7 +54,9 @@ def test_what_aurora_does_not_offer_is_refused(
 
 
 @shared_on_each_runtime
-def test_they_can_be_used(shared: SmallCluster, master: psycopg.Connection[tuple[object, ...]]) -> None:
+def test_they_can_be_used(
+    shared_cluster: DataPlaneCluster, master: psycopg.Connection[tuple[object, ...]]
+) -> None:
     for name in (
         "pg_stat_statements",
         "postgres_fdw",
@@ -73,7 +75,7 @@ def test_they_can_be_used(shared: SmallCluster, master: psycopg.Connection[tuple
     assert master.execute("SELECT pg_prewarm('measured') > 0").fetchone() == (True,)
     assert master.execute("SELECT count(*) > 0 FROM pg_buffercache").fetchone() == (True,)
     master.execute("SELECT bt_index_check('measured_pkey')")
-    server = shared.plane.find_server(shared.one.resource_id)
+    server = shared_cluster.plane.find_server(shared_cluster.one.resource_id)
     assert server is not None
     host, port = server.peer_address
     master.execute(
@@ -90,14 +92,14 @@ def test_they_can_be_used(shared: SmallCluster, master: psycopg.Connection[tuple
 
 @shared_on_each_runtime
 def test_no_extension_leads_to_the_administrator(
-    shared: SmallCluster, master: psycopg.Connection[tuple[object, ...]]
+    shared_cluster: DataPlaneCluster, master: psycopg.Connection[tuple[object, ...]]
 ) -> None:
     # The servers can read a file with passwords, whose name is no secret. Nobody may log in by it.
     master.execute("CREATE EXTENSION dblink")
-    server = shared.plane.find_server(shared.one.resource_id)
+    server = shared_cluster.plane.find_server(shared_cluster.one.resource_id)
     assert server is not None
     host, port = server.peer_address
-    passfile = shared.plane.layout.passfile
+    passfile = shared_cluster.plane.layout.passfile
     way = f"host={host} port={port} user=rdsadmin dbname=rdsadmin sslmode=disable passfile={passfile}"
     for function in ("dblink_connect", "dblink_connect_u"):
         with pytest.raises(psycopg.Error) as refused:
@@ -108,12 +110,12 @@ def test_no_extension_leads_to_the_administrator(
 
 
 def test_nobody_subscribes_by_the_servers_passwords(
-    shared: SmallCluster, master: psycopg.Connection[tuple[object, ...]]
+    shared_cluster: DataPlaneCluster, master: psycopg.Connection[tuple[object, ...]]
 ) -> None:
-    server = shared.plane.find_server(shared.one.resource_id)
+    server = shared_cluster.plane.find_server(shared_cluster.one.resource_id)
     assert server is not None
     host, port = server.peer_address
-    passfile = shared.plane.layout.passfile
+    passfile = shared_cluster.plane.layout.passfile
     way = f"host={host} port={port} user=rdsrepladmin dbname=postgres sslmode=disable passfile={passfile}"
     with pytest.raises(psycopg.errors.ProhibitedSqlStatementAttempted):
         master.execute(f"CREATE SUBSCRIPTION s CONNECTION '{way}' PUBLICATION p".encode())
@@ -147,10 +149,12 @@ def test_uuid_ossp_has_its_functions_and_their_results(
 
 
 def test_what_is_available_is_what_may_be_created(
-    shared: SmallCluster, master: psycopg.Connection[tuple[object, ...]]
+    shared_cluster: DataPlaneCluster, master: psycopg.Connection[tuple[object, ...]]
 ) -> None:
     available = {str(name) for (name,) in master.execute("SELECT name FROM pg_available_extensions")}
-    shown = shared.value(shared.one, "SELECT setting FROM pg_settings WHERE name = 'rds.extensions'")
+    shown = shared_cluster.query_value(
+        shared_cluster.one, "SELECT setting FROM pg_settings WHERE name = 'rds.extensions'"
+    )
     assert set(str(shown).split(", ")) - {"aurora_stat_utils"} == available
     assert "uuid-ossp" in available
 

@@ -15,15 +15,15 @@ from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.types import InstanceSpec, TopologyRow
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
-from support import further
-from support.running import ran
-from support.small_cluster import (
+from support import marks
+from support.commands import run_command
+from support.live.cluster import (
     DATABASE,
     MASTER,
-    SmallCluster,
+    DataPlaneCluster,
     on_each_runtime,
     shared_on_each_runtime,
-    until,
+    wait_until,
 )
 
 COLUMNS = {
@@ -57,10 +57,10 @@ TOPOLOGY = (
 )
 """What Aurora's drivers ask to learn who writes and who reads."""
 
-pytestmark = further.slow("aurora_lab/emulator/dataplane/sql/", "aurora_lab/emulator/runtime/rdsutils/")
+pytestmark = marks.slow("aurora_lab/emulator/dataplane/sql/", "aurora_lab/emulator/runtime/rdsutils/")
 
 
-def status(cluster: SmallCluster, instance: InstanceSpec, **options: Any) -> dict[str, dict[str, Any]]:
+def status(cluster: DataPlaneCluster, instance: InstanceSpec, **options: Any) -> dict[str, dict[str, Any]]:
     with cluster.connect(instance, **options) as connection:
         cursor = connection.execute("SELECT * FROM aurora_replica_status()")
         names = [column.name for column in cursor.description or ()]
@@ -69,18 +69,18 @@ def status(cluster: SmallCluster, instance: InstanceSpec, **options: Any) -> dic
 
 
 @pytest.mark.parametrize("function", COLUMNS)
-def test_columns_have_their_names_in_their_order(shared: SmallCluster, function: str) -> None:
-    with shared.connect(shared.one) as connection:
+def test_columns_have_their_names_in_their_order(shared_cluster: DataPlaneCluster, function: str) -> None:
+    with shared_cluster.connect(shared_cluster.one) as connection:
         cursor = connection.execute(f"SELECT * FROM {function}".encode())
         assert [column.name for column in cursor.description or ()] == COLUMNS[function].split()
     result = f"SELECT pg_get_function_result('pg_catalog.{function}'::regprocedure)"
-    assert shared.value(shared.one, result) == "SETOF record"
+    assert shared_cluster.query_value(shared_cluster.one, result) == "SETOF record"
 
 
 @shared_on_each_runtime
 @pytest.mark.parametrize("here", ["one", "two"])
-def test_every_instance_shows_all_of_them(shared: SmallCluster, here: str) -> None:
-    rows = status(shared, getattr(shared, here))
+def test_every_instance_shows_all_of_them(shared_cluster: DataPlaneCluster, here: str) -> None:
+    rows = status(shared_cluster, getattr(shared_cluster, here))
     assert list(rows) == ["one", "two"], "the writer comes first"
     writer, reader = rows["one"], rows["two"]
     assert writer["session_id"] == "MASTER_SESSION_ID"
@@ -96,7 +96,7 @@ def test_every_instance_shows_all_of_them(shared: SmallCluster, here: str) -> No
             assert abs((datetime.now(UTC) - row["last_update_timestamp"]).total_seconds()) < 60
 
 
-def test_a_readers_session_stays_the_same_and_is_the_one_published(cluster: SmallCluster) -> None:
+def test_a_readers_session_stays_the_same_and_is_the_one_published(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     sessions = {status(cluster, each)["two"]["session_id"] for each in (cluster.one, cluster.two)}
     assert len(sessions) == 1
@@ -115,7 +115,7 @@ def test_a_readers_session_stays_the_same_and_is_the_one_published(cluster: Smal
     assert status(cluster, cluster.one)["three"]["replica_lag_in_msec"] == 77.0
 
 
-def test_an_unpublished_instance_knows_itself(cluster: SmallCluster) -> None:
+def test_an_unpublished_instance_knows_itself(cluster: DataPlaneCluster) -> None:
     cluster.plane.create_volume(MASTER, DATABASE)
     cluster.plane.start_writer(cluster.one)
     rows = status(cluster, cluster.one)
@@ -123,20 +123,20 @@ def test_an_unpublished_instance_knows_itself(cluster: SmallCluster) -> None:
     assert rows["one"]["session_id"] == "MASTER_SESSION_ID"
 
 
-def test_the_new_writer_shows_on_every_instance_at_once(cluster: SmallCluster) -> None:
+def test_the_new_writer_shows_on_every_instance_at_once(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=2)
     with cluster.connect(cluster.three) as connection:
         cluster.plane.promote(cluster.two, cluster.one)
-        cluster.publish(cluster.two, cluster.three)
+        cluster.publish_topology(cluster.two, cluster.three)
         writer = "SELECT server_id FROM aurora_replica_status() WHERE session_id = 'MASTER_SESSION_ID'"
         assert connection.execute(writer).fetchall() == [("two",)]
-        assert cluster.ask(cluster.two, writer) == [("two",)]
+        assert cluster.query(cluster.two, writer) == [("two",)]
 
 
 @shared_on_each_runtime
-def test_the_drivers_questions_are_answered(shared: SmallCluster) -> None:
-    for instance, writer in ((shared.one, True), (shared.two, False)):
-        with shared.connect(instance) as connection:
+def test_the_drivers_questions_are_answered(shared_cluster: DataPlaneCluster) -> None:
+    for instance, writer in ((shared_cluster.one, True), (shared_cluster.two, False)):
+        with shared_cluster.connect(instance) as connection:
             rows = connection.execute(TOPOLOGY.encode()).fetchall()
             assert {(row[0], row[1]) for row in rows} == {("one", True), ("two", False)}
             assert all(float(row[2]) == 0.0 and float(row[3]) >= 0 for row in rows)
@@ -154,20 +154,25 @@ def test_the_drivers_questions_are_answered(shared: SmallCluster) -> None:
             regproc = connection.execute("SELECT 'pg_catalog.aurora_global_db_status'::pg_catalog.regproc")
             assert regproc.fetchone() is not None
     tools = "SELECT 1 FROM rds_tools.multi_az_db_cluster_source_dbi_resource_id()"
-    assert shared.refusal(shared.one, tools).sqlstate == "3F000"
+    assert shared_cluster.expect_error(shared_cluster.one, tools).sqlstate == "3F000"
 
 
-def test_versions_and_names(shared: SmallCluster) -> None:
-    assert shared.value(shared.one, "SELECT aurora_version()") == f"{shared.runtime.version()}.1"
-    assert shared.value(shared.one, "SELECT aurora_db_instance_identifier()") == "one"
-    assert shared.value(shared.two, "SELECT aurora_db_instance_identifier()") == "two"
-    listed = dict(shared.ask(shared.one, 'SELECT "Name", "Description" FROM aurora_list_builtins()'))
+def test_versions_and_names(shared_cluster: DataPlaneCluster) -> None:
+    assert (
+        shared_cluster.query_value(shared_cluster.one, "SELECT aurora_version()")
+        == f"{shared_cluster.runtime.version()}.1"
+    )
+    assert shared_cluster.query_value(shared_cluster.one, "SELECT aurora_db_instance_identifier()") == "one"
+    assert shared_cluster.query_value(shared_cluster.two, "SELECT aurora_db_instance_identifier()") == "two"
+    listed = dict(
+        shared_cluster.query(shared_cluster.one, 'SELECT "Name", "Description" FROM aurora_list_builtins()')
+    )
     assert {*COLUMNS} <= {f"{name}()" for name in listed}
     assert all(listed.values())
 
 
-def test_no_session_can_be_made_to_show_another_name(shared: SmallCluster) -> None:
-    with shared.connect(shared.one) as connection:
+def test_no_session_can_be_made_to_show_another_name(shared_cluster: DataPlaneCluster) -> None:
+    with shared_cluster.connect(shared_cluster.one) as connection:
         with pytest.raises(psycopg.errors.CantChangeRuntimeParam):
             connection.execute("SET cluster_name = 'other'")
         connection.execute("SET aurora.db_instance_identifier = 'other'")
@@ -183,63 +188,71 @@ def test_no_session_can_be_made_to_show_another_name(shared: SmallCluster) -> No
         connection.execute("DROP SCHEMA mine CASCADE")
 
 
-def test_any_user_may_ask_in_any_database(cluster: SmallCluster) -> None:
+def test_any_user_may_ask_in_any_database(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    cluster.ask(cluster.one, "CREATE ROLE visitor LOGIN PASSWORD 'correct-horse-9'")
-    cluster.ask(cluster.one, "CREATE DATABASE from_template1")
-    cluster.ask(cluster.one, "CREATE DATABASE from_template0 TEMPLATE template0")
+    cluster.query(cluster.one, "CREATE ROLE visitor LOGIN PASSWORD 'correct-horse-9'")
+    cluster.query(cluster.one, "CREATE DATABASE from_template1")
+    cluster.query(cluster.one, "CREATE DATABASE from_template0 TEMPLATE template0")
     for database in (DATABASE, "postgres", "from_template1", "from_template0"):
         rows = status(cluster, cluster.one, dbname=database, user="visitor")
         assert list(rows) == ["one"]
         extensions = "SELECT count(*) FROM pg_settings WHERE name = 'rds.extensions'"
-        assert cluster.value(cluster.one, extensions, dbname=database, user="visitor") == 1
+        assert cluster.query_value(cluster.one, extensions, dbname=database, user="visitor") == 1
 
 
 @on_each_runtime
-def test_a_crash_is_answered_by_a_restart_in_place(cluster: SmallCluster) -> None:
+def test_a_crash_is_answered_by_a_restart_in_place(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
-    cluster.ask(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 10) AS i")
+    cluster.query(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 10) AS i")
     server = cluster.plane.find_server(cluster.one.resource_id)
     assert server is not None
     with cluster.connect(cluster.two) as reading:
         for kind in ("instance", "dispatcher", "Node"):
             with cluster.connect(cluster.one) as bystander:
                 with pytest.raises(psycopg.OperationalError):
-                    cluster.ask(cluster.one, f"SELECT aurora_inject_crash('{kind}')")
-                until(lambda: recovered(cluster, cluster.one), "the writer is back")
+                    cluster.query(cluster.one, f"SELECT aurora_inject_crash('{kind}')")
+                wait_until(lambda: recovered(cluster, cluster.one), "the writer is back")
                 with pytest.raises(psycopg.OperationalError):
                     bystander.execute("SELECT 1")
             assert reading.execute("SELECT 1").fetchone() == (1,), "readers stay open"
             assert server.is_running(), "it was restarted in place, by itself"
-    assert cluster.value(cluster.one, "SELECT count(*) FROM kept") == 10
-    cluster.ask(cluster.one, "INSERT INTO kept VALUES (11)")
-    until(lambda: cluster.value(cluster.two, "SELECT count(*) FROM kept") == 11, "the reader follows")
+    assert cluster.query_value(cluster.one, "SELECT count(*) FROM kept") == 10
+    cluster.query(cluster.one, "INSERT INTO kept VALUES (11)")
+    wait_until(
+        lambda: cluster.query_value(cluster.two, "SELECT count(*) FROM kept") == 11, "the reader follows"
+    )
 
 
-def test_a_reader_can_be_crashed_too(cluster: SmallCluster) -> None:
+def test_a_reader_can_be_crashed_too(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     with pytest.raises(psycopg.OperationalError):
-        cluster.ask(cluster.two, "SELECT aurora_inject_crash('instance')")
-    until(lambda: recovered(cluster, cluster.two), "the reader is back")
-    cluster.ask(cluster.one, "CREATE TABLE kept AS SELECT 1 AS i")
-    until(lambda: cluster.value(cluster.two, "SELECT to_regclass('kept') IS NOT NULL"), "the reader follows")
+        cluster.query(cluster.two, "SELECT aurora_inject_crash('instance')")
+    wait_until(lambda: recovered(cluster, cluster.two), "the reader is back")
+    cluster.query(cluster.one, "CREATE TABLE kept AS SELECT 1 AS i")
+    wait_until(
+        lambda: cluster.query_value(cluster.two, "SELECT to_regclass('kept') IS NOT NULL"),
+        "the reader follows",
+    )
 
 
-def recovered(cluster: SmallCluster, instance: InstanceSpec) -> bool:
+def recovered(cluster: DataPlaneCluster, instance: InstanceSpec) -> bool:
     try:
-        return bool(cluster.value(instance, "SELECT true"))
+        return bool(cluster.query_value(instance, "SELECT true"))
     except psycopg.OperationalError:
         return False
 
 
-def test_who_may_not_crash_an_instance_and_how_not(shared: SmallCluster) -> None:
-    shared.ask(shared.one, "DROP ROLE IF EXISTS bystander")
-    shared.ask(shared.one, "CREATE ROLE bystander LOGIN PASSWORD 'correct-horse-9'")
+def test_who_may_not_crash_an_instance_and_how_not(shared_cluster: DataPlaneCluster) -> None:
+    shared_cluster.query(shared_cluster.one, "DROP ROLE IF EXISTS bystander")
+    shared_cluster.query(shared_cluster.one, "CREATE ROLE bystander LOGIN PASSWORD 'correct-horse-9'")
     crash = "SELECT aurora_inject_crash('instance')"
-    assert shared.refusal(shared.one, crash, user="bystander").sqlstate == "42501"
-    shared.ask(shared.one, "DROP ROLE bystander")
+    assert shared_cluster.expect_error(shared_cluster.one, crash, user="bystander").sqlstate == "42501"
+    shared_cluster.query(shared_cluster.one, "DROP ROLE bystander")
     for kind in ("'everything'", "NULL", "''"):
-        assert shared.refusal(shared.one, f"SELECT aurora_inject_crash({kind})").sqlstate == "22023"
+        assert (
+            shared_cluster.expect_error(shared_cluster.one, f"SELECT aurora_inject_crash({kind})").sqlstate
+            == "22023"
+        )
 
 
 @pytest.mark.parametrize(
@@ -260,42 +273,58 @@ def test_who_may_not_crash_an_instance_and_how_not(shared: SmallCluster) -> None
         ("disk_congestion(100, 0, true, 1, 30, 101)", "between 0 and 100 milliseconds"),
     ],
 )
-def test_an_injection_that_cannot_be_done_says_why(shared: SmallCluster, call: str, says: str) -> None:
-    refusal = shared.refusal(shared.one, f"SELECT aurora_inject_{call}")
+def test_an_injection_that_cannot_be_done_says_why(
+    shared_cluster: DataPlaneCluster, call: str, says: str
+) -> None:
+    refusal = shared_cluster.expect_error(shared_cluster.one, f"SELECT aurora_inject_{call}")
     assert refusal.sqlstate == "22023"
     assert says in str(refusal)
-    assert not shared.plane.layout.injections.exists()
+    assert not shared_cluster.plane.layout.injections.exists()
 
 
 @pytest.fixture
-def visitor(shared: SmallCluster) -> Iterator[str]:
+def visitor(shared_cluster: DataPlaneCluster) -> Iterator[str]:
     """A user without any rights."""
-    shared.ask(shared.one, "CREATE ROLE passer_by LOGIN PASSWORD 'correct-horse-9'")
+    shared_cluster.query(shared_cluster.one, "CREATE ROLE passer_by LOGIN PASSWORD 'correct-horse-9'")
     yield "passer_by"
-    shared.ask(shared.one, "DROP ROLE passer_by")
+    shared_cluster.query(shared_cluster.one, "DROP ROLE passer_by")
 
 
-def test_only_rds_superuser_injects_and_only_by_auroras_functions(shared: SmallCluster, visitor: str) -> None:
+def test_only_rds_superuser_injects_and_only_by_auroras_functions(
+    shared_cluster: DataPlaneCluster, visitor: str
+) -> None:
     for call in (
         "replica_failure(100, 1, '')",
         "disk_failure(100, 0, true, 1)",
         "disk_congestion(100, 0, true, 1, 30, 40)",
     ):
-        assert shared.refusal(shared.one, f"SELECT aurora_inject_{call}", user=visitor).sqlstate == "42501"
+        assert (
+            shared_cluster.expect_error(
+                shared_cluster.one, f"SELECT aurora_inject_{call}", user=visitor
+            ).sqlstate
+            == "42501"
+        )
     helper = "SELECT aurora_lab_inject('mine', ARRAY['a1'], 100, 1, NULL)"
-    assert shared.refusal(shared.one, helper).sqlstate == "42501"
-    assert not shared.plane.layout.injections.exists()
+    assert shared_cluster.expect_error(shared_cluster.one, helper).sqlstate == "42501"
+    assert not shared_cluster.plane.layout.injections.exists()
 
 
-def test_the_volume_has_a_disk_for_each_storage_node(shared: SmallCluster) -> None:
-    ((disks, nodes),) = shared.ask(shared.two, "SELECT disks, nodes FROM aurora_show_volume_status()")
+def test_the_volume_has_a_disk_for_each_storage_node(shared_cluster: DataPlaneCluster) -> None:
+    ((disks, nodes),) = shared_cluster.query(
+        shared_cluster.two, "SELECT disks, nodes FROM aurora_show_volume_status()"
+    )
     assert disks == nodes == len(NODE_NAMES)
     indexed = f"SELECT (aurora_lab_node_at(i, false))[1] FROM generate_series(0, {nodes - 1}) AS i"
-    assert shared.ask(shared.one, indexed) == [(name,) for name in NODE_NAMES]
+    assert shared_cluster.query(shared_cluster.one, indexed) == [(name,) for name in NODE_NAMES]
 
 
-def test_statistics_are_postgresqls_and_show_a_user_no_more(shared: SmallCluster, visitor: str) -> None:
-    with shared.connect(shared.one), shared.connect(shared.one, user=visitor) as connection:
+def test_statistics_are_postgresqls_and_show_a_user_no_more(
+    shared_cluster: DataPlaneCluster, visitor: str
+) -> None:
+    with (
+        shared_cluster.connect(shared_cluster.one),
+        shared_cluster.connect(shared_cluster.one, user=visitor) as connection,
+    ):
         for name, own in (
             ("activity", "plan_id"),
             (
@@ -318,7 +347,9 @@ def test_statistics_are_postgresqls_and_show_a_user_no_more(shared: SmallCluster
         SELECT storage_blks_read = pg_stat_get_db_blocks_fetched(datid) - blks_hit AND storage_blks_read > 0
         FROM aurora_stat_database() WHERE datname = 'rdsadmin'
     """
-    until(lambda: shared.value(shared.one, reads), "the blocks that were read are counted")
+    wait_until(
+        lambda: shared_cluster.query_value(shared_cluster.one, reads), "the blocks that were read are counted"
+    )
 
 
 @pytest.mark.parametrize(
@@ -331,8 +362,10 @@ def test_statistics_are_postgresqls_and_show_a_user_no_more(shared: SmallCluster
         "SELECT aurora_stat_get_db_commit_latency(oid) FROM pg_database",
     ],
 )
-def test_what_postgresql_does_not_count_is_refused_with_advice(shared: SmallCluster, query: str) -> None:
-    refusal = shared.refusal(shared.one, query)
+def test_what_postgresql_does_not_count_is_refused_with_advice(
+    shared_cluster: DataPlaneCluster, query: str
+) -> None:
+    refusal = shared_cluster.expect_error(shared_cluster.one, query)
     assert refusal.sqlstate == "0A000"
     assert "is not available in this lab" in str(refusal)
     assert refusal.diag.message_hint
@@ -362,12 +395,12 @@ def test_what_postgresql_does_not_count_is_refused_with_advice(shared: SmallClus
     ],
     ids=lambda command: " ".join(command[:2]),
 )
-def test_postgresqls_own_tools_see_nothing_odd(shared: SmallCluster, command: list[str]) -> None:
+def test_postgresqls_own_tools_see_nothing_odd(shared_cluster: DataPlaneCluster, command: list[str]) -> None:
     try:
         binaries = find_binaries()
     except RuntimeUnavailableError as error:
         pytest.skip(f"no client tools on this machine: {error}")
-    server = shared.plane.find_server(shared.one.resource_id)
+    server = shared_cluster.plane.find_server(shared_cluster.one.resource_id)
     assert server is not None
     environment = {
         "PATH": "/usr/bin:/bin",
@@ -380,7 +413,7 @@ def test_postgresqls_own_tools_see_nothing_odd(shared: SmallCluster, command: li
         "PGDATABASE": DATABASE,
         "HOME": os.environ.get("HOME", "/"),
     }
-    done = ran([str(binaries.path(command[0])), *command[1:]], env=environment)
+    done = run_command([str(binaries.path(command[0])), *command[1:]], env=environment)
     assert done.returncode == 0, done.stderr
     assert "ERROR" not in done.stderr, done.stderr
     if command[0] == "pg_dump":

@@ -9,7 +9,7 @@ import psycopg
 
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
 from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
-from support.small_cluster import SmallCluster, until
+from support.live.cluster import DataPlaneCluster, wait_until
 
 
 def test_what_a_stream_says_arrives_late_and_never_once_the_link_is_cut() -> None:
@@ -40,10 +40,10 @@ def test_what_a_stream_says_arrives_late_and_never_once_the_link_is_cut() -> Non
             link.close()
 
 
-def test_commits_wait_while_they_are_held(cluster: SmallCluster) -> None:
+def test_commits_wait_while_they_are_held(cluster: DataPlaneCluster) -> None:
     cluster.start()
     plane = GlobalPlane(cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password)
-    cluster.ask(cluster.one, "CREATE TABLE paid (id int)")
+    cluster.query(cluster.one, "CREATE TABLE paid (id int)")
     assert plane.set_commits_blocked(True)
     assert not plane.set_commits_blocked(True)
     with cluster.connect(cluster.one) as learner:
@@ -51,7 +51,7 @@ def test_commits_wait_while_they_are_held(cluster: SmallCluster) -> None:
         learner.pgconn.send_query(b"INSERT INTO paid VALUES (1)")
         waits = "SELECT wait_event = 'SyncRep' FROM pg_stat_activity WHERE pid = %s"
         with plane.connect(cluster.one.resource_id) as administrator:
-            until(lambda: administrator.execute(waits, [pid]).fetchone() == (True,), "the commit waits")
+            wait_until(lambda: administrator.execute(waits, [pid]).fetchone() == (True,), "the commit waits")
         assert plane.set_commits_blocked(False)
         result = learner.pgconn.get_result()
         assert result is not None

@@ -11,12 +11,13 @@ from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.background_tools import LocalBackgroundTool, find_local_tools
-from support.small_cluster import COUNT, INSERT, SmallCluster, made, on_each_runtime, undo, until
+from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
+from support.live.cluster_actions import COUNT_SQL, INSERT_SQL, recover_storage_nodes, start_with_table
 
 pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
-def process_of(cluster: SmallCluster, node: str) -> psutil.Process:
+def process_of(cluster: DataPlaneCluster, node: str) -> psutil.Process:
     """The process of a storage node, looked up past the plane."""
     copy = str(cluster.plane.nodes.wal_dir(node))
     for pid, command in list(processes.scan_command_lines()):
@@ -25,7 +26,7 @@ def process_of(cluster: SmallCluster, node: str) -> psutil.Process:
     raise AssertionError(f"{node} has no process")
 
 
-def started_again(cluster: SmallCluster) -> None:
+def started_again(cluster: DataPlaneCluster) -> None:
     """As after a `kill -9` of the region: another plane on the same files."""
     cluster.plane.close()
     cluster.plane = cluster.new_plane()
@@ -39,9 +40,9 @@ def die(*_: object, **__: object) -> None:
 
 @on_each_runtime
 def test_an_undo_that_was_cut_short_leaves_no_node_frozen(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made(cluster)
+    start_with_table(cluster)
     cluster.plane.nodes.inject_fault("a1", "pause")
     with monkeypatch.context() as patch:
         kind = type(cluster.runtime.find_background_tools(cluster.folder)[cluster.plane.nodes.wal_dir("a1")])
@@ -51,17 +52,17 @@ def test_an_undo_that_was_cut_short_leaves_no_node_frozen(
     started_again(cluster)
     # The fault stands, or it does not: then the node must not.
     if "a1" in cluster.plane.nodes.records.faults():
-        undo(cluster, "a1")
+        recover_storage_nodes(cluster, "a1")
     cluster.plane.volume_monitor.reconcile(60.0)
     assert not processes.is_frozen(process_of(cluster, "a1"))
     for node in NODE_NAMES[1:3]:
         cluster.plane.nodes.inject_fault(node, "kill")
-    cluster.ask(cluster.one, INSERT)
-    assert cluster.value(cluster.one, COUNT) == 1, "it counts for the quorum"
+    cluster.query(cluster.one, INSERT_SQL)
+    assert cluster.query_value(cluster.one, COUNT_SQL) == 1, "it counts for the quorum"
 
 
-def test_a_node_that_was_left_frozen_goes_on(cluster: SmallCluster) -> None:
-    made(cluster)
+def test_a_node_that_was_left_frozen_goes_on(cluster: DataPlaneCluster) -> None:
+    start_with_table(cluster)
     process_of(cluster, "a1").suspend()
     started_again(cluster)
     cluster.plane.volume_monitor.reconcile(60.0)
@@ -70,10 +71,10 @@ def test_a_node_that_was_left_frozen_goes_on(cluster: SmallCluster) -> None:
 
 @pytest.mark.parametrize("kind", ["kill", "pause", "cut", "destroy"])
 def test_a_fault_that_was_cut_short_is_done(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch, kind: str
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
-    made(cluster)
-    cluster.ask(cluster.one, INSERT)
+    start_with_table(cluster)
+    cluster.query(cluster.one, INSERT_SQL)
     with monkeypatch.context() as patch:
         for step in ("kill", "freeze"):
             patch.setattr(LocalBackgroundTool, step, die)
@@ -86,7 +87,7 @@ def test_a_fault_that_was_cut_short_is_done(
     else:
         assert cluster.plane.nodes.wal_dir("b2") not in find_local_tools(cluster.folder)
     assert (wal_files.newest_segment(cluster.plane.nodes.wal_dir("b2")) is None) == (kind == "destroy")
-    undo(cluster, "b2")
-    until(
+    recover_storage_nodes(cluster, "b2")
+    wait_until(
         lambda: cluster.plane.volume_monitor.status().in_sync_count == len(NODE_NAMES), "all six are in sync"
     )

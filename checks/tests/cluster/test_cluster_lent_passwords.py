@@ -9,14 +9,16 @@ import psycopg
 
 from aurora_lab.emulator.controlplane.iam_authentication.password_leases import PasswordLeases
 from aurora_lab.emulator.controlplane.store import Store
-from support.small_cluster import SmallCluster
+from support.live.cluster import DataPlaneCluster
 
 OWN = "her-own-9"
 
 
-def test_the_next_region_gives_back_what_a_killed_one_has_not(cluster: SmallCluster, tmp_path: Path) -> None:
+def test_the_next_region_gives_back_what_a_killed_one_has_not(
+    cluster: DataPlaneCluster, tmp_path: Path
+) -> None:
     cluster.start()
-    cluster.ask(cluster.one, f"CREATE USER jane PASSWORD '{OWN}'")
+    cluster.query(cluster.one, f"CREATE USER jane PASSWORD '{OWN}'")
 
     def administrator() -> psycopg.Connection[Any]:
         return cluster.plane.connect(cluster.one.resource_id)
@@ -37,7 +39,7 @@ def test_the_next_region_gives_back_what_a_killed_one_has_not(cluster: SmallClus
     assert (signs_in(lent), signs_in(OWN)) == (False, True)
 
     with PasswordLeases(store).lease_password("cluster", "jane", administrator):
-        cluster.ask(cluster.one, "ALTER USER jane PASSWORD 'a-new-one-9'")
+        cluster.query(cluster.one, "ALTER USER jane PASSWORD 'a-new-one-9'")
     assert signs_in("a-new-one-9"), "one that was set meanwhile stays"
     # Here it only pauses, and would end once the store is closed.
     killed.__exit__(None, None, None)

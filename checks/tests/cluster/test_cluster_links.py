@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.dataplane.hard_links import link_or_copy
-from support.small_cluster import Ground, SmallCluster, wait_until_all_have
+from support.live.cluster import ClusterFactory, DataPlaneCluster
+from support.live.cluster_actions import wait_for_storage_nodes
 
 CODES = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS, errno.EMLINK, errno.EXDEV, errno.EACCES)
 """What Linux's and macOS's file systems answer that have none, or no more of them."""
@@ -37,16 +38,19 @@ def test_a_file_is_copied_where_it_cannot_be_linked(
 
 
 def test_a_cluster_fails_over_and_is_restored_without_hard_links(
-    cluster: SmallCluster, embedded_ground: Ground, monkeypatch: pytest.MonkeyPatch, image: Path
+    cluster: DataPlaneCluster,
+    embedded_cluster_factory: ClusterFactory,
+    monkeypatch: pytest.MonkeyPatch,
+    export_folder: Path,
 ) -> None:
     without_links(monkeypatch, errno.EPERM)
     cluster.start(readers=1)
-    cluster.ask(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS i")
+    cluster.query(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS i")
     cluster.plane.promote(cluster.two, cluster.one)
-    cluster.ask(cluster.two, "INSERT INTO t VALUES (0)")
+    cluster.query(cluster.two, "INSERT INTO t VALUES (0)")
     cluster.plane.nodes.inject_fault("a1", "destroy")
     cluster.plane.volume_monitor.reconcile(0.0)
-    wait_until_all_have(cluster, cluster.two)
-    cluster.plane.export_image(image)
-    with embedded_ground.restored(cluster, image) as other:
-        assert other.value(other.one, "SELECT count(*) FROM t") == 1001
+    wait_for_storage_nodes(cluster, cluster.two)
+    cluster.plane.export_image(export_folder)
+    with embedded_cluster_factory.restored_cluster(cluster, export_folder) as other:
+        assert other.query_value(other.one, "SELECT count(*) FROM t") == 1001

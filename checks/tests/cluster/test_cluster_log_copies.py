@@ -8,10 +8,11 @@ import pytest
 
 from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.runtime.base import Runtime
-from support.small_cluster import SmallCluster, wait_until_all_have
+from support.live.cluster import DataPlaneCluster
+from support.live.cluster_actions import wait_for_storage_nodes
 
 
-def copied(cluster: SmallCluster, runtime: Runtime, folder: Path, *names: str) -> dict[str, Path]:
+def copied(cluster: DataPlaneCluster, runtime: Runtime, folder: Path, *names: str) -> dict[str, Path]:
     found = {}
     for name in names:
         found[name] = folder / name
@@ -34,10 +35,10 @@ def filled(copy: Path) -> int:
     return len(end.file.read_bytes().rstrip(b"\0"))
 
 
-def test_the_longest_copy_is_the_one_with_the_most_valid_log(cluster: SmallCluster) -> None:
+def test_the_longest_copy_is_the_one_with_the_most_valid_log(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    cluster.ask(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 2000) AS i")
-    wait_until_all_have(cluster, cluster.one)
+    cluster.query(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 2000) AS i")
+    wait_for_storage_nodes(cluster, cluster.one)
     runtime, folder = cluster.runtime, cluster.folder / "volume"
     copies = copied(cluster, runtime, folder, "whole", "shorter", "stale", "empty")
     size = filled(copies["whole"])
@@ -92,7 +93,7 @@ def test_what_a_segment_holds_ends_where_its_zeros_begin(tmp_path: Path, size: i
     assert wal_files.read_written_bytes(file) == content.rstrip(b"\0")
 
 
-def test_a_new_reader_brings_the_log_that_no_storage_node_has_yet(cluster: SmallCluster) -> None:
+def test_a_new_reader_brings_the_log_that_no_storage_node_has_yet(cluster: DataPlaneCluster) -> None:
     cluster.start()
     folder = cluster.folder / "volume"
     writer, target, node = (folder / name for name in ("writer", "target", "node"))

@@ -1,4 +1,4 @@
-"""The contract that holds the planes of `paper.py` to the truth: each test asks the same of real servers."""
+"""The contract that holds the planes of `region.py` to the truth: each test asks the same of real servers."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
     NotTheWriterError,
 )
-from support.paper import PaperPlane
-from support.small_cluster import DATABASE, MASTER
+from support.fakes.region import FakePlane
+from support.live.cluster import DATABASE, MASTER
 
 ONE, TWO = InstanceSpec("one", "db-ONE", 1), InstanceSpec("two", "db-TWO", 2)
-Cluster = tuple[PostgreSqlPlane | PaperPlane, InstanceSpec, InstanceSpec]
+Cluster = tuple[PostgreSqlPlane | FakePlane, InstanceSpec, InstanceSpec]
 
 
 @pytest.fixture(params=["real", "paper"])
 def made(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """A plane with a volume, and two instances that do not run yet."""
     if request.param == "paper":
-        plane = PaperPlane()
+        plane = FakePlane()
         plane.create_volume(MASTER, DATABASE)
         yield plane, ONE, TWO
         return
-    with request.getfixturevalue("embedded_ground").cluster() as cluster:
+    with request.getfixturevalue("embedded_cluster_factory").cluster() as cluster:
         cluster.plane.create_volume(MASTER, DATABASE)
         yield cluster.plane, cluster.one, cluster.two
 

@@ -19,25 +19,27 @@ from aurora_lab.emulator.dataplane.configuration import (
 from aurora_lab.emulator.dataplane.parameters import filter_parameters
 from aurora_lab.emulator.dataplane.types import InstanceSpec, ParameterError
 from aurora_lab.emulator.runtime import rdsutils
-from support import further
-from support.small_cluster import SmallCluster, on_each_runtime, until
+from support import marks
+from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 
 
-def show(cluster: SmallCluster, instance: InstanceSpec, name: str) -> str:
-    return str(cluster.value(instance, f"SELECT current_setting('{name}')"))
+def show(cluster: DataPlaneCluster, instance: InstanceSpec, name: str) -> str:
+    return str(cluster.query_value(instance, f"SELECT current_setting('{name}')"))
 
 
-def test_a_dynamic_parameter_applies_at_once(shared: SmallCluster) -> None:
-    for instance in (shared.one, shared.two):
-        waiting = shared.plane.apply_parameters(shared.with_parameters(instance, {"work_mem": "8192"}))
+def test_a_dynamic_parameter_applies_at_once(shared_cluster: DataPlaneCluster) -> None:
+    for instance in (shared_cluster.one, shared_cluster.two):
+        waiting = shared_cluster.plane.apply_parameters(
+            shared_cluster.with_parameters(instance, {"work_mem": "8192"})
+        )
         assert waiting == frozenset()
-        assert show(shared, instance, "work_mem") == "8MB"
-        assert shared.plane.apply_parameters(instance) == frozenset()
-        assert show(shared, instance, "work_mem") == "4MB"
+        assert show(shared_cluster, instance, "work_mem") == "8MB"
+        assert shared_cluster.plane.apply_parameters(instance) == frozenset()
+        assert show(shared_cluster, instance, "work_mem") == "4MB"
 
 
 @on_each_runtime
-def test_a_static_parameter_waits_for_the_restart(cluster: SmallCluster) -> None:
+def test_a_static_parameter_waits_for_the_restart(cluster: DataPlaneCluster) -> None:
     cluster.start()
     wanted = cluster.with_parameters(cluster.one, {"max_connections": "77", "work_mem": "8192"})
     assert cluster.plane.apply_parameters(wanted) == {"max_connections"}
@@ -66,18 +68,20 @@ def test_a_static_parameter_waits_for_the_restart(cluster: SmallCluster) -> None
         ("DateStyle", "sideways"),
     ],
 )
-def test_a_bad_value_is_refused_and_changes_nothing(shared: SmallCluster, name: str, value: str) -> None:
-    before = shared.plane.layout.parameters_file(shared.one.name).read_text()
-    bad = shared.with_parameters(shared.one, {"random_page_cost": "9", name: value})
+def test_a_bad_value_is_refused_and_changes_nothing(
+    shared_cluster: DataPlaneCluster, name: str, value: str
+) -> None:
+    before = shared_cluster.plane.layout.parameters_file(shared_cluster.one.name).read_text()
+    bad = shared_cluster.with_parameters(shared_cluster.one, {"random_page_cost": "9", name: value})
     with pytest.raises(ParameterError) as refused:
-        shared.plane.apply_parameters(bad)
+        shared_cluster.plane.apply_parameters(bad)
     assert refused.value.name == name
     assert name in str(refused.value)
-    assert shared.plane.layout.parameters_file(shared.one.name).read_text() == before
-    assert show(shared, shared.one, "random_page_cost") == "4"
+    assert shared_cluster.plane.layout.parameters_file(shared_cluster.one.name).read_text() == before
+    assert show(shared_cluster, shared_cluster.one, "random_page_cost") == "4"
 
 
-def test_an_instance_starts_whatever_its_parameters_say(cluster: SmallCluster) -> None:
+def test_an_instance_starts_whatever_its_parameters_say(cluster: DataPlaneCluster) -> None:
     cluster.start()
     good = {"random_page_cost": "2"}
     assert cluster.restart(cluster.with_parameters(cluster.one, good)) == ()
@@ -93,7 +97,7 @@ def test_an_instance_starts_whatever_its_parameters_say(cluster: SmallCluster) -
     assert cluster.restart(cluster.with_parameters(cluster.one, good)) == ()
 
 
-def test_names_that_postgresql_does_not_know_are_left_out(cluster: SmallCluster) -> None:
+def test_names_that_postgresql_does_not_know_are_left_out(cluster: DataPlaneCluster) -> None:
     cluster.start()
     parameters = {"apg_ccm_enabled": "1", "rds.logical_replication": "1", "block_size": "4", "a b": "c"}
     assert cluster.plane.apply_parameters(cluster.with_parameters(cluster.one, parameters)) == frozenset()
@@ -102,7 +106,7 @@ def test_names_that_postgresql_does_not_know_are_left_out(cluster: SmallCluster)
 
 
 @on_each_runtime
-def test_no_parameter_undoes_what_the_cluster_needs(cluster: SmallCluster) -> None:
+def test_no_parameter_undoes_what_the_cluster_needs(cluster: DataPlaneCluster) -> None:
     needed = {
         "wal_level": "minimal",
         "max_wal_senders": "0",
@@ -128,34 +132,34 @@ def test_no_parameter_undoes_what_the_cluster_needs(cluster: SmallCluster) -> No
     )
     cluster.start(readers=1)
     assert show(cluster, cluster.one, "wal_level") == "replica"
-    assert cluster.value(cluster.two, "SELECT pg_is_in_recovery()")
-    cluster.ask(cluster.one, "CREATE TABLE written (i int)")
+    assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()")
+    cluster.query(cluster.one, "CREATE TABLE written (i int)")
 
 
-@further.servers
-def test_renaming_an_instance_shows_at_once(cluster: SmallCluster) -> None:
+@marks.servers
+def test_renaming_an_instance_shows_at_once(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.apply_parameters(replace(cluster.two, identifier="renamed"))
-    assert cluster.value(cluster.two, "SELECT aurora_db_instance_identifier()") == "renamed"
-    assert cluster.value(cluster.one, "SELECT aurora_db_instance_identifier()") == "one"
+    assert cluster.query_value(cluster.two, "SELECT aurora_db_instance_identifier()") == "renamed"
+    assert cluster.query_value(cluster.one, "SELECT aurora_db_instance_identifier()") == "one"
 
 
-@further.servers
-def test_readers_are_raised_before_the_writer(cluster: SmallCluster) -> None:
+@marks.servers
+def test_readers_are_raised_before_the_writer(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=2)
     more = cluster.with_parameters(cluster.one, {"max_connections": "200", "max_worker_processes": "12"})
     assert cluster.restart(more) == ()
     for reader in (cluster.two, cluster.three):
         assert show(cluster, reader, "max_connections") == "200"
         assert show(cluster, reader, "max_worker_processes") == "12"
-    cluster.ask(cluster.one, "CREATE TABLE after (i int)")
+    cluster.query(cluster.one, "CREATE TABLE after (i int)")
     exists = "SELECT to_regclass('after') IS NOT NULL"
     for reader in (cluster.two, cluster.three):
-        until(lambda reader=reader: cluster.value(reader, exists), "replays")
+        wait_until(lambda reader=reader: cluster.query_value(reader, exists), "replays")
 
 
-@further.servers
-def test_a_reader_follows_a_writer_that_has_more(cluster: SmallCluster) -> None:
+@marks.servers
+def test_a_reader_follows_a_writer_that_has_more(cluster: DataPlaneCluster) -> None:
     # Of a larger class: as a reader it may have more than its writer, and then it is promoted.
     cluster.two = cluster.with_parameters(cluster.two, {"max_connections": "300"})
     cluster.start(readers=2)
@@ -164,15 +168,15 @@ def test_a_reader_follows_a_writer_that_has_more(cluster: SmallCluster) -> None:
     cluster.plane.promote(cluster.two, cluster.one)
     cluster.plane.repoint_reader(cluster.three, cluster.two)
     cluster.plane.start_reader(cluster.one, cluster.two)
-    cluster.ask(cluster.two, "CREATE TABLE after (i int)")
+    cluster.query(cluster.two, "CREATE TABLE after (i int)")
     exists = "SELECT to_regclass('after') IS NOT NULL"
     for reader in (cluster.one, cluster.three):
-        until(lambda reader=reader: cluster.value(reader, exists), "replays")
+        wait_until(lambda reader=reader: cluster.query_value(reader, exists), "replays")
         assert show(cluster, reader, "max_connections") == "300"
 
 
-@further.servers
-def test_lowering_starts_with_the_writer(cluster: SmallCluster) -> None:
+@marks.servers
+def test_lowering_starts_with_the_writer(cluster: DataPlaneCluster) -> None:
     more = {"max_connections": "200"}
     cluster.one, cluster.two = (cluster.with_parameters(each, more) for each in (cluster.one, cluster.two))
     cluster.start(readers=1)
@@ -183,51 +187,61 @@ def test_lowering_starts_with_the_writer(cluster: SmallCluster) -> None:
     assert show(cluster, cluster.one, "max_connections") == "60"
     cluster.restart(cluster.with_parameters(cluster.two, lower))
     assert show(cluster, cluster.two, "max_connections") in {"60", "200"}
-    cluster.ask(cluster.one, "CREATE TABLE after (i int)")
-    until(lambda: cluster.value(cluster.two, "SELECT to_regclass('after') IS NOT NULL"), "replays")
+    cluster.query(cluster.one, "CREATE TABLE after (i int)")
+    wait_until(lambda: cluster.query_value(cluster.two, "SELECT to_regclass('after') IS NOT NULL"), "replays")
 
 
-def test_force_ssl_can_be_turned_off(shared: SmallCluster) -> None:
-    assert "no encryption" in str(shared.refusal(shared.one, "SELECT 1", sslmode="disable"))
+def test_force_ssl_can_be_turned_off(shared_cluster: DataPlaneCluster) -> None:
+    assert "no encryption" in str(
+        shared_cluster.expect_error(shared_cluster.one, "SELECT 1", sslmode="disable")
+    )
     try:
-        shared.plane.apply_parameters(shared.with_parameters(shared.one, {"rds.force_ssl": "0"}))
+        shared_cluster.plane.apply_parameters(
+            shared_cluster.with_parameters(shared_cluster.one, {"rds.force_ssl": "0"})
+        )
         shown = "SELECT current_setting('rds.force_ssl')"
-        assert shared.value(shared.one, shown, sslmode="disable") == "0"
+        assert shared_cluster.query_value(shared_cluster.one, shown, sslmode="disable") == "0"
     finally:
-        shared.plane.apply_parameters(shared.one)
-    assert "no encryption" in str(shared.refusal(shared.one, "SELECT 1", sslmode="disable"))
+        shared_cluster.plane.apply_parameters(shared_cluster.one)
+    assert "no encryption" in str(
+        shared_cluster.expect_error(shared_cluster.one, "SELECT 1", sslmode="disable")
+    )
 
 
 @pytest.mark.skipif(
     rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
 )
-def test_only_allowed_extensions_are_installed(shared: SmallCluster) -> None:
+def test_only_allowed_extensions_are_installed(shared_cluster: DataPlaneCluster) -> None:
     name = "rds.allowed_extensions"
-    shared.ask(shared.one, "CREATE EXTENSION tcn")
-    assert show(shared, shared.one, name) == "*"
-    shared.plane.apply_parameters(shared.with_parameters(shared.one, {name: "earthdistance, uuid-ossp"}))
+    shared_cluster.query(shared_cluster.one, "CREATE EXTENSION tcn")
+    assert show(shared_cluster, shared_cluster.one, name) == "*"
+    shared_cluster.plane.apply_parameters(
+        shared_cluster.with_parameters(shared_cluster.one, {name: "earthdistance, uuid-ossp"})
+    )
     try:
         # `cube` is needed by one that is allowed.
         for statement in ("CREATE EXTENSION citext", "CREATE EXTENSION earthdistance CASCADE"):
-            refused = shared.refusal(shared.one, statement)
+            refused = shared_cluster.expect_error(shared_cluster.one, statement)
             assert isinstance(refused, psycopg.errors.InsufficientPrivilege)
             assert refused.diag.message_hint == f'This extension is not specified in "{name}".'
-        assert "cannot be changed" in str(shared.refusal(shared.one, f"SET {name} = '*'"))
+        assert "cannot be changed" in str(
+            shared_cluster.expect_error(shared_cluster.one, f"SET {name} = '*'")
+        )
         # What was there before can be changed and dropped.
-        shared.ask(shared.one, "ALTER EXTENSION tcn UPDATE")
-        shared.ask(shared.one, "DROP EXTENSION tcn")
-        shared.ask(shared.one, 'CREATE EXTENSION "uuid-ossp"')
-        shared.ask(shared.one, 'DROP EXTENSION "uuid-ossp"')
+        shared_cluster.query(shared_cluster.one, "ALTER EXTENSION tcn UPDATE")
+        shared_cluster.query(shared_cluster.one, "DROP EXTENSION tcn")
+        shared_cluster.query(shared_cluster.one, 'CREATE EXTENSION "uuid-ossp"')
+        shared_cluster.query(shared_cluster.one, 'DROP EXTENSION "uuid-ossp"')
     finally:
-        shared.plane.apply_parameters(shared.one)
+        shared_cluster.plane.apply_parameters(shared_cluster.one)
 
 
 @pytest.mark.skipif(
     rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
 )
-def test_only_members_of_rds_password_change_passwords(cluster: SmallCluster) -> None:
+def test_only_members_of_rds_password_change_passwords(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    ask = partial(cluster.ask, cluster.one)
+    ask = partial(cluster.query, cluster.one)
     ask("CREATE ROLE chief LOGIN CREATEROLE PASSWORD 'correct-horse-9'")
     ask("CREATE ROLE clerk LOGIN CREATEROLE PASSWORD 'correct-horse-9'")
     ask("GRANT rds_password TO chief")
@@ -239,23 +253,23 @@ def test_only_members_of_rds_password_change_passwords(cluster: SmallCluster) ->
         "ALTER ROLE clerk PASSWORD 'battery-staple-7'",
         "ALTER ROLE clerk VALID UNTIL '2040-01-01'",
     ):
-        refused = cluster.refusal(cluster.one, statement, user="clerk")
+        refused = cluster.expect_error(cluster.one, statement, user="clerk")
         assert refused.diag.message_primary == "must be a member of rds_password to alter passwords"
     ask("CREATE ROLE helper", user="clerk")
     ask("ALTER ROLE helper RENAME TO assistant", user="clerk")
     ask("CREATE ROLE somebody PASSWORD 'x'", user="chief")
 
 
-def test_odd_values_survive_the_files(shared: SmallCluster) -> None:
+def test_odd_values_survive_the_files(shared_cluster: DataPlaneCluster) -> None:
     odd = {"search_path": "\"it's\", 'a\\b'", "application_name": "", "log_line_prefix": "%t #'\\ "}
-    good, bad = filter_parameters(shared.template.metadata(), odd)
+    good, bad = filter_parameters(shared_cluster.template.metadata(), odd)
     assert (good, bad) == (odd, {})
     try:
-        shared.plane.apply_parameters(shared.with_parameters(shared.two, odd))
-        assert show(shared, shared.two, "search_path") == odd["search_path"]
-        assert show(shared, shared.two, "log_line_prefix") == odd["log_line_prefix"]
+        shared_cluster.plane.apply_parameters(shared_cluster.with_parameters(shared_cluster.two, odd))
+        assert show(shared_cluster, shared_cluster.two, "search_path") == odd["search_path"]
+        assert show(shared_cluster, shared_cluster.two, "log_line_prefix") == odd["log_line_prefix"]
     finally:
-        shared.plane.apply_parameters(shared.two)
+        shared_cluster.plane.apply_parameters(shared_cluster.two)
 
 
 def test_quoting() -> None:

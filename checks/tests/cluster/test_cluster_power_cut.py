@@ -16,14 +16,15 @@ from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NoReadQuorum
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.dataplane.wal_files import complete_segments
-from support.small_cluster import DATABASE, MASTER, SmallCluster, until, wait_until_all_have
+from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, wait_until
+from support.live.cluster_actions import wait_for_storage_nodes
 
 SEEDS = (1, 2, 3)
 
 pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
-def lose_power(cluster: SmallCluster, seed: int) -> None:
+def lose_power(cluster: DataPlaneCluster, seed: int) -> None:
     """End everything at once, tear what was never flushed, and start the machine again."""
     for instance in (cluster.one, cluster.two):
         cluster.plane.kill(instance.resource_id)
@@ -34,10 +35,10 @@ def lose_power(cluster: SmallCluster, seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_nothing_acknowledged_is_lost_and_no_torn_page_is_read(cluster: SmallCluster, seed: int) -> None:
+def test_nothing_acknowledged_is_lost_and_no_torn_page_is_read(cluster: DataPlaneCluster, seed: int) -> None:
     cluster.start(readers=1)
-    cluster.ask(cluster.one, "CREATE TABLE told (n int PRIMARY KEY, filler text)")
-    cluster.ask(cluster.one, "CREATE EXTENSION amcheck")
+    cluster.query(cluster.one, "CREATE TABLE told (n int PRIMARY KEY, filler text)")
+    cluster.query(cluster.one, "CREATE EXTENSION amcheck")
     cluster.plane.volume_monitor.reconcile(60.0)
     told: list[int] = []
 
@@ -52,35 +53,35 @@ def test_nothing_acknowledged_is_lost_and_no_torn_page_is_read(cluster: SmallClu
 
     session = threading.Thread(target=write, daemon=True)
     session.start()
-    until(lambda: len(told) >= 100 * seed, "there is load")
+    wait_until(lambda: len(told) >= 100 * seed, "there is load")
     lose_power(cluster, seed)
     session.join(20)
     cluster.plane.start_writer(cluster.one)
-    rows = {n for (n,) in cluster.ask(cluster.one, "SELECT n FROM told WHERE length(filler) = 500")}
+    rows = {n for (n,) in cluster.query(cluster.one, "SELECT n FROM told WHERE length(filler) = 500")}
     assert set(told) <= rows
-    cluster.ask(cluster.one, "SELECT bt_index_check('told_pkey', true)")
-    cluster.ask(cluster.one, "INSERT INTO told VALUES (-1, 'written since')")
+    cluster.query(cluster.one, "SELECT bt_index_check('told_pkey', true)")
+    cluster.query(cluster.one, "INSERT INTO told VALUES (-1, 'written since')")
     cluster.plane.start_reader(cluster.two, cluster.one)
-    until(
-        lambda: cluster.value(cluster.two, "SELECT filler FROM told WHERE n = -1") == "written since",
+    wait_until(
+        lambda: cluster.query_value(cluster.two, "SELECT filler FROM told WHERE n = -1") == "written since",
         "the reader has been made anew",
     )
     layout = cluster.plane.layout
     assert not [*layout.instances.glob("*.old-*"), *layout.volume.glob("*.old-*")]
 
 
-def test_a_reader_may_be_the_first_to_open_it(cluster: SmallCluster) -> None:
+def test_a_reader_may_be_the_first_to_open_it(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
-    cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
+    cluster.query(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
     cluster.plane.volume_monitor.reconcile(60.0)
     lose_power(cluster, 4)
     cluster.plane.promote(cluster.two, cluster.one)
-    assert cluster.value(cluster.two, "SELECT n FROM told") == 7
+    assert cluster.query_value(cluster.two, "SELECT n FROM told") == 7
 
 
-def test_it_waits_for_a_read_quorum_and_changes_nothing(cluster: SmallCluster) -> None:
+def test_it_waits_for_a_read_quorum_and_changes_nothing(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
+    cluster.query(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
     cluster.plane.volume_monitor.reconcile(60.0)
     lose_power(cluster, 5)
     for node in NODE_NAMES[:4]:
@@ -91,17 +92,17 @@ def test_it_waits_for_a_read_quorum_and_changes_nothing(cluster: SmallCluster) -
     for node in NODE_NAMES[:4]:
         cluster.plane.nodes.clear_fault(node)
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT n FROM told") == 7
+    assert cluster.query_value(cluster.one, "SELECT n FROM told") == 7
 
 
-def test_a_volume_that_nobody_has_opened(cluster: SmallCluster) -> None:
+def test_a_volume_that_nobody_has_opened(cluster: DataPlaneCluster) -> None:
     cluster.plane.create_volume(MASTER, DATABASE)
     lose_power(cluster, 6)
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT current_database()") == DATABASE
+    assert cluster.query_value(cluster.one, "SELECT current_database()") == DATABASE
 
 
-def test_processes_that_die_cost_no_rebuilding(cluster: SmallCluster) -> None:
+def test_processes_that_die_cost_no_rebuilding(cluster: DataPlaneCluster) -> None:
     cluster.start()
     made = cluster.plane.layout.data_dir(cluster.one.name).stat().st_ino
     cluster.plane.kill(cluster.one.resource_id)
@@ -110,9 +111,11 @@ def test_processes_that_die_cost_no_rebuilding(cluster: SmallCluster) -> None:
     assert cluster.plane.layout.data_dir(cluster.one.name).stat().st_ino == made
 
 
-def test_a_region_that_dies_meanwhile_goes_on(cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_region_that_dies_meanwhile_goes_on(
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     cluster.start()
-    cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
+    cluster.query(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
     cluster.plane.volume_monitor.reconcile(60.0)
     lose_power(cluster, 7)
     for step in ("rebuild_standby_from_volume", "_finish_promotion", "power_cut.remove_invalidated_data"):
@@ -124,14 +127,14 @@ def test_a_region_that_dies_meanwhile_goes_on(cluster: SmallCluster, monkeypatch
         cluster.plane.close()
         cluster.plane = cluster.new_plane()
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT n FROM told") == 7
+    assert cluster.query_value(cluster.one, "SELECT n FROM told") == 7
     assert not power_cut.invalidate_after_reboot(
         cluster.plane.servers, cluster.plane.nodes, cluster.plane.backup
     )
 
 
 def test_what_has_no_storage_nodes_flushes_its_own_files(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.template.ensure_data_dir()
     flushed: list[tuple[Path, bool]] = []
@@ -153,7 +156,7 @@ def test_what_has_no_storage_nodes_flushes_its_own_files(
     plane.start_reader(cluster.two, cluster.one)
     assert flushed[3:] == [(layout.instances, True), (layout.instances, False)]
     for instance in (cluster.one, cluster.two):
-        assert cluster.value(instance, "SHOW fsync") == "on"
+        assert cluster.query_value(instance, "SHOW fsync") == "on"
 
 
 class KilledError(Exception):
@@ -183,7 +186,7 @@ def test_what_was_flushed_is_whole_under_any_name(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("release", ["now", "earlier"])
 def test_a_base_has_nothing_that_the_next_writer_does_not_know(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch, release: str
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch, release: str
 ) -> None:
     if release == "earlier":
         # Its bases had all log that there was.
@@ -193,10 +196,10 @@ def test_a_base_has_nothing_that_the_next_writer_does_not_know(
         monkeypatch.setattr(wal_archiver, "PARTIAL_SUFFIX", "none")
     cluster.start(readers=1)
     plane, archive = cluster.plane, cluster.plane.backup.archive
-    cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
+    cluster.query(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
     with plane.connect(cluster.one.resource_id) as administrator:
         administrator.execute("SELECT pg_switch_wal()")
-    wait_until_all_have(cluster, cluster.one)
+    wait_for_storage_nodes(cluster, cluster.one)
     plane.volume_monitor.reconcile(60.0)
     # Three storage nodes and the reader get nothing of what is written now, and so it is never acknowledged.
     # (20 MB: the reader still finds a few in the buffers of its connection when it goes on.)
@@ -207,7 +210,7 @@ def test_a_base_has_nothing_that_the_next_writer_does_not_know(
     for _ in range(28):  # in sessions that each write too little to be held back
         with closing(cluster.connect(cluster.one, autocommit=False)) as connection:
             connection.execute("CREATE TABLE junk AS SELECT repeat('x', 500) FROM generate_series(1, 1400)")
-    wait_until_all_have(cluster, cluster.one, ahead)
+    wait_for_storage_nodes(cluster, cluster.one, ahead)
     plane.backup.archive_commits(cluster.one.name)
     plane.backup.create_base_backup()
     made = archive.manifest().bases[-1]
@@ -225,10 +228,10 @@ def test_a_base_has_nothing_that_the_next_writer_does_not_know(
         plane.volume_monitor.reconcile(0.0)
         return {node.state for node in plane.volume_monitor.status().nodes} == {"in-sync"}
 
-    until(all_in_sync, "the lost storage nodes are rebuilt")
-    cluster.ask(cluster.two, "INSERT INTO told VALUES (8)")
+    wait_until(all_in_sync, "the lost storage nodes are rebuilt")
+    cluster.query(cluster.two, "INSERT INTO told VALUES (8)")
     plane.volume_monitor.reconcile(60.0)
     assert (made in archive.manifest().bases) == (release == "now")
     lose_power(cluster, 8)
     cluster.plane.promote(cluster.two, None)
-    assert cluster.ask(cluster.two, "SELECT n FROM told ORDER BY n") == [(7,), (8,)]
+    assert cluster.query(cluster.two, "SELECT n FROM told ORDER BY n") == [(7,), (8,)]

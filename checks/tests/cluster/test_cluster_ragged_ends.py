@@ -14,7 +14,8 @@ from aurora_lab.emulator.dataplane import readers, wal_files
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.types import ClusterError
-from support.small_cluster import SmallCluster, until, wait_until_all_have
+from support.live.cluster import DataPlaneCluster, wait_until
+from support.live.cluster_actions import wait_for_storage_nodes
 
 COUNT = "SELECT count(*) FROM acknowledged"
 INSERT = "INSERT INTO acknowledged VALUES (1)"
@@ -25,18 +26,18 @@ FIRST, LAST = NODE_NAMES[:3], NODE_NAMES[3:]
 pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
-def made(cluster: SmallCluster, readers: int = 1) -> SmallCluster:
+def made(cluster: DataPlaneCluster, readers: int = 1) -> DataPlaneCluster:
     """A cluster with the table that the tests write to, and one acknowledged row that everybody has."""
     cluster.start(readers)
-    cluster.ask(cluster.one, "CREATE TABLE acknowledged (i int)")
-    cluster.ask(cluster.one, INSERT)
-    wait_until_all_have(cluster, cluster.one)
+    cluster.query(cluster.one, "CREATE TABLE acknowledged (i int)")
+    cluster.query(cluster.one, INSERT)
+    wait_for_storage_nodes(cluster, cluster.one)
     for reader in (cluster.two, cluster.three)[:readers]:
-        until(lambda reader=reader: cluster.value(reader, COUNT) == 1, "the reader has the row")
+        wait_until(lambda reader=reader: cluster.query_value(reader, COUNT) == 1, "the reader has the row")
     return cluster
 
 
-def swap(cluster: SmallCluster) -> None:
+def swap(cluster: DataPlaneCluster) -> None:
     """The nodes that were away come back, and those that were there go."""
     for node in LAST:
         cluster.plane.nodes.inject_fault(node, "kill")
@@ -44,7 +45,7 @@ def swap(cluster: SmallCluster) -> None:
         cluster.plane.nodes.clear_fault(node)
 
 
-def all_in_sync(cluster: SmallCluster) -> None:
+def all_in_sync(cluster: DataPlaneCluster) -> None:
     for node in NODE_NAMES:
         cluster.plane.nodes.clear_fault(node)
 
@@ -52,11 +53,11 @@ def all_in_sync(cluster: SmallCluster) -> None:
         cluster.plane.volume_monitor.reconcile(0.0)
         return all(node.state == "in-sync" for node in cluster.plane.volume_monitor.status().nodes)
 
-    until(in_sync, "all storage nodes are in sync")
+    wait_until(in_sync, "all storage nodes are in sync")
 
 
 @pytest.mark.parametrize("segments", [0, 1])
-def test_a_reader_that_is_ahead_of_the_volume_is_promoted(cluster: SmallCluster, segments: int) -> None:
+def test_a_reader_that_is_ahead_of_the_volume_is_promoted(cluster: DataPlaneCluster, segments: int) -> None:
     made(cluster, readers=2)
     for node in FIRST:
         cluster.plane.nodes.inject_fault(node, "kill")
@@ -67,23 +68,25 @@ def test_a_reader_that_is_ahead_of_the_volume_is_promoted(cluster: SmallCluster,
             administrator.execute("SELECT pg_switch_wal()")
             administrator.execute(INSERT)
     expected = 21 + segments
-    until(lambda: cluster.value(cluster.two, COUNT) == expected, "the reader has the rows")
+    wait_until(lambda: cluster.query_value(cluster.two, COUNT) == expected, "the reader has the rows")
     cluster.plane.kill(cluster.one.resource_id)
     swap(cluster)
     cluster.plane.promote(cluster.two, cluster.one)
     all_in_sync(cluster)
-    cluster.ask(cluster.two, INSERT)
-    assert cluster.value(cluster.two, COUNT) == expected + 1
+    cluster.query(cluster.two, INSERT)
+    assert cluster.query_value(cluster.two, COUNT) == expected + 1
     # It recovers from its own log, which has to be without a hole.
     cluster.plane.kill(cluster.two.resource_id)
     cluster.plane.start_writer(cluster.two)
-    assert cluster.value(cluster.two, COUNT) == expected + 1
+    assert cluster.query_value(cluster.two, COUNT) == expected + 1
     for reader in (cluster.one, cluster.three):
         cluster.plane.start_reader(reader, cluster.two)
-        until(lambda reader=reader: cluster.value(reader, COUNT) == expected + 1, "the reader has all")
+        wait_until(
+            lambda reader=reader: cluster.query_value(reader, COUNT) == expected + 1, "the reader has all"
+        )
 
 
-def test_a_reader_that_strayed_from_the_newest_timeline_takes_over(cluster: SmallCluster) -> None:
+def test_a_reader_that_strayed_from_the_newest_timeline_takes_over(cluster: DataPlaneCluster) -> None:
     """It has replayed what the last writer but one had never acknowledged, and the last one did not know."""
     made(cluster, readers=2)
     cluster.plane.kill(cluster.two.resource_id)
@@ -91,22 +94,24 @@ def test_a_reader_that_strayed_from_the_newest_timeline_takes_over(cluster: Smal
         cluster.plane.nodes.inject_fault(node, "kill")
     with cluster.plane.connect(cluster.one.resource_id, dbname="shop") as administrator:
         administrator.execute(INSERT)  # The administrator does not wait for the quorum.
-    until(lambda: cluster.value(cluster.three, COUNT) == 2, "one reader has the row, and nobody else")
+    wait_until(
+        lambda: cluster.query_value(cluster.three, COUNT) == 2, "one reader has the row, and nobody else"
+    )
     cluster.plane.kill(cluster.one.resource_id)
     for node in NODE_NAMES:
         cluster.plane.nodes.clear_fault(node)
     cluster.plane.promote(cluster.two, cluster.one)
     all_in_sync(cluster)
-    cluster.ask(cluster.two, "INSERT INTO acknowledged VALUES (5)")
+    cluster.query(cluster.two, "INSERT INTO acknowledged VALUES (5)")
     cluster.plane.kill(cluster.two.resource_id)
     began = monotonic()
     cluster.plane.promote(cluster.three, cluster.two)
     assert monotonic() - began < 20
-    assert cluster.ask(cluster.three, "SELECT i FROM acknowledged ORDER BY i") == [(1,), (5,)]
-    cluster.ask(cluster.three, INSERT)
+    assert cluster.query(cluster.three, "SELECT i FROM acknowledged ORDER BY i") == [(1,), (5,)]
+    cluster.query(cluster.three, INSERT)
 
 
-def test_log_that_ends_in_the_middle_of_a_record_beyond_a_segment(cluster: SmallCluster) -> None:
+def test_log_that_ends_in_the_middle_of_a_record_beyond_a_segment(cluster: DataPlaneCluster) -> None:
     made(cluster)
     cluster.plane.kill(cluster.two.resource_id)
     with cluster.plane.connect(cluster.one.resource_id, dbname="shop") as administrator:
@@ -114,7 +119,7 @@ def test_log_that_ends_in_the_middle_of_a_record_beyond_a_segment(cluster: Small
         administrator.execute(INSERT)
         ((before,),) = administrator.execute("SELECT pg_walfile_name(pg_current_wal_lsn())").fetchall()
         administrator.execute("SELECT pg_logical_emit_message(true, 'x', repeat('x', 1500000))")
-    wait_until_all_have(cluster, cluster.one)
+    wait_for_storage_nodes(cluster, cluster.one)
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.nodes.stop()
     for node in NODE_NAMES:
@@ -128,14 +133,14 @@ def test_log_that_ends_in_the_middle_of_a_record_beyond_a_segment(cluster: Small
             file.seek(8192)
             file.write(bytes((1 << 20) - 8192))
     cluster.plane.promote(cluster.two, cluster.one)
-    assert cluster.value(cluster.two, COUNT) == 2
-    cluster.ask(cluster.two, INSERT)
+    assert cluster.query_value(cluster.two, COUNT) == 2
+    cluster.query(cluster.two, INSERT)
     all_in_sync(cluster)
     cluster.plane.start_reader(cluster.one, cluster.two)
-    until(lambda: cluster.value(cluster.one, COUNT) == 3, "the reader has all")
+    wait_until(lambda: cluster.query_value(cluster.one, COUNT) == 3, "the reader has all")
 
 
-def test_log_that_ends_with_a_segment(cluster: SmallCluster) -> None:
+def test_log_that_ends_with_a_segment(cluster: DataPlaneCluster) -> None:
     made(cluster)
     with cluster.plane.connect(cluster.one.resource_id, dbname="shop") as administrator:
         administrator.execute("CHECKPOINT")
@@ -144,16 +149,16 @@ def test_log_that_ends_with_a_segment(cluster: SmallCluster) -> None:
         administrator.execute("SELECT pg_switch_wal()")
     for node in NODE_NAMES:
         copy = cluster.plane.nodes.wal_dir(node)
-        until(lambda copy=copy: (copy / newest).exists(), f"{node} has finished the segment")
+        wait_until(lambda copy=copy: (copy / newest).exists(), f"{node} has finished the segment")
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.promote(cluster.two, cluster.one)
-    cluster.ask(cluster.two, INSERT)
-    assert cluster.value(cluster.two, COUNT) == 3
+    cluster.query(cluster.two, INSERT)
+    assert cluster.query_value(cluster.two, COUNT) == 3
     all_in_sync(cluster)
 
 
 @pytest.mark.parametrize("size", [0, 8192, 500_000, 1 << 20])
-def test_nodes_killed_while_they_begin_a_segment(cluster: SmallCluster, size: int) -> None:
+def test_nodes_killed_while_they_begin_a_segment(cluster: DataPlaneCluster, size: int) -> None:
     made(cluster)
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.nodes.stop()
@@ -166,12 +171,12 @@ def test_nodes_killed_while_they_begin_a_segment(cluster: SmallCluster, size: in
         begun = f"{end.name[:8]}{int(end.name[8:], 16) + 1:016X}.partial"
         (copy / begun).write_bytes(bytes(size))
     cluster.plane.promote(cluster.two, cluster.one)
-    cluster.ask(cluster.two, INSERT)
-    assert cluster.value(cluster.two, COUNT) == 2
+    cluster.query(cluster.two, INSERT)
+    assert cluster.query_value(cluster.two, COUNT) == 2
     all_in_sync(cluster)
 
 
-def test_a_reader_made_while_nobody_has_the_log_can_become_the_writer(cluster: SmallCluster) -> None:
+def test_a_reader_made_while_nobody_has_the_log_can_become_the_writer(cluster: DataPlaneCluster) -> None:
     made(cluster, readers=0)
     for node in FIRST:
         cluster.plane.nodes.inject_fault(node, "kill")
@@ -188,11 +193,11 @@ def test_a_reader_made_while_nobody_has_the_log_can_become_the_writer(cluster: S
     swap(cluster)
     cluster.plane.promote(cluster.two, cluster.one)
     all_in_sync(cluster)
-    cluster.ask(cluster.two, INSERT)
-    assert cluster.value(cluster.two, COUNT) == 5
+    cluster.query(cluster.two, INSERT)
+    assert cluster.query_value(cluster.two, COUNT) == 5
 
 
-def copy_cut_short(cluster: SmallCluster) -> Callable[[PostgreSqlServers, str, str], None]:
+def copy_cut_short(cluster: DataPlaneCluster) -> Callable[[PostgreSqlServers, str, str], None]:
     """As if the writer died while a reader is being copied: the reader lacks the end of its base backup."""
     whole = readers._copy_writer
 
@@ -213,7 +218,7 @@ def copy_cut_short(cluster: SmallCluster) -> Callable[[PostgreSqlServers, str, s
 
 
 def starts_and_waits(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> tuple[threading.Thread, list[ClusterError]]:
     """Start a third instance that will wait for a writer that is dead; what was said of it comes later."""
     monkeypatch.setattr(readers, "_copy_writer", copy_cut_short(cluster))
@@ -228,13 +233,13 @@ def starts_and_waits(
 
     starting = threading.Thread(target=start)
     starting.start()
-    until(lambda: plane.is_running(cluster.three.resource_id), "the reader is being started")
+    wait_until(lambda: plane.is_running(cluster.three.resource_id), "the reader is being started")
     plane.kill(cluster.one.resource_id)
     return starting, said
 
 
 def test_a_reader_that_waits_for_a_dead_writer_does_not_hold_up_the_next(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made(cluster)
     starting, said = starts_and_waits(cluster, monkeypatch)
@@ -243,12 +248,12 @@ def test_a_reader_that_waits_for_a_dead_writer_does_not_hold_up_the_next(
     assert monotonic() - began < 20, "it did not wait until the start was given up"
     starting.join(20)
     assert "waits for the next one" in str(said[0])
-    cluster.ask(cluster.two, INSERT)
-    assert cluster.value(cluster.two, COUNT) == 2
+    cluster.query(cluster.two, INSERT)
+    assert cluster.query_value(cluster.two, COUNT) == 2
 
 
 def test_it_does_not_hold_up_the_same_one_either_where_the_region_died_too(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made(cluster)
     starting, _ = starts_and_waits(cluster, monkeypatch)
@@ -259,12 +264,12 @@ def test_it_does_not_hold_up_the_same_one_either_where_the_region_died_too(
     assert monotonic() - began < 20, "the writer did not wait for its reader"
     starting.join(20)
     dead.close()
-    cluster.ask(cluster.one, INSERT)
+    cluster.query(cluster.one, INSERT)
     cluster.plane.start_reader(cluster.three, cluster.one)
-    until(lambda: cluster.value(cluster.three, COUNT) == 2, "it is a reader like any other")
+    wait_until(lambda: cluster.query_value(cluster.three, COUNT) == 2, "it is a reader like any other")
 
 
-def test_a_node_that_missed_timelines_of_which_the_writer_has_no_history(cluster: SmallCluster) -> None:
+def test_a_node_that_missed_timelines_of_which_the_writer_has_no_history(cluster: DataPlaneCluster) -> None:
     made(cluster)
     cluster.plane.nodes.inject_fault("a1", "kill")
     for target, old in ((cluster.two, cluster.one), (cluster.one, cluster.two)):
@@ -272,5 +277,5 @@ def test_a_node_that_missed_timelines_of_which_the_writer_has_no_history(cluster
         cluster.plane.start_reader(old, target)
     (cluster.plane.layout.data_dir(cluster.one.name) / "pg_wal" / "00000002.history").unlink()
     all_in_sync(cluster)
-    cluster.ask(cluster.one, INSERT)
-    assert cluster.value(cluster.one, COUNT) == 2
+    cluster.query(cluster.one, INSERT)
+    assert cluster.query_value(cluster.one, COUNT) == 2

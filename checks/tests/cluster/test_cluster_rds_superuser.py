@@ -12,8 +12,8 @@ import pytest
 
 from aurora_lab.emulator.runtime import rdsutils
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
-from support.running import ran
-from support.small_cluster import MASTER, Ground, SmallCluster, until
+from support.commands import run_command
+from support.live.cluster import MASTER, ClusterFactory, DataPlaneCluster, wait_until
 
 pytestmark = pytest.mark.skipif(
     rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
@@ -48,12 +48,12 @@ APPLICATION = """
 
 
 @pytest.fixture
-def workbench(shared: SmallCluster) -> Iterator[str]:
+def workbench(shared_cluster: DataPlaneCluster) -> Iterator[str]:
     """A database of the master user's that is not there afterwards."""
-    shared.ask(shared.one, "DROP DATABASE IF EXISTS bench")
-    shared.ask(shared.one, "CREATE DATABASE bench")
+    shared_cluster.query(shared_cluster.one, "DROP DATABASE IF EXISTS bench")
+    shared_cluster.query(shared_cluster.one, "CREATE DATABASE bench")
     yield "bench"
-    shared.ask(shared.one, "DROP DATABASE bench WITH (FORCE)")
+    shared_cluster.query(shared_cluster.one, "DROP DATABASE bench WITH (FORCE)")
 
 
 @pytest.mark.parametrize(
@@ -68,25 +68,28 @@ def workbench(shared: SmallCluster) -> Iterator[str]:
         "AS 'SELECT rolpassword FROM pg_authid'; SELECT pg_temp.peek()",
     ],
 )
-def test_nobody_reads_password_hashes(shared: SmallCluster, statement: str) -> None:
-    with shared.connect(shared.one) as master, pytest.raises(psycopg.errors.InsufficientPrivilege) as refused:
+def test_nobody_reads_password_hashes(shared_cluster: DataPlaneCluster, statement: str) -> None:
+    with (
+        shared_cluster.connect(shared_cluster.one) as master,
+        pytest.raises(psycopg.errors.InsufficientPrivilege) as refused,
+    ):
         master.execute(statement.encode())
     assert "permission denied for table" in str(refused.value)
 
 
-def test_what_stands_on_them_still_answers(shared: SmallCluster) -> None:
+def test_what_stands_on_them_still_answers(shared_cluster: DataPlaneCluster) -> None:
     for view in ("pg_roles", "pg_user", "pg_group", "information_schema.enabled_roles"):
-        assert shared.value(shared.one, f"SELECT count(*) > 0 FROM {view}") is True
+        assert shared_cluster.query_value(shared_cluster.one, f"SELECT count(*) > 0 FROM {view}") is True
     statistics = "SELECT count(*) FROM pg_stats WHERE tablename = 'pg_authid' AND attname = 'rolpassword'"
-    with shared.plane.connect(shared.one.resource_id) as administrator:
+    with shared_cluster.plane.connect(shared_cluster.one.resource_id) as administrator:
         administrator.execute("ANALYZE pg_authid")
-    assert shared.value(shared.one, statistics) == 0
+    assert shared_cluster.query_value(shared_cluster.one, statistics) == 0
 
 
 def test_event_triggers_are_the_master_users_and_never_run_as_the_administrator(
-    shared: SmallCluster, workbench: str
+    shared_cluster: DataPlaneCluster, workbench: str
 ) -> None:
-    with shared.connect(shared.one, dbname=workbench) as master:
+    with shared_cluster.connect(shared_cluster.one, dbname=workbench) as master:
         master.execute("""
             CREATE TABLE fired (tag text, who name);
             CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql SET search_path = public AS $$
@@ -101,7 +104,7 @@ def test_event_triggers_are_the_master_users_and_never_run_as_the_administrator(
             CREATE EXTENSION citext;
             CREATE PUBLICATION everything FOR ALL TABLES;
         """)
-        with shared.plane.connect(shared.one.resource_id, dbname=workbench) as administrator:
+        with shared_cluster.plane.connect(shared_cluster.one.resource_id, dbname=workbench) as administrator:
             administrator.execute("CREATE TABLE of_the_administrator (i int)")
         fired = master.execute("SELECT tag, who FROM fired").fetchall()
         assert ("CREATE TABLE", "teacher") in fired
@@ -115,11 +118,11 @@ def test_event_triggers_are_the_master_users_and_never_run_as_the_administrator(
         master.execute("DROP EVENT TRIGGER noted")
 
 
-def test_who_is_no_rds_superuser_gets_none_of_it(shared: SmallCluster, workbench: str) -> None:
-    shared.ask(shared.one, f"CREATE ROLE clerk LOGIN PASSWORD '{MASTER.password}'")
+def test_who_is_no_rds_superuser_gets_none_of_it(shared_cluster: DataPlaneCluster, workbench: str) -> None:
+    shared_cluster.query(shared_cluster.one, f"CREATE ROLE clerk LOGIN PASSWORD '{MASTER.password}'")
     try:
-        shared.ask(
-            shared.one,
+        shared_cluster.query(
+            shared_cluster.one,
             "GRANT CREATE ON DATABASE bench TO clerk; GRANT ALL ON SCHEMA public TO clerk",
             dbname=workbench,
         )
@@ -127,24 +130,28 @@ def test_who_is_no_rds_superuser_gets_none_of_it(shared: SmallCluster, workbench
             "CREATE PUBLICATION everything FOR ALL TABLES",
             "SELECT pg_create_logical_replication_slot('s', 'pgoutput')",
         ):
-            refused = shared.refusal(shared.one, statement, dbname=workbench, user="clerk")
+            refused = shared_cluster.expect_error(
+                shared_cluster.one, statement, dbname=workbench, user="clerk"
+            )
             assert refused.sqlstate == "42501", refused
     finally:
-        shared.ask(
-            shared.one, "GRANT clerk TO teacher; DROP OWNED BY clerk; DROP ROLE clerk", dbname=workbench
+        shared_cluster.query(
+            shared_cluster.one,
+            "GRANT clerk TO teacher; DROP OWNED BY clerk; DROP ROLE clerk",
+            dbname=workbench,
         )
 
 
-def test_an_applications_dump_restores_whole(shared: SmallCluster, workbench: str) -> None:
-    host, port = shared.plane.find_server(shared.one.resource_id).address  # type: ignore[union-attr]
+def test_an_applications_dump_restores_whole(shared_cluster: DataPlaneCluster, workbench: str) -> None:
+    host, port = shared_cluster.plane.find_server(shared_cluster.one.resource_id).address  # type: ignore[union-attr]
     login = {"PGHOST": host, "PGPORT": str(port), "PGUSER": MASTER.username, "PGPASSWORD": MASTER.password}
-    shared.ask(shared.one, "DROP DATABASE IF EXISTS restored")
+    shared_cluster.query(shared_cluster.one, "DROP DATABASE IF EXISTS restored")
     try:
-        with shared.connect(shared.one, dbname=workbench) as master:
+        with shared_cluster.connect(shared_cluster.one, dbname=workbench) as master:
             master.execute(APPLICATION.encode())
 
         def run(*command: str, text: str = "") -> str:
-            done = ran(
+            done = run_command(
                 [client_bin_folder() / command[0], *command[1:]], env={**os.environ, **login}, input=text
             )
             assert done.returncode == 0, done.stderr
@@ -154,42 +161,44 @@ def test_an_applications_dump_restores_whole(shared: SmallCluster, workbench: st
         dump = run("pg_dump", "--restrict-key=same", workbench)
         for line in ('COMMENT ON EXTENSION "uuid-ossp"', "OWNER TO teacher", "CREATE EVENT TRIGGER noted"):
             assert line in dump
-        shared.ask(shared.one, "CREATE DATABASE restored TEMPLATE template0")
+        shared_cluster.query(shared_cluster.one, "CREATE DATABASE restored TEMPLATE template0")
         run("psql", "--quiet", "--set=ON_ERROR_STOP=1", "restored", text=dump)
         assert run("pg_dump", "--restrict-key=same", "restored") == dump
-        assert shared.ask(shared.one, "TABLE shop.paid", dbname="restored") == [("Ada",)]
+        assert shared_cluster.query(shared_cluster.one, "TABLE shop.paid", dbname="restored") == [("Ada",)]
     finally:
-        shared.ask(shared.one, "DROP DATABASE IF EXISTS restored")
-        shared.ask(
-            shared.one, "GRANT reader TO teacher; DROP OWNED BY reader; DROP ROLE reader", dbname=workbench
+        shared_cluster.query(shared_cluster.one, "DROP DATABASE IF EXISTS restored")
+        shared_cluster.query(
+            shared_cluster.one,
+            "GRANT reader TO teacher; DROP OWNED BY reader; DROP ROLE reader",
+            dbname=workbench,
         )
 
 
-def test_one_cluster_subscribes_to_another(embedded_ground: Ground) -> None:
-    with embedded_ground.cluster() as source, embedded_ground.cluster() as target:
+def test_one_cluster_subscribes_to_another(embedded_cluster_factory: ClusterFactory) -> None:
+    with embedded_cluster_factory.cluster() as source, embedded_cluster_factory.cluster() as target:
         source.one = replace(source.one, parameters={"wal_level": "logical"})
         source.start()
         target.start()
         for cluster in (source, target):
-            cluster.ask(cluster.one, "CREATE TABLE item (id int PRIMARY KEY, name text)")
-        source.ask(source.one, "INSERT INTO item VALUES (1, 'there before')")
-        source.ask(source.one, "CREATE PUBLICATION everything FOR ALL TABLES")
+            cluster.query(cluster.one, "CREATE TABLE item (id int PRIMARY KEY, name text)")
+        source.query(source.one, "INSERT INTO item VALUES (1, 'there before')")
+        source.query(source.one, "CREATE PUBLICATION everything FOR ALL TABLES")
         server = source.plane.find_server(source.one.resource_id)
         assert server is not None
         host, port = server.peer_address
         way = f"host={host} port={port} dbname=shop user=teacher password={MASTER.password} sslmode=require"
-        target.ask(target.one, f"CREATE SUBSCRIPTION all_of_it CONNECTION '{way}' PUBLICATION everything")
-        source.ask(source.one, "INSERT INTO item VALUES (2, 'written since')")
+        target.query(target.one, f"CREATE SUBSCRIPTION all_of_it CONNECTION '{way}' PUBLICATION everything")
+        source.query(source.one, "INSERT INTO item VALUES (2, 'written since')")
         names = "SELECT name FROM item ORDER BY id"
-        until(
-            lambda: target.ask(target.one, names) == [("there before",), ("written since",)],
+        wait_until(
+            lambda: target.query(target.one, names) == [("there before",), ("written since",)],
             "the subscriber has both rows",
         )
-        target.ask(target.one, "DROP SUBSCRIPTION all_of_it")
-        assert source.ask(source.one, "SELECT slot_name FROM pg_replication_slots") == []
+        target.query(target.one, "DROP SUBSCRIPTION all_of_it")
+        assert source.query(source.one, "SELECT slot_name FROM pg_replication_slots") == []
 
 
-def test_slots_by_sql(cluster: SmallCluster) -> None:
+def test_slots_by_sql(cluster: DataPlaneCluster) -> None:
     cluster.one = cluster.with_parameters(cluster.one, {"wal_level": "logical"})
     cluster.start()
     with cluster.connect(cluster.one) as master:

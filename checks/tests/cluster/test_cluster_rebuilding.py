@@ -8,14 +8,12 @@ from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec
-from support.small_cluster import (
-    SmallCluster,
+from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
+from support.live.cluster_actions import (
     commit_rows,
-    cut_off,
-    interrupted_after,
-    on_each_runtime,
-    until,
-    wait_until_all_have,
+    cut_off_reader,
+    interrupt_promotion,
+    wait_for_storage_nodes,
 )
 
 COUNT = "SELECT count(*) FROM acknowledged"
@@ -24,17 +22,17 @@ TIMELINE = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
-def timeline(cluster: SmallCluster, writer: InstanceSpec) -> int:
-    return int(cluster.value(writer, TIMELINE, user="rdsadmin", password=cluster.password), 16)
+def timeline(cluster: DataPlaneCluster, writer: InstanceSpec) -> int:
+    return int(cluster.query_value(writer, TIMELINE, user="rdsadmin", password=cluster.password), 16)
 
 
-def keep_only_in_backup(cluster: SmallCluster) -> None:
+def keep_only_in_backup(cluster: DataPlaneCluster) -> None:
     """As if much more had been written: log that is in the backup is gone everywhere else."""
     with cluster.plane.connect(cluster.one.resource_id) as administrator:
         for _ in range(3):
             administrator.execute("SELECT pg_switch_wal()")
             administrator.execute("CHECKPOINT")
-    wait_until_all_have(cluster, cluster.one)
+    wait_for_storage_nodes(cluster, cluster.one)
     cluster.plane.volume_monitor.reconcile(60.0)
     folders = [cluster.plane.nodes.wal_dir(node) for node in NODE_NAMES]
     for folder in (cluster.plane.layout.data_dir(cluster.one.name) / "pg_wal", *folders):
@@ -44,7 +42,7 @@ def keep_only_in_backup(cluster: SmallCluster) -> None:
 
 
 @on_each_runtime
-def test_a_new_instance_opens_the_volume_without_any_other(cluster: SmallCluster) -> None:
+def test_a_new_instance_opens_the_volume_without_any_other(cluster: DataPlaneCluster) -> None:
     cluster.start()
     commit_rows(cluster, cluster.one, 10)
     cluster.plane.volume_monitor.reconcile(60.0)
@@ -55,13 +53,13 @@ def test_a_new_instance_opens_the_volume_without_any_other(cluster: SmallCluster
     cluster.plane.nodes.inject_fault("a1", "kill")
     cluster.plane.nodes.inject_fault("a2", "kill")
     cluster.plane.promote(cluster.two, cluster.one)
-    assert cluster.value(cluster.two, COUNT) == 20
+    assert cluster.query_value(cluster.two, COUNT) == 20
     commit_rows(cluster, cluster.two, 1)
     cluster.plane.start_reader(cluster.one, cluster.two)
-    until(lambda: cluster.value(cluster.one, COUNT) == 21, "the old writer is back with all rows")
+    wait_until(lambda: cluster.query_value(cluster.one, COUNT) == 21, "the old writer is back with all rows")
 
 
-def test_a_new_instance_replays_the_log_of_a_writer_that_had_higher_limits(cluster: SmallCluster) -> None:
+def test_a_new_instance_replays_the_log_of_a_writer_that_had_higher_limits(cluster: DataPlaneCluster) -> None:
     cluster.start()
     commit_rows(cluster, cluster.one, 5)
     cluster.plane.volume_monitor.reconcile(60.0)
@@ -71,33 +69,33 @@ def test_a_new_instance_replays_the_log_of_a_writer_that_had_higher_limits(clust
     commit_rows(cluster, cluster.one, 5)
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.promote(cluster.two, cluster.one)
-    assert cluster.value(cluster.two, COUNT) == 10
+    assert cluster.query_value(cluster.two, COUNT) == 10
 
 
-def test_a_reader_that_is_too_far_behind_is_made_of_the_volume(cluster: SmallCluster) -> None:
+def test_a_reader_that_is_too_far_behind_is_made_of_the_volume(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
-    cut_off(cluster, cluster.two)
+    cut_off_reader(cluster, cluster.two)
     commit_rows(cluster, cluster.one, 5)
     keep_only_in_backup(cluster)
     cluster.plane.kill(cluster.one.resource_id)
     with pytest.raises(ClusterError, match="too far behind"):
         cluster.plane.promote(cluster.two, cluster.one)
     cluster.plane.promote(cluster.two, cluster.one, reinitialize=True)
-    assert cluster.value(cluster.two, COUNT) == 5
+    assert cluster.query_value(cluster.two, COUNT) == 5
     cluster.plane.start_reader(cluster.one, cluster.two)
     commit_rows(cluster, cluster.two, 1)
-    until(lambda: cluster.value(cluster.one, COUNT) == 6, "the old writer is a reader")
+    wait_until(lambda: cluster.query_value(cluster.one, COUNT) == 6, "the old writer is a reader")
 
 
-def test_no_two_writers_begin_the_same_timeline(cluster: SmallCluster) -> None:
+def test_no_two_writers_begin_the_same_timeline(cluster: DataPlaneCluster) -> None:
     # `two` opens with three storage nodes only, and nothing of it is acknowledged. Then these go, the others
     # come back, and `three` has never heard of it.
     cluster.start(readers=2)
     commit_rows(cluster, cluster.one, 5)
-    until(lambda: cluster.value(cluster.three, COUNT) == 5, "the other reader has all rows")
+    wait_until(lambda: cluster.query_value(cluster.three, COUNT) == 5, "the other reader has all rows")
     for node in NODE_NAMES[:3]:
         cluster.plane.nodes.inject_fault(node, "kill")
-    cut_off(cluster, cluster.three)
+    cut_off_reader(cluster, cluster.three)
     cluster.plane.promote(cluster.two, cluster.one)
     assert timeline(cluster, cluster.two) == 2
     with cluster.plane.connect(cluster.two.resource_id) as administrator:
@@ -115,15 +113,15 @@ def test_no_two_writers_begin_the_same_timeline(cluster: SmallCluster) -> None:
     commit_rows(cluster, cluster.three, 5)
     for reader in (cluster.one, cluster.two):
         cluster.plane.start_reader(reader, cluster.three)
-        assert cluster.value(reader, COUNT) == 10
+        assert cluster.query_value(reader, COUNT) == 10
 
 
 def test_a_successor_that_died_before_it_wrote_its_history_begins_no_timeline_of_another(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 5)
-    interrupted_after(cluster, monkeypatch, "_catch_up_and_promote")
+    interrupt_promotion(cluster, monkeypatch, "_catch_up_and_promote")
     cluster.plane.kill(cluster.two.resource_id)
     # As PostgreSQL leaves it that is killed there: a segment of the new timeline, no signal, and no history yet.
     data = cluster.plane.layout.data_dir(cluster.two.name)
@@ -134,4 +132,4 @@ def test_a_successor_that_died_before_it_wrote_its_history_begins_no_timeline_of
     cluster.plane.promote(cluster.two, cluster.one)
     assert timeline(cluster, cluster.two) == 2
     commit_rows(cluster, cluster.two, 5)
-    assert cluster.value(cluster.two, COUNT) == 10
+    assert cluster.query_value(cluster.two, COUNT) == 10

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.dataplane.types import InstanceSpec
-from support.doomed import Callers
-from support.small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime, until
+from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime, wait_until
+from support.scripts.killable_calls import KillableCaller
 
 
 class Life:
     """A cluster's life in which the caller of every operation is killed once before it is called again."""
 
-    def __init__(self, cluster: SmallCluster, callers: Callers, seed: int) -> None:
+    def __init__(self, cluster: DataPlaneCluster, callers: KillableCaller, seed: int) -> None:
         self.cluster = cluster
         self.callers = callers
         self.random = random.Random(seed)
@@ -47,14 +47,14 @@ class Life:
     def check(self, writer: InstanceSpec, *readers: InstanceSpec) -> None:
         """The writer has every row and writes; each reader gets them all and refuses to write."""
         count = "SELECT count(*) FROM acknowledged"
-        assert self.cluster.value(writer, count) == self.rows
+        assert self.cluster.query_value(writer, count) == self.rows
         self.commit(writer, 1)
         for reader in readers:
-            until(
-                lambda reader=reader: self.cluster.value(reader, count) == self.rows,
+            wait_until(
+                lambda reader=reader: self.cluster.query_value(reader, count) == self.rows,
                 "the reader has all rows",
             )
-            assert self.cluster.refusal(reader, "DELETE FROM acknowledged").sqlstate == "25006"
+            assert self.cluster.expect_error(reader, "DELETE FROM acknowledged").sqlstate == "25006"
         left = self.cluster.runtime.find_orphans(
             self.cluster.folder, self.cluster.plane.layout.instance_names()
         )
@@ -84,7 +84,7 @@ class Life:
         self.twice("apply_parameters", raised, expected=0.05)
         self.twice("stop", three, expected=0.1)
         self.twice("start_writer", raised, expected=0.3)
-        assert cluster.value(three, "SHOW max_connections") == "150"
+        assert cluster.query_value(three, "SHOW max_connections") == "150"
         self.check(three, one, two)
         self.twice("remove", one, keep_volume=False, expected=0.1)
         self.twice("remove", two, keep_volume=False, expected=0.1)
@@ -99,15 +99,17 @@ class Life:
 
 
 @pytest.fixture
-def callers(cluster: SmallCluster) -> Iterator[Callers]:
+def callers(cluster: DataPlaneCluster) -> Iterator[KillableCaller]:
     cluster.template.ensure_data_dir()
-    with Callers(cluster) as made:
+    with KillableCaller(cluster) as made:
         yield made
 
 
 @pytest.mark.ci("servers and regions killed at random moments")
 @on_each_runtime
-def test_every_operation_survives_the_death_of_its_caller(cluster: SmallCluster, callers: Callers) -> None:
+def test_every_operation_survives_the_death_of_its_caller(
+    cluster: DataPlaneCluster, callers: KillableCaller
+) -> None:
     seed = random.randrange(1_000_000)
     print(f"seed {seed}")
     life = Life(cluster, callers, seed)
@@ -117,7 +119,7 @@ def test_every_operation_survives_the_death_of_its_caller(cluster: SmallCluster,
 
 
 @on_each_runtime
-def test_servers_that_a_killed_caller_left_frozen_go_on(cluster: SmallCluster) -> None:
+def test_servers_that_a_killed_caller_left_frozen_go_on(cluster: DataPlaneCluster) -> None:
     # Whoever ends a server stops its processes first, and may itself be killed before the next signal.
     cluster.plane.create_volume(MASTER, DATABASE)
     cluster.plane.start_writer(cluster.one)
@@ -128,5 +130,5 @@ def test_servers_that_a_killed_caller_left_frozen_go_on(cluster: SmallCluster) -
     cluster.plane = cluster.new_plane()
     cluster.plane.start_writer(cluster.one)
     cluster.plane.start_reader(cluster.two, cluster.one)
-    assert cluster.value(cluster.one, "SELECT pg_is_in_recovery()") is False
-    assert cluster.value(cluster.two, "SELECT pg_is_in_recovery()") is True
+    assert cluster.query_value(cluster.one, "SELECT pg_is_in_recovery()") is False
+    assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()") is True

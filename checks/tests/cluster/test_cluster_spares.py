@@ -10,16 +10,16 @@ import pytest
 from aurora_lab.emulator.dataplane import template_spares
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.template_spares import TemplateSparePool
-from support.small_cluster import Ground, until
+from support.live.cluster import ClusterFactory, wait_until
 
 
 @pytest.fixture
-def template(embedded_ground: Ground, tmp_path: Path) -> PostgreSqlTemplate:
+def template(embedded_cluster_factory: ClusterFactory, tmp_path: Path) -> PostgreSqlTemplate:
     """A template of the test's own, so that nobody else takes its spares."""
-    made = PostgreSqlTemplate(embedded_ground.runtime, tmp_path / "template")
-    source = embedded_ground.template.ensure_data_dir().parent
+    made = PostgreSqlTemplate(embedded_cluster_factory.runtime, tmp_path / "template")
+    source = embedded_cluster_factory.template.ensure_data_dir().parent
     made.folder.mkdir()
-    embedded_ground.runtime.copy_tree(source, made.folder / source.name)
+    embedded_cluster_factory.runtime.copy_tree(source, made.folder / source.name)
     return made
 
 
@@ -42,14 +42,14 @@ def test_a_spare_is_taken_by_a_rename_and_made_anew(
     template: PostgreSqlTemplate, spares: TemplateSparePool, tmp_path: Path
 ) -> None:
     spares.start()
-    until(lambda: there(template) == ["0", "1"], "both spares are there")
+    wait_until(lambda: there(template) == ["0", "1"], "both spares are there")
     number = complete(template)[0].stat().st_ino
     template.copy_to(tmp_path / "one")
     assert (tmp_path / "one").stat().st_ino == number
     assert (tmp_path / "one" / "PG_VERSION").read_text() == (
         template.ensure_data_dir() / "PG_VERSION"
     ).read_text()
-    until(lambda: there(template) == ["0", "1"], "there are two again")
+    wait_until(lambda: there(template) == ["0", "1"], "there are two again")
 
 
 def test_without_a_spare_the_template_is_copied(
@@ -73,7 +73,7 @@ def test_what_a_dead_attempt_left_is_removed(template: PostgreSqlTemplate, spare
     for path in (half, other, unflushed):
         path.mkdir()
     spares.start()
-    until(lambda: not any(path.exists() for path in (half, other, unflushed)), "the rubbish is gone")
+    wait_until(lambda: not any(path.exists() for path in (half, other, unflushed)), "the rubbish is gone")
 
 
 def test_no_spare_is_made_where_the_disk_has_no_room(

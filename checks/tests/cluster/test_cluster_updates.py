@@ -13,7 +13,7 @@ from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate, system_objects_version
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, RestoreSource
 from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
-from support.small_cluster import DATABASE, MASTER, Ground, SmallCluster, until
+from support.live.cluster import DATABASE, MASTER, ClusterFactory, DataPlaneCluster, wait_until
 
 FUNCTIONS = "SELECT proname FROM pg_proc WHERE proname LIKE 'aurora\\_%' ORDER BY 1"
 
@@ -26,35 +26,35 @@ class OlderTemplate(PostgreSqlTemplate):
 
 
 @pytest.fixture(scope="module")
-def templates(embedded_ground: Ground) -> Path:
-    return embedded_ground.folder / "templates-of-two-releases"
+def templates(embedded_cluster_factory: ClusterFactory) -> Path:
+    return embedded_cluster_factory.folder / "templates-of-two-releases"
 
 
 @pytest.fixture
-def older(embedded_ground: Ground, templates: Path) -> Iterator[SmallCluster]:
+def older(embedded_cluster_factory: ClusterFactory, templates: Path) -> Iterator[DataPlaneCluster]:
     """A cluster of an older release, of which nothing exists yet: `updated` opens it with today's."""
-    ground = embedded_ground
+    ground = embedded_cluster_factory
     template = OlderTemplate(ground.runtime, templates)
-    with Ground(ground.runtime, ground.folder, template, ground.tls).cluster() as made:
+    with ClusterFactory(ground.runtime, ground.folder, template, ground.tls).cluster() as made:
         yield made
 
 
-def updated(cluster: SmallCluster) -> SmallCluster:
+def updated(cluster: DataPlaneCluster) -> DataPlaneCluster:
     cluster.template = PostgreSqlTemplate(cluster.runtime, cluster.template.folder)
     cluster.plane = cluster.new_plane()
     return cluster
 
 
-def test_a_cluster_without_an_instance_takes_its_first_one(older: SmallCluster) -> None:
+def test_a_cluster_without_an_instance_takes_its_first_one(older: DataPlaneCluster) -> None:
     older.plane.create_volume(MASTER, DATABASE)
     cluster = updated(older)
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT current_user") == MASTER.username
+    assert cluster.query_value(cluster.one, "SELECT current_user") == MASTER.username
     cluster.plane.start_reader(cluster.two, cluster.one)
-    assert cluster.value(cluster.two, "SELECT pg_is_in_recovery()")
+    assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()")
 
 
-def test_one_that_an_update_has_left_half_way_is_finished(older: SmallCluster) -> None:
+def test_one_that_an_update_has_left_half_way_is_finished(older: DataPlaneCluster) -> None:
     older.plane.create_volume(MASTER, DATABASE)
     layout = older.plane.layout
     birth = layout.bootstrap_record()
@@ -65,16 +65,16 @@ def test_one_that_an_update_has_left_half_way_is_finished(older: SmallCluster) -
         cluster.plane.start_writer(cluster.one)
     reset_bootstrap_record(cluster.plane.servers, MASTER, DATABASE)
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT current_user") == MASTER.username
+    assert cluster.query_value(cluster.one, "SELECT current_user") == MASTER.username
     cluster.plane.start_reader(cluster.two, cluster.one)
 
 
-def test_a_snapshot_from_before_the_first_instance_is_restored(older: SmallCluster) -> None:
+def test_a_snapshot_from_before_the_first_instance_is_restored(older: DataPlaneCluster) -> None:
     older.plane.create_volume(MASTER, DATABASE)
     image = older.folder.with_name(f"{older.folder.name}-image")
     older.plane.export_image(image)
     cluster = updated(older)
-    restored = SmallCluster(
+    restored = DataPlaneCluster(
         cluster.runtime, cluster.folder.with_name("restored"), cluster.template, cluster.tls
     )
     restored.password = cluster.password
@@ -82,13 +82,13 @@ def test_a_snapshot_from_before_the_first_instance_is_restored(older: SmallClust
     try:
         restored.plane.restore_volume(RestoreSource(image, None), MASTER, DATABASE)
         restored.plane.start_writer(restored.one)
-        assert restored.value(restored.one, "SELECT current_user") == MASTER.username
+        assert restored.query_value(restored.one, "SELECT current_user") == MASTER.username
     finally:
         restored.plane.delete()
         cluster.runtime.remove_tree(image)
 
 
-def as_an_older_release_made_it(cluster: SmallCluster, *databases: str) -> None:
+def as_an_older_release_made_it(cluster: DataPlaneCluster, *databases: str) -> None:
     """Functions that have another text, other parameters or another result today, that are new, and that are gone."""
     with cluster.plane.connect(cluster.one.resource_id) as administrator:
         administrator.execute("COMMENT ON DATABASE rdsadmin IS NULL")
@@ -109,30 +109,34 @@ def as_an_older_release_made_it(cluster: SmallCluster, *databases: str) -> None:
             )
 
 
-def test_a_cluster_gets_the_functions_of_today(cluster: SmallCluster) -> None:
+def test_a_cluster_gets_the_functions_of_today(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
-    functions = cluster.ask(cluster.one, FUNCTIONS)
-    cluster.ask(cluster.one, "CREATE DATABASE another")
+    functions = cluster.query(cluster.one, FUNCTIONS)
+    cluster.query(cluster.one, "CREATE DATABASE another")
     as_an_older_release_made_it(cluster, "another", DATABASE, "postgres", "rdsadmin")
-    cluster.ask(cluster.one, "CREATE VIEW learners AS SELECT sent, aurora_version() FROM aurora_ccm_status()")
+    cluster.query(
+        cluster.one, "CREATE VIEW learners AS SELECT sent, aurora_version() FROM aurora_ccm_status()"
+    )
     cluster.plane.stop(cluster.one.resource_id)
     cluster.plane.start_writer(cluster.one)
     for database in ("another", "postgres"):
-        assert cluster.ask(cluster.one, FUNCTIONS, dbname=database) == functions
-    cluster.ask(cluster.one, "CREATE DATABASE later TEMPLATE template0")
-    assert cluster.ask(cluster.one, FUNCTIONS, dbname="later") == functions
+        assert cluster.query(cluster.one, FUNCTIONS, dbname=database) == functions
+    cluster.query(cluster.one, "CREATE DATABASE later TEMPLATE template0")
+    assert cluster.query(cluster.one, FUNCTIONS, dbname="later") == functions
     # A view keeps the function that it was made on where that is no more; where it has another text, it gets that.
-    assert cluster.ask(cluster.one, "SELECT sent, aurora_version <> 'old' FROM learners") == [(7, True)]
-    assert len(cluster.ask(cluster.one, "SELECT * FROM aurora_ccm_status()")[0]) == 7
-    assert cluster.value(cluster.one, "SELECT count(*) FROM pg_roles WHERE rolname = 'rds_reserved'") == 1
+    assert cluster.query(cluster.one, "SELECT sent, aurora_version <> 'old' FROM learners") == [(7, True)]
+    assert len(cluster.query(cluster.one, "SELECT * FROM aurora_ccm_status()")[0]) == 7
+    assert (
+        cluster.query_value(cluster.one, "SELECT count(*) FROM pg_roles WHERE rolname = 'rds_reserved'") == 1
+    )
     cluster.plane.start_reader(cluster.two, cluster.one)
-    until(
-        lambda: cluster.value(cluster.two, "SELECT aurora_db_instance_identifier()") == "two",
+    wait_until(
+        lambda: cluster.query_value(cluster.two, "SELECT aurora_db_instance_identifier()") == "two",
         "the reader has them too",
     )
 
 
-def test_an_rds_instance_gets_none_of_aurora_s_functions(cluster: SmallCluster) -> None:
+def test_an_rds_instance_gets_none_of_aurora_s_functions(cluster: DataPlaneCluster) -> None:
     plane = RdsInstancePlane(
         cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password
     )
@@ -145,15 +149,15 @@ def test_an_rds_instance_gets_none_of_aurora_s_functions(cluster: SmallCluster) 
     plane.stop(cluster.one.resource_id)
     plane.start_writer(cluster.one)
     for database in (DATABASE, "postgres"):
-        assert cluster.ask(cluster.one, FUNCTIONS, dbname=database) == []
-    ((said,),) = cluster.ask(
+        assert cluster.query(cluster.one, FUNCTIONS, dbname=database) == []
+    ((said,),) = cluster.query(
         cluster.one,
         "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'rdsadmin'",
     )
     assert said == system_objects_version()
 
 
-def test_data_of_another_postgresql_say_which_one_they_need(cluster: SmallCluster) -> None:
+def test_data_of_another_postgresql_say_which_one_they_need(cluster: DataPlaneCluster) -> None:
     cluster.start()
     cluster.plane.stop(cluster.one.resource_id)
     version = cluster.plane.layout.data_dir(cluster.one.name) / "PG_VERSION"
@@ -163,10 +167,10 @@ def test_data_of_another_postgresql_say_which_one_they_need(cluster: SmallCluste
         cluster.plane.start_writer(cluster.one)
     version.write_text(made)
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT 1") == 1
+    assert cluster.query_value(cluster.one, "SELECT 1") == 1
 
 
-def test_a_copy_that_others_may_read_is_started(cluster: SmallCluster) -> None:
+def test_a_copy_that_others_may_read_is_started(cluster: DataPlaneCluster) -> None:
     """Some drives and archives keep no rights."""
     cluster.start(readers=1)
     for instance in (cluster.one, cluster.two):

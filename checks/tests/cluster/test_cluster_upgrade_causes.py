@@ -12,7 +12,7 @@ from aurora_lab.emulator.dataplane.upgrade_errors import OUTPUT_DIR, explain_upg
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
 from aurora_lab.emulator.runtime.versions import ensure_binaries
-from support.small_cluster import SmallCluster, until
+from support.live.cluster import DataPlaneCluster, wait_until
 
 CONNECTING = (
     'pg_restore: connecting to new database "{database}"\npg_restore: creating {made}\npg_restore: error: '
@@ -44,9 +44,9 @@ def test_a_database_that_lost_its_server_is_not_the_cause(tmp_path: Path, follow
     )
 
 
-def test_a_server_that_hangs_meanwhile_does_not_close_the_cluster(cluster: SmallCluster) -> None:
+def test_a_server_that_hangs_meanwhile_does_not_close_the_cluster(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    cluster.ask(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 100) AS n")
+    cluster.query(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 100) AS n")
     newer, servers = EmbeddedRuntime(ensure_binaries("18")), cluster.plane.servers
     prepared = upgrading.create_target_data_dir(servers, newer)
     cluster.plane.stop(cluster.one.resource_id)
@@ -54,7 +54,7 @@ def test_a_server_that_hangs_meanwhile_does_not_close_the_cluster(cluster: Small
 
     def hang() -> None:
         processes.freeze(
-            until(lambda: processes.find_postmaster(data), "pg_upgrade has started the old server")
+            wait_until(lambda: processes.find_postmaster(data), "pg_upgrade has started the old server")
         )
 
     hanging = threading.Thread(target=hang)
@@ -63,4 +63,4 @@ def test_a_server_that_hangs_meanwhile_does_not_close_the_cluster(cluster: Small
         upgrading.run_pg_upgrade(servers, newer, prepared, cluster.one.name, cluster.folder / "said")
     hanging.join()
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT count(*) FROM kept") == 100
+    assert cluster.query_value(cluster.one, "SELECT count(*) FROM kept") == 100

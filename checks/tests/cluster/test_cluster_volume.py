@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser
-from support.small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime
+from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime
 
 pytestmark = pytest.mark.user
 
 
 @on_each_runtime
-def test_a_volume_exists_without_any_instance(cluster: SmallCluster) -> None:
+def test_a_volume_exists_without_any_instance(cluster: DataPlaneCluster) -> None:
     plane = cluster.plane
     assert not plane.has_volume()
     plane.create_volume(MASTER, DATABASE)
@@ -23,9 +23,9 @@ def test_a_volume_exists_without_any_instance(cluster: SmallCluster) -> None:
     assert plane.layout.seed.stat().st_ino == made
 
 
-def test_its_first_database_is_the_master_users(cluster: SmallCluster) -> None:
+def test_its_first_database_is_the_master_users(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    owners = dict(cluster.ask(cluster.one, "SELECT datname, datdba::regrole::text FROM pg_database"))
+    owners = dict(cluster.query(cluster.one, "SELECT datname, datdba::regrole::text FROM pg_database"))
     assert owners == {
         "postgres": "teacher",
         DATABASE: "teacher",
@@ -36,7 +36,7 @@ def test_its_first_database_is_the_master_users(cluster: SmallCluster) -> None:
 
 
 @pytest.mark.parametrize("name", ["rdsadmin", "rdsrepladmin", "rds_superuser", "pg_something", "RDSadmin"])
-def test_a_reserved_name_is_no_master_users(cluster: SmallCluster, name: str) -> None:
+def test_a_reserved_name_is_no_master_users(cluster: DataPlaneCluster, name: str) -> None:
     with pytest.raises(ClusterError, match="reserved"):
         cluster.plane.create_volume(MasterUser(name, "x" * 12), None)
     assert not cluster.plane.has_volume()
@@ -45,9 +45,9 @@ def test_a_reserved_name_is_no_master_users(cluster: SmallCluster, name: str) ->
 
 
 @on_each_runtime
-def test_deleting_the_last_instance_keeps_the_data(cluster: SmallCluster) -> None:
+def test_deleting_the_last_instance_keeps_the_data(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    cluster.ask(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 50) AS i")
+    cluster.query(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 50) AS i")
     plane = cluster.plane
     plane.remove(cluster.one.resource_id, keep_volume=True)
     assert plane.has_volume()
@@ -55,31 +55,31 @@ def test_deleting_the_last_instance_keeps_the_data(cluster: SmallCluster) -> Non
     assert not plane.is_running(cluster.one.resource_id)
     plane.remove(cluster.one.resource_id, keep_volume=True)
     plane.start_writer(cluster.two)
-    assert cluster.value(cluster.two, "SELECT count(*) FROM kept") == 50
-    assert cluster.value(cluster.two, "SELECT aurora_db_instance_identifier()") == "two"
+    assert cluster.query_value(cluster.two, "SELECT count(*) FROM kept") == 50
+    assert cluster.query_value(cluster.two, "SELECT aurora_db_instance_identifier()") == "two"
 
 
-def test_a_last_instance_that_was_killed_keeps_its_data_too(cluster: SmallCluster) -> None:
+def test_a_last_instance_that_was_killed_keeps_its_data_too(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    cluster.ask(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 50) AS i")
+    cluster.query(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 50) AS i")
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.remove(cluster.one.resource_id, keep_volume=True)
     cluster.plane.start_writer(cluster.one)
-    assert cluster.value(cluster.one, "SELECT count(*) FROM kept") == 50
+    assert cluster.query_value(cluster.one, "SELECT count(*) FROM kept") == 50
 
 
-def test_the_seed_of_the_writer_is_not_replaced_by_a_readers_data(cluster: SmallCluster) -> None:
+def test_the_seed_of_the_writer_is_not_replaced_by_a_readers_data(cluster: DataPlaneCluster) -> None:
     # The region may remove the writer first and the readers, which were going anyway, after it.
     cluster.start(readers=1)
     cluster.plane.stop(cluster.two.resource_id)
-    cluster.ask(cluster.one, "CREATE TABLE late AS SELECT 1 AS i")
+    cluster.query(cluster.one, "CREATE TABLE late AS SELECT 1 AS i")
     cluster.plane.remove(cluster.one.resource_id, keep_volume=True)
     cluster.plane.remove(cluster.two.resource_id, keep_volume=True)
     cluster.plane.start_writer(cluster.three)
-    assert cluster.value(cluster.three, "SELECT count(*) FROM late") == 1
+    assert cluster.query_value(cluster.three, "SELECT count(*) FROM late") == 1
 
 
-def test_a_removed_reader_leaves_nothing(cluster: SmallCluster) -> None:
+def test_a_removed_reader_leaves_nothing(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.remove(cluster.two.resource_id, keep_volume=False)
     assert cluster.plane.layout.instance_names() == [cluster.one.name]
@@ -88,7 +88,7 @@ def test_a_removed_reader_leaves_nothing(cluster: SmallCluster) -> None:
 
 
 @on_each_runtime
-def test_delete_ends_and_removes_everything(cluster: SmallCluster) -> None:
+def test_delete_ends_and_removes_everything(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     servers = [cluster.plane.find_server(each.resource_id) for each in (cluster.one, cluster.two)]
     cluster.plane.delete()

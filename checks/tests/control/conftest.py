@@ -1,4 +1,4 @@
-"""Regions whose servers are on paper: one to call, one behind an HTTP port, and one in which much is read back."""
+"""Fixtures for regions with a real control plane and fake servers."""
 
 from __future__ import annotations
 
@@ -7,25 +7,27 @@ from pathlib import Path
 
 import pytest
 
-from support.paper import PaperRegion, paper_region
-from support.paper_databases import paper_databases
-from support.read_back import Shop
-from support.served import Served, served_region
+from support.fakes.rds_instances import start_fake_rds_region
+from support.fakes.read_back import ReadBackRegion
+from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.served_region import ServedRegion, start_served_region
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[PaperRegion]:
-    with paper_region(tmp_path) as found:
-        yield found
+def fake_region(tmp_path: Path) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path) as region:
+        yield region
 
 
 @pytest.fixture
-def served(tmp_path: Path) -> Iterator[Served]:
-    with served_region(tmp_path) as found:
-        yield found
+def served_region(tmp_path: Path) -> Iterator[ServedRegion]:
+    """A fake region behind a real HTTP port."""
+    with start_served_region(tmp_path) as region:
+        yield region
 
 
 @pytest.fixture
-def shop(tmp_path: Path) -> Iterator[Shop]:
-    with paper_databases(tmp_path) as found:
-        yield Shop(found)
+def read_back_region(tmp_path: Path) -> Iterator[ReadBackRegion]:
+    """A fake region with parameter groups, a cluster and a proxy, for comparing responses with requests."""
+    with start_fake_rds_region(tmp_path) as region:
+        yield ReadBackRegion(region)

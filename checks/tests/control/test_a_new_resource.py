@@ -12,8 +12,8 @@ from typing import Any
 from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider, build_rds_provider
 from aurora_lab.emulator.controlplane.state.component import Actions, Component
-from support.operations import Operations
-from support.paper import paper_region
+from support.api.operations import ValidatingClient
+from support.fakes.region import start_fake_region
 
 
 class IntegrationActions(Actions):
@@ -34,8 +34,8 @@ class Integrations(Component):
 
 def test_a_part_brings_its_operations(tmp_path: Path) -> None:
     assert not hasattr(RdsProvider, "create_integration")
-    with paper_region(tmp_path) as region:
-        rds = Operations(build_rds_provider((*COMPONENTS, Integrations))(region))
+    with start_fake_region(tmp_path) as region:
+        rds = ValidatingClient(build_rds_provider((*COMPONENTS, Integrations))(region))
         arns = {"SourceArn": "arn:aws:rds:x:1:cluster:shop", "TargetArn": "arn:aws:redshift:x:1:namespace:n"}
         assert rds("CreateIntegration", IntegrationName="next", **arns)["Description"] == region.name
         assert rds("DescribeDBClusters")["DBClusters"] == []

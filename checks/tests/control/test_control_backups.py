@@ -12,17 +12,17 @@ from aurora_lab.emulator.controlplane.clusters.backups import build_retained_bac
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.runtime.ports import find_free_port
-from support.paper import PaperRegion, paper_region
-from support.paper_regions import AWAY, open_away, paper_lab
+from support.fakes.multi_region import OTHER_REGION, open_other_region, start_two_fake_regions
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 
-def snapshots(region: PaperRegion, **asked: Any) -> list[dict[str, Any]]:
+def snapshots(region: FakeRegion, **asked: Any) -> list[dict[str, Any]]:
     found: list[dict[str, Any]] = region.rds("DescribeDBClusterSnapshots", **asked)["DBClusterSnapshots"]
     return found
 
 
-def snapshot(region: PaperRegion, cluster: str = "shop", name: str = "monday") -> dict[str, Any]:
+def snapshot(region: FakeRegion, cluster: str = "shop", name: str = "monday") -> dict[str, Any]:
     """A manual snapshot that is available, and whose image has a file."""
     region.rds("CreateDBClusterSnapshot", DBClusterIdentifier=cluster, DBClusterSnapshotIdentifier=name)
     eventually(lambda: snapshots(region, DBClusterSnapshotIdentifier=name)[0]["Status"] == "available", name)
@@ -31,45 +31,48 @@ def snapshot(region: PaperRegion, cluster: str = "shop", name: str = "monday") -
     return snapshots(region, DBClusterSnapshotIdentifier=name)[0]
 
 
-def image(region: PaperRegion, name: str) -> Path:
+def image(region: FakeRegion, name: str) -> Path:
     document = region.store.get("DBClusterSnapshot", name)
     assert document is not None
     return region.component(ClusterSnapshotController).image_folder(document)
 
 
-def test_an_automated_snapshot_is_found_by_its_name_and_type(region: PaperRegion) -> None:
-    region.cluster("shop")
-    (found,) = eventually(lambda: snapshots(region, SnapshotType="automated"), "the first is begun")
+def test_an_automated_snapshot_is_found_by_its_name_and_type(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
+    (found,) = eventually(lambda: snapshots(fake_region, SnapshotType="automated"), "the first is begun")
     name = {"DBClusterSnapshotIdentifier": found["DBClusterSnapshotIdentifier"]}
-    assert region.rds.refused("DescribeDBClusterSnapshots", **name)[0] == "DBClusterSnapshotNotFoundFault"
-    (same,) = snapshots(region, **name, SnapshotType="automated")
+    assert (
+        fake_region.rds.expect_error("DescribeDBClusterSnapshots", **name)[0]
+        == "DBClusterSnapshotNotFoundFault"
+    )
+    (same,) = snapshots(fake_region, **name, SnapshotType="automated")
     assert same["DBClusterSnapshotArn"] == found["DBClusterSnapshotArn"]
 
 
-def test_a_public_snapshot_is_listed_as_one(region: PaperRegion) -> None:
-    region.cluster("shop")
-    snapshot(region)
-    assert snapshots(region, SnapshotType="public") == []
-    region.rds(
+def test_a_public_snapshot_is_listed_as_one(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
+    snapshot(fake_region)
+    assert snapshots(fake_region, SnapshotType="public") == []
+    fake_region.rds(
         "ModifyDBClusterSnapshotAttribute",
         DBClusterSnapshotIdentifier="monday",
         AttributeName="restore",
         ValuesToAdd=["all"],
     )
-    (found,) = snapshots(region, SnapshotType="public")
+    (found,) = snapshots(fake_region, SnapshotType="public")
     assert (found["DBClusterSnapshotIdentifier"], found["SnapshotType"]) == ("monday", "manual")
     shared = {"DBClusterSnapshotIdentifier": "monday", "AttributeName": "restore"}
-    region.rds(
+    fake_region.rds(
         "ModifyDBClusterSnapshotAttribute", **shared, ValuesToAdd=["111122223333"], ValuesToRemove=["all"]
     )
-    found = region.rds("DescribeDBClusterSnapshotAttributes", DBClusterSnapshotIdentifier="monday")
+    found = fake_region.rds("DescribeDBClusterSnapshotAttributes", DBClusterSnapshotIdentifier="monday")
     (attribute,) = found["DBClusterSnapshotAttributesResult"]["DBClusterSnapshotAttributes"]
     assert attribute == {"AttributeName": "restore", "AttributeValues": ["111122223333"]}
 
 
-def test_a_copy_that_is_deleted_is_given_up(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> None:
-    region.cluster("shop")
-    snapshot(region)
+def test_a_copy_that_is_deleted_is_given_up(fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_region.create_cluster("shop")
+    snapshot(fake_region)
     begun, go_on = threading.Event(), threading.Event()
 
     def slowly(_runtime: object, _source: Path, target: Path) -> None:
@@ -79,29 +82,29 @@ def test_a_copy_that_is_deleted_is_given_up(region: PaperRegion, monkeypatch: py
 
     monkeypatch.setattr("aurora_lab.emulator.controlplane.clusters.snapshots.copy_image", slowly)
     asked = {"SourceDBClusterSnapshotIdentifier": "monday", "TargetDBClusterSnapshotIdentifier": "copy"}
-    region.rds("CopyDBClusterSnapshot", **asked)
+    fake_region.rds("CopyDBClusterSnapshot", **asked)
     assert begun.wait(10)
-    first = image(region, "copy")
-    source = region.rds.refused("DeleteDBClusterSnapshot", DBClusterSnapshotIdentifier="monday")
+    first = image(fake_region, "copy")
+    source = fake_region.rds.expect_error("DeleteDBClusterSnapshot", DBClusterSnapshotIdentifier="monday")
     assert source[0] == "InvalidDBClusterSnapshotStateFault"
-    region.rds("DeleteDBClusterSnapshot", DBClusterSnapshotIdentifier="copy")
-    assert [item["DBClusterSnapshotIdentifier"] for item in snapshots(region, SnapshotType="manual")] == [
-        "monday"
-    ]
+    fake_region.rds("DeleteDBClusterSnapshot", DBClusterSnapshotIdentifier="copy")
+    assert [
+        item["DBClusterSnapshotIdentifier"] for item in snapshots(fake_region, SnapshotType="manual")
+    ] == ["monday"]
     # The next one has its name, and not its image.
-    region.rds("CopyDBClusterSnapshot", **asked)
+    fake_region.rds("CopyDBClusterSnapshot", **asked)
     go_on.set()
     eventually(
-        lambda: snapshots(region, DBClusterSnapshotIdentifier="copy")[0]["Status"] == "available",
+        lambda: snapshots(fake_region, DBClusterSnapshotIdentifier="copy")[0]["Status"] == "available",
         "it is made",
     )
-    assert image(region, "copy").exists()
+    assert image(fake_region, "copy").exists()
     assert not first.exists()
 
 
 def test_a_snapshot_is_copied_from_another_region(tmp_path: Path) -> None:
-    with paper_lab(tmp_path) as (home, away):
-        home.cluster("shop")
+    with start_two_fake_regions(tmp_path) as (home, away):
+        home.create_cluster("shop")
         source = snapshot(home)["DBClusterSnapshotArn"]
         home.rds("AddTagsToResource", ResourceName=source, Tags=[{"Key": "for", "Value": "Ireland"}])
         asked = {"SourceDBClusterSnapshotIdentifier": source, "TargetDBClusterSnapshotIdentifier": "moved"}
@@ -111,7 +114,7 @@ def test_a_snapshot_is_copied_from_another_region(tmp_path: Path) -> None:
         (found,) = snapshots(away, DBClusterSnapshotIdentifier="moved")
         assert found["SourceDBClusterSnapshotArn"] == source
         assert found["DBClusterSnapshotArn"] == away.arn("cluster-snapshot", "moved")
-        assert found["AvailabilityZones"] == [f"{AWAY}{letter}" for letter in "abc"]
+        assert found["AvailabilityZones"] == [f"{OTHER_REGION}{letter}" for letter in "abc"]
         assert found["TagList"] == [{"Key": "for", "Value": "Ireland"}]
         assert (image(away, "moved") / "image.json").exists()
         home.rds("DeleteDBClusterSnapshot", DBClusterSnapshotIdentifier="monday")
@@ -121,7 +124,7 @@ def test_a_snapshot_is_copied_from_another_region(tmp_path: Path) -> None:
             SnapshotIdentifier="moved",
             Engine="aurora-postgresql",
         )
-        away.settled("shop")
+        away.wait_for_status("shop")
 
 
 def test_a_copy_waits_for_the_region_that_it_comes_from(
@@ -130,8 +133,8 @@ def test_a_copy_waits_for_the_region_that_it_comes_from(
     def interrupted(*_: object) -> None:
         raise OSError("the region is killed")
 
-    with paper_lab(tmp_path) as (home, away):
-        home.cluster("shop")
+    with start_two_fake_regions(tmp_path) as (home, away):
+        home.create_cluster("shop")
         snapshot(home)
         arn = away.arn("cluster-snapshot", "monday")
         away.store.put(
@@ -141,76 +144,79 @@ def test_a_copy_waits_for_the_region_that_it_comes_from(
         )
         image(away, "monday").mkdir(parents=True)
         asked = {"SourceDBClusterSnapshotIdentifier": arn, "TargetDBClusterSnapshotIdentifier": "back"}
-        home.store.put("Region", "down", {"regions": [AWAY]})
-        assert home.rds.refused("CopyDBClusterSnapshot", **asked)[0] == "ServiceUnavailable"
+        home.store.put("Region", "down", {"regions": [OTHER_REGION]})
+        assert home.rds.expect_error("CopyDBClusterSnapshot", **asked)[0] == "ServiceUnavailable"
         home.store.delete("Region", "down")
         with monkeypatch.context() as patch:
             patch.setattr("aurora_lab.emulator.controlplane.clusters.snapshots.copy_image", interrupted)
             home.rds("CopyDBClusterSnapshot", **asked)
             home.component(ClusterSnapshotController).shut_down()
-    with paper_region(tmp_path, home.planes) as again:
+    with start_fake_region(tmp_path, home.planes) as again:
 
         def status() -> str:
             return str(snapshots(again, DBClusterSnapshotIdentifier="back")[0]["Status"])
 
         again.component(ClusterSnapshotController).reconcile()
         assert status() == "copying"
-        open_away(again)
+        open_other_region(again)
         eventually(lambda: status() == "available", "it goes on")
         again.regions.close()
 
 
 def test_an_encrypted_snapshot_needs_a_key_of_the_region_that_it_is_copied_to(tmp_path: Path) -> None:
-    with paper_lab(tmp_path) as (home, away):
-        home.cluster("shop", StorageEncrypted=True)
+    with start_two_fake_regions(tmp_path) as (home, away):
+        home.create_cluster("shop", StorageEncrypted=True)
         source = snapshot(home)["DBClusterSnapshotArn"]
         asked = {"SourceDBClusterSnapshotIdentifier": source, "TargetDBClusterSnapshotIdentifier": "moved"}
-        assert away.rds.refused("CopyDBClusterSnapshot", **asked) == (
+        assert away.rds.expect_error("CopyDBClusterSnapshot", **asked) == (
             "InvalidParameterValue",
             "Must specify new KMS key for cross region encrypted snapshot copy.",
         )
         made = away.rds("CopyDBClusterSnapshot", **asked, KmsKeyId="alias/aws/rds")["DBClusterSnapshot"]
-        assert made["KmsKeyId"] == f"arn:aws:kms:{AWAY}:{away.account}:alias/aws/rds"
+        assert made["KmsKeyId"] == f"arn:aws:kms:{OTHER_REGION}:{away.account}:alias/aws/rds"
 
 
-def test_a_restored_cluster_has_the_port_that_aws_gives_it(region: PaperRegion) -> None:
+def test_a_restored_cluster_has_the_port_that_aws_gives_it(fake_region: FakeRegion) -> None:
     port = find_free_port()
-    region.cluster("shop", Port=port)
-    snapshot(region)
+    fake_region.create_cluster("shop", Port=port)
+    snapshot(fake_region)
     asked = {"SourceDBClusterIdentifier": "shop", "UseLatestRestorableTime": True}
-    made = region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="then", **asked)["DBCluster"]
-    assert made["Port"] == region.default_port != port
-    made = region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="same", **asked, Port=port)[
+    made = fake_region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="then", **asked)["DBCluster"]
+    assert made["Port"] == fake_region.default_port != port
+    made = fake_region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="same", **asked, Port=port)[
         "DBCluster"
     ]
     assert made["Port"] == port
     of_snapshot = {"SnapshotIdentifier": "monday", "Engine": "aurora-postgresql"}
-    made = region.rds("RestoreDBClusterFromSnapshot", DBClusterIdentifier="monday", **of_snapshot)[
+    made = fake_region.rds("RestoreDBClusterFromSnapshot", DBClusterIdentifier="monday", **of_snapshot)[
         "DBCluster"
     ]
     assert made["Port"] == port
 
 
-def test_a_key_needs_an_encrypted_source_where_a_moment_is_restored(region: PaperRegion) -> None:
-    region.cluster("shop")
-    region.cluster("safe", StorageEncrypted=True)
+def test_a_key_needs_an_encrypted_source_where_a_moment_is_restored(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
+    fake_region.create_cluster("safe", StorageEncrypted=True)
     asked = {"UseLatestRestorableTime": True, "KmsKeyId": "alias/aws/rds"}
     plain = {**asked, "DBClusterIdentifier": "a", "SourceDBClusterIdentifier": "shop"}
-    assert region.rds.refused("RestoreDBClusterToPointInTime", **plain)[0] == "InvalidParameterCombination"
+    assert (
+        fake_region.rds.expect_error("RestoreDBClusterToPointInTime", **plain)[0]
+        == "InvalidParameterCombination"
+    )
     safe = {**asked, "DBClusterIdentifier": "b", "SourceDBClusterIdentifier": "safe"}
-    assert region.rds("RestoreDBClusterToPointInTime", **safe)["DBCluster"]["StorageEncrypted"]
+    assert fake_region.rds("RestoreDBClusterToPointInTime", **safe)["DBCluster"]["StorageEncrypted"]
     # A snapshot of the same cluster may get one (FACTS 11.13).
-    snapshot(region)
+    snapshot(fake_region)
     restore = {"SnapshotIdentifier": "monday", "Engine": "aurora-postgresql", "KmsKeyId": "alias/aws/rds"}
-    made = region.rds("RestoreDBClusterFromSnapshot", DBClusterIdentifier="c", **restore)["DBCluster"]
+    made = fake_region.rds("RestoreDBClusterFromSnapshot", DBClusterIdentifier="c", **restore)["DBCluster"]
     assert made["StorageEncrypted"]
 
 
-def test_a_restored_cluster_shows_what_it_was_given(region: PaperRegion) -> None:
-    region.cluster("shop")
-    snapshot(region)
+def test_a_restored_cluster_shows_what_it_was_given(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
+    snapshot(fake_region)
     role = "arn:aws:iam::123456789012:role/backup"
-    made = region.rds(
+    made = fake_region.rds(
         "RestoreDBClusterFromSnapshot",
         DBClusterIdentifier="again",
         SnapshotIdentifier="monday",
@@ -226,16 +232,16 @@ def test_a_restored_cluster_shows_what_it_was_given(region: PaperRegion) -> None
     assert made["AssociatedRoles"] == [{"RoleArn": role, "FeatureName": "s3Import", "Status": "ACTIVE"}]
 
 
-def backups(region: PaperRegion, **asked: Any) -> list[str]:
+def backups(region: FakeRegion, **asked: Any) -> list[str]:
     found = region.rds("DescribeDBClusterAutomatedBackups", **asked)["DBClusterAutomatedBackups"]
     return [item["DBClusterIdentifier"] for item in found]
 
 
-def test_automated_backups_are_found_by_each_of_their_names(region: PaperRegion) -> None:
-    region.cluster("shop")
-    region.cluster("other")
-    shop = region.described("shop")
-    (backup,) = region.rds("DescribeDBClusterAutomatedBackups", DBClusterIdentifier="shop")[
+def test_automated_backups_are_found_by_each_of_their_names(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
+    fake_region.create_cluster("other")
+    shop = fake_region.describe_cluster("shop")
+    (backup,) = fake_region.rds("DescribeDBClusterAutomatedBackups", DBClusterIdentifier="shop")[
         "DBClusterAutomatedBackups"
     ]
     for name, values in (
@@ -246,47 +252,57 @@ def test_automated_backups_are_found_by_each_of_their_names(region: PaperRegion)
         ),
     ):
         for value in values:
-            assert backups(region, Filters=[{"Name": name, "Values": [value]}]) == ["shop"], (name, value)
-    assert sorted(backups(region)) == ["other", "shop"]
+            assert backups(fake_region, Filters=[{"Name": name, "Values": [value]}]) == ["shop"], (
+                name,
+                value,
+            )
+    assert sorted(backups(fake_region)) == ["other", "shop"]
     for asked in ({"DBClusterIdentifier": "none"}, {"DbClusterResourceId": "cluster-NONE"}):
-        code, _ = region.rds.refused("DescribeDBClusterAutomatedBackups", **asked)
+        code, _ = fake_region.rds.expect_error("DescribeDBClusterAutomatedBackups", **asked)
         assert code == "DBClusterAutomatedBackupNotFoundFault"
 
 
 @pytest.mark.parametrize("name", ["DbClusterResourceId", "DBClusterAutomatedBackupsArn"])
-def test_the_backup_of_a_deleted_cluster_is_deleted(region: PaperRegion, name: str) -> None:
-    region.cluster("shop")
-    cluster = region.store.get("DBCluster", "shop")
+def test_the_backup_of_a_deleted_cluster_is_deleted(fake_region: FakeRegion, name: str) -> None:
+    fake_region.create_cluster("shop")
+    cluster = fake_region.store.get("DBCluster", "shop")
     assert cluster is not None
     gone = {**cluster, "DBClusterIdentifier": "gone", "DbClusterResourceId": "cluster-GONE"}
-    retained = build_retained_backup(region, gone)
+    retained = build_retained_backup(fake_region, gone)
     # Else it is so old that the region removes it by itself.
     retained["RestoreWindow"]["LatestTime"] = iso_timestamp()
-    region.store.put("DBClusterAutomatedBackup", "cluster-GONE", retained)
-    found = region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
+    fake_region.store.put("DBClusterAutomatedBackup", "cluster-GONE", retained)
+    found = fake_region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
     named = {item["DBClusterIdentifier"]: item[name] for item in found}
-    code, _ = region.rds.refused("DeleteDBClusterAutomatedBackup", DbClusterResourceId=named["shop"])
+    code, _ = fake_region.rds.expect_error(
+        "DeleteDBClusterAutomatedBackup", DbClusterResourceId=named["shop"]
+    )
     assert code == "InvalidDBClusterAutomatedBackupStateFault"
-    deleted = region.rds("DeleteDBClusterAutomatedBackup", DbClusterResourceId=named["gone"])
+    deleted = fake_region.rds("DeleteDBClusterAutomatedBackup", DbClusterResourceId=named["gone"])
     assert deleted["DBClusterAutomatedBackup"]["DBClusterIdentifier"] == "gone"
-    assert backups(region) == ["shop"]
-    code, _ = region.rds.refused("DeleteDBClusterAutomatedBackup", DbClusterResourceId=named["gone"])
+    assert backups(fake_region) == ["shop"]
+    code, _ = fake_region.rds.expect_error(
+        "DeleteDBClusterAutomatedBackup", DbClusterResourceId=named["gone"]
+    )
     assert code == "DBClusterAutomatedBackupNotFoundFault"
 
 
-def test_an_automated_backup_has_tags_of_its_own(region: PaperRegion) -> None:
-    region.cluster("shop", Tags=[{"Key": "of", "Value": "the cluster"}])
+def test_an_automated_backup_has_tags_of_its_own(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop", Tags=[{"Key": "of", "Value": "the cluster"}])
     tags = [{"Key": "of", "Value": "the backup"}]
-    region.rds(
+    fake_region.rds(
         "RestoreDBClusterToPointInTime",
         DBClusterIdentifier="again",
         SourceDBClusterIdentifier="shop",
         UseLatestRestorableTime=True,
         TagSpecifications=[{"ResourceType": "cluster-auto-backup", "Tags": tags}],
     )
-    found = region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
+    found = fake_region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
     assert {item["DBClusterIdentifier"]: item["TagList"] for item in found} == {"again": tags, "shop": []}
     arn = found[0]["DBClusterAutomatedBackupsArn"]
-    assert region.rds("ListTagsForResource", ResourceName=arn)["TagList"] == tags
-    gone = {"ResourceName": region.arn("cluster-auto-backup", "ab-none")}
-    assert region.rds.refused("ListTagsForResource", **gone)[0] == "DBClusterAutomatedBackupNotFoundFault"
+    assert fake_region.rds("ListTagsForResource", ResourceName=arn)["TagList"] == tags
+    gone = {"ResourceName": fake_region.arn("cluster-auto-backup", "ab-none")}
+    assert (
+        fake_region.rds.expect_error("ListTagsForResource", **gone)[0]
+        == "DBClusterAutomatedBackupNotFoundFault"
+    )

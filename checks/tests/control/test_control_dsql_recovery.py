@@ -10,14 +10,14 @@ import pytest
 from aurora_lab.emulator.controlplane.dsql.documents import DELETED_DSQL_CLUSTER, DsqlCluster
 from aurora_lab.emulator.controlplane.dsql.recovery import DAY_SECONDS, DsqlBackups
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from support.served import Served
+from support.fakes.served_region import ServedRegion
 
 
 @pytest.mark.parametrize(("days_ago", "stays"), [(1.9, True), (2.1, False)])
 def test_a_deleted_cluster_stays_for_its_recovery_period(
-    served: Served, days_ago: float, stays: bool
+    served_region: ServedRegion, days_ago: float, stays: bool
 ) -> None:
-    region = served.region
+    region = served_region.region
     ago = timedelta(seconds=region.clock.to_real_seconds(days_ago * DAY_SECONDS))
     deleted: DsqlCluster = {
         "identifier": "tickets",
@@ -31,5 +31,5 @@ def test_a_deleted_cluster_stays_for_its_recovery_period(
     backup = region.home.bucket / "dsql-backups" / "dsql-tickets"
     backup.mkdir(parents=True)
     DsqlBackups(region, Mock()).delete_expired()
-    listed = served.boto("dsql").list_clusters(includeDeleted=True)["clusters"]
+    listed = served_region.boto_client("dsql").list_clusters(includeDeleted=True)["clusters"]
     assert (bool(listed), backup.exists()) == (stays, stays)

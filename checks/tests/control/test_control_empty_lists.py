@@ -9,12 +9,12 @@ import pytest
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api_coverage import action_support
-from support.paper import PaperRegion, paper_region
+from support.fakes.region import FakeRegion, start_fake_region
 
 
 @pytest.fixture(scope="module")
-def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PaperRegion]:
-    with paper_region(tmp_path_factory.mktemp("region")) as found:
+def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path_factory.mktemp("region")) as found:
         yield found
 
 
@@ -49,7 +49,7 @@ def test_rds_answers_each_list() -> None:
     ],
 )
 def test_it_is_empty_and_what_is_named_is_not_there(
-    region: PaperRegion, operation: str, asked: str | None, fault: str
+    region: FakeRegion, operation: str, asked: str | None, fault: str
 ) -> None:
     shape = service_model("rds").operation_model(operation).output_shape
     assert shape is not None
@@ -61,8 +61,8 @@ def test_it_is_empty_and_what_is_named_is_not_there(
         assert caught.value.code.startswith(fault)
 
 
-def test_what_is_asked_of_something_wants_it_to_be_there(region: PaperRegion) -> None:
-    region.cluster("shop", instances=0)
+def test_what_is_asked_of_something_wants_it_to_be_there(region: FakeRegion) -> None:
+    region.create_cluster("shop", instances=0)
     assert region.rds("DescribeDBClusterBacktracks", DBClusterIdentifier="shop") == {
         "DBClusterBacktracks": []
     }

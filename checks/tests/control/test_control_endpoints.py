@@ -4,28 +4,28 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from support.paper import PaperRegion
-from support.paper_regions import paper_lab
+from support.fakes.multi_region import start_two_fake_regions
+from support.fakes.region import FakeRegion
 
 
-def statuses(region: PaperRegion, cluster: str) -> dict[str, str]:
+def statuses(region: FakeRegion, cluster: str) -> dict[str, str]:
     endpoints = region.rds("DescribeDBClusterEndpoints", DBClusterIdentifier=cluster)["DBClusterEndpoints"]
     return {endpoint["EndpointType"]: endpoint["Status"] for endpoint in endpoints}
 
 
-def test_endpoints_are_creating_until_the_first_instance_is_available(region: PaperRegion) -> None:
-    region.cluster("shop", instances=0)
-    assert statuses(region, "shop") == {"WRITER": "creating", "READER": "creating"}
-    region.instance("shop", "shop-1")
-    region.settled("shop")
-    region.stand_still()
-    region.instance("shop", "shop-2")
-    assert statuses(region, "shop") == {"WRITER": "available", "READER": "available"}
+def test_endpoints_are_creating_until_the_first_instance_is_available(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop", instances=0)
+    assert statuses(fake_region, "shop") == {"WRITER": "creating", "READER": "creating"}
+    fake_region.add_instance("shop", "shop-1")
+    fake_region.wait_for_status("shop")
+    fake_region.stop_controllers()
+    fake_region.add_instance("shop", "shop-2")
+    assert statuses(fake_region, "shop") == {"WRITER": "available", "READER": "available"}
 
 
 def test_writer_endpoint_of_a_secondary_cluster_is_inactive(tmp_path: Path) -> None:
-    with paper_lab(tmp_path) as (home, away):
-        source = home.described(home.cluster("shop"))["DBClusterArn"]
+    with start_two_fake_regions(tmp_path) as (home, away):
+        source = home.describe_cluster(home.create_cluster("shop"))["DBClusterArn"]
         home.rds("CreateGlobalCluster", GlobalClusterIdentifier="world", SourceDBClusterIdentifier=source)
         away.rds(
             "CreateDBCluster",

@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api_coverage import action_support
 from aurora_lab.emulator.controlplane.rds import provider
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
-from support.paper import PaperRegion, paper_region
+from support.fakes.region import FakeRegion, start_fake_region
 
 NEEDED: dict[str, dict[str, str]] = {
     "DescribeDBClusterBacktracks": {"DBClusterIdentifier": "shop"},
@@ -50,14 +50,14 @@ def documented() -> dict[str, list[str]]:
 
 
 @pytest.fixture(scope="module")
-def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PaperRegion]:
-    with paper_region(tmp_path_factory.mktemp("region")) as found:
-        found.cluster("shop")
+def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path_factory.mktemp("region")) as found:
+        found.create_cluster("shop")
         yield found
 
 
 @pytest.mark.parametrize("operation", documented())
-def test_filters_are_those_that_aws_documents(region: PaperRegion, operation: str) -> None:
+def test_filters_are_those_that_aws_documents(region: FakeRegion, operation: str) -> None:
     asked = NEEDED.get(operation, {})
     for name in documented()[operation]:
         region.rds(operation, **asked, Filters=[{"Name": name, "Values": ["nothing"]}])
@@ -66,10 +66,10 @@ def test_filters_are_those_that_aws_documents(region: PaperRegion, operation: st
 
 
 @pytest.mark.parametrize("operation", [name for name, filters in documented().items() if filters])
-def test_filter_without_values_is_refused(region: PaperRegion, operation: str) -> None:
+def test_filter_without_values_is_refused(region: FakeRegion, operation: str) -> None:
     for name in documented()[operation]:
         filters = [{"Name": name, "Values": []}]
-        code, message = region.rds.refused(operation, **NEEDED.get(operation, {}), Filters=filters)
+        code, message = region.rds.expect_error(operation, **NEEDED.get(operation, {}), Filters=filters)
         assert (code, message.endswith("must not be empty.")) == ("InvalidParameterCombination", True)
 
 
@@ -84,20 +84,22 @@ def test_filter_without_values_is_refused(region: PaperRegion, operation: str) -
     ],
 )
 def test_identifier_filter_refuses_other_arns(
-    region: PaperRegion, operation: str, name: str, resource: str
+    region: FakeRegion, operation: str, name: str, resource: str
 ) -> None:
     for value in (f"arn:aws:rds:{region.name}:{region.account}:{resource}", "shop*"):
-        code, message = region.rds.refused(operation, Filters=[{"Name": name, "Values": [value]}])
+        code, message = region.rds.expect_error(operation, Filters=[{"Name": name, "Values": [value]}])
         assert code == "InvalidParameterValue"
         assert message.startswith(f"The parameter Filter: {name} is not a valid identifier.")
 
 
 @pytest.mark.parametrize(("kind", "name"), [("DBInstance", "shop-1"), ("DBCluster", "shop")])
-def test_filters_apply_beside_an_identifier(region: PaperRegion, kind: str, name: str) -> None:
+def test_filters_apply_beside_an_identifier(region: FakeRegion, kind: str, name: str) -> None:
     def request(filter_name: str, value: str) -> dict[str, Any]:
         return {f"{kind}Identifier": name, "Filters": [{"Name": filter_name, "Values": [value]}]}
 
     operation = f"Describe{kind}s"
     assert len(region.rds(operation, **request("engine", "aurora-postgresql"))[f"{kind}s"]) == 1
-    assert region.rds.refused(operation, **request("engine", "aurora-mysql"))[0].startswith(f"{kind}NotFound")
-    assert region.rds.refused(operation, **request("colour", "red"))[0] == "InvalidParameterValue"
+    assert region.rds.expect_error(operation, **request("engine", "aurora-mysql"))[0].startswith(
+        f"{kind}NotFound"
+    )
+    assert region.rds.expect_error(operation, **request("colour", "red"))[0] == "InvalidParameterValue"

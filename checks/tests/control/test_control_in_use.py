@@ -9,23 +9,23 @@ import pytest
 from moto.ec2.models import ec2_backends
 
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
-from support.served import Served, served_region
-from support.stub_region import client_error
+from support.api.stub_server import expect_client_error
+from support.fakes.served_region import ServedRegion, start_served_region
 from support.waiting import eventually
 
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 
 
 @pytest.fixture
-def served(tmp_path: Path) -> Iterator[Served]:
-    with served_region(tmp_path) as found:
+def served(tmp_path: Path) -> Iterator[ServedRegion]:
+    with start_served_region(tmp_path) as found:
         with patch_default_vpc_ids():
-            ec2_backends[found.region.account][found.region.name].reset()
+            ec2_backends[found.region.account][found.region.name].reset_lesson()
         yield found
 
 
-def test_a_security_group_stays_as_long_as_something_is_in_it(served: Served) -> None:
-    ec2, rds = served.boto("ec2"), served.rds
+def test_a_security_group_stays_as_long_as_something_is_in_it(served: ServedRegion) -> None:
+    ec2, rds = served.boto_client("ec2"), served.rds
     group, other = (
         ec2.create_security_group(GroupName=name, Description="of a test")["GroupId"]
         for name in ("db", "web")
@@ -34,10 +34,10 @@ def test_a_security_group_stays_as_long_as_something_is_in_it(served: Served) ->
     rds.create_db_cluster(
         DBClusterIdentifier="shop", Engine="aurora-postgresql", VpcSecurityGroupIds=[group], **LOGIN
     )
-    assert client_error(ec2.delete_security_group, GroupId=group) == violation
-    assert client_error(ec2.delete_security_group, GroupName="db") == violation
+    assert expect_client_error(ec2.delete_security_group, GroupId=group) == violation
+    assert expect_client_error(ec2.delete_security_group, GroupName="db") == violation
     rds.modify_db_cluster(DBClusterIdentifier="shop", VpcSecurityGroupIds=[other])
-    secret = served.boto("secretsmanager").create_secret(Name="px", SecretString="{}")["ARN"]
+    secret = served.boto_client("secretsmanager").create_secret(Name="px", SecretString="{}")["ARN"]
     rds.create_db_proxy(
         DBProxyName="px",
         EngineFamily="POSTGRESQL",
@@ -46,32 +46,34 @@ def test_a_security_group_stays_as_long_as_something_is_in_it(served: Served) ->
         VpcSubnetIds=["subnet-0a0000000000000a0", "subnet-0b0000000000000b0"],
         VpcSecurityGroupIds=[group],
     )
-    assert client_error(ec2.delete_security_group, GroupId=group) == violation
+    assert expect_client_error(ec2.delete_security_group, GroupId=group) == violation
     eventually(lambda: rds.describe_db_proxies()["DBProxies"][0]["Status"] == "available", "it is made")
     rds.modify_db_proxy(DBProxyName="px", SecurityGroups=[other])
     # A rule of another group names it.
     rule = {"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "UserIdGroupPairs": [{"GroupId": group}]}
     ec2.authorize_security_group_ingress(GroupId=other, IpPermissions=[rule])
-    assert client_error(ec2.delete_security_group, GroupId=group) == violation
+    assert expect_client_error(ec2.delete_security_group, GroupId=group) == violation
     ec2.revoke_security_group_ingress(GroupId=other, IpPermissions=[rule])
     ec2.delete_security_group(GroupId=group)
-    assert client_error(ec2.delete_security_group, GroupId=group)[0] == "InvalidGroup.NotFound"
+    assert expect_client_error(ec2.delete_security_group, GroupId=group)[0] == "InvalidGroup.NotFound"
 
 
-def test_only_a_key_that_can_be_used_is_taken(served: Served) -> None:
-    kms, rds = served.boto("kms"), served.rds
+def test_only_a_key_that_can_be_used_is_taken(served: ServedRegion) -> None:
+    kms, rds = served.boto_client("kms"), served.rds
     asked = {"Engine": "aurora-postgresql", **LOGIN}
     key, off = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
     kms.disable_key(KeyId=off)
     made = rds.create_db_cluster(DBClusterIdentifier="shop", KmsKeyId=key.partition("/")[2], **asked)
     assert made["DBCluster"]["KmsKeyId"] == key
     for wrong in (off, "alias/none"):
-        code, message = client_error(rds.create_db_cluster, DBClusterIdentifier="b", KmsKeyId=wrong, **asked)
+        code, message = expect_client_error(
+            rds.create_db_cluster, DBClusterIdentifier="b", KmsKeyId=wrong, **asked
+        )
         assert code == "KMSKeyNotAccessibleFault"
         assert f"[{wrong}] does not exist, is not enabled or you do not have permissions" in message
 
 
-def test_waiters_return_at_once(served: Served) -> None:
+def test_waiters_return_at_once(served: ServedRegion) -> None:
     """With its own delay of 30 s: the region holds the first call until there is an answer."""
     once = {"WaiterConfig": {"MaxAttempts": 1}}
     asked = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql"}
@@ -81,23 +83,23 @@ def test_waiters_return_at_once(served: Served) -> None:
     served.rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="one", **once)
 
 
-def test_nobody_deletes_a_default_group(served: Served) -> None:
-    ec2 = served.boto("ec2")
+def test_nobody_deletes_a_default_group(served: ServedRegion) -> None:
+    ec2 = served.boto_client("ec2")
     (default,) = ec2.describe_security_groups(GroupNames=["default"])["SecurityGroups"]
-    assert client_error(ec2.delete_security_group, GroupId=default["GroupId"]) == (
+    assert expect_client_error(ec2.delete_security_group, GroupId=default["GroupId"]) == (
         "CannotDelete",
         f'the specified group: "{default["GroupId"]}" name: "default" cannot be deleted by a user',
     )
     vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
     group = ec2.create_security_group(GroupName="mine", Description="of a test", VpcId=vpc)["GroupId"]
-    assert client_error(ec2.delete_vpc, VpcId=vpc)[0] == "DependencyViolation"
+    assert expect_client_error(ec2.delete_vpc, VpcId=vpc)[0] == "DependencyViolation"
     ec2.delete_security_group(GroupId=group)
     ec2.delete_vpc(VpcId=vpc)  # It takes its default group with it.
 
 
-def test_a_subnet_group_is_where_its_subnets_are(served: Served) -> None:
+def test_a_subnet_group_is_where_its_subnets_are(served: ServedRegion) -> None:
     """API `DBSubnetGroup`, and the errors of `CreateDBSubnetGroup`."""
-    ec2, rds = served.boto("ec2"), served.rds
+    ec2, rds = served.boto_client("ec2"), served.rds
     vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
     first, beside, third = (
         ec2.create_subnet(VpcId=vpc, CidrBlock=f"10.0.{number}.0/24", AvailabilityZone=f"us-west-2{zone}")[
@@ -107,8 +109,14 @@ def test_a_subnet_group_is_where_its_subnets_are(served: Served) -> None:
     )
     named = {"DBSubnetGroupName": "net", "DBSubnetGroupDescription": "of a test"}
     make = rds.create_db_subnet_group
-    assert client_error(make, **named, SubnetIds=[first, beside])[0] == "DBSubnetGroupDoesNotCoverEnoughAZs"
-    assert client_error(make, **named, SubnetIds=[first, "subnet-0b0000000000000b0"])[0] == "InvalidSubnet"
+    assert (
+        expect_client_error(make, **named, SubnetIds=[first, beside])[0]
+        == "DBSubnetGroupDoesNotCoverEnoughAZs"
+    )
+    assert (
+        expect_client_error(make, **named, SubnetIds=[first, "subnet-0b0000000000000b0"])[0]
+        == "InvalidSubnet"
+    )
     made = make(**named, SubnetIds=[third, first])["DBSubnetGroup"]
     assert made["VpcId"] == vpc
     zones = {item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in made["Subnets"]}
@@ -120,8 +128,8 @@ def test_a_subnet_group_is_where_its_subnets_are(served: Served) -> None:
     assert backup["VpcId"] == vpc
 
 
-def test_subnets_stay_as_long_as_a_database_is_in_them(served: Served) -> None:
-    ec2, rds = served.boto("ec2"), served.rds
+def test_subnets_stay_as_long_as_a_database_is_in_them(served: ServedRegion) -> None:
+    ec2, rds = served.boto_client("ec2"), served.rds
     vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
     subnets = [
         ec2.create_subnet(VpcId=vpc, CidrBlock=f"10.0.{number}.0/24", AvailabilityZone=f"us-west-2{zone}")
@@ -134,10 +142,10 @@ def test_subnets_stay_as_long_as_a_database_is_in_them(served: Served) -> None:
     asked = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql", "DBSubnetGroupName": "Net"}
     rds.create_db_cluster(**asked, **LOGIN)
     expected = ("DependencyViolation", f"The subnet '{first}' has dependencies and cannot be deleted.")
-    assert client_error(ec2.delete_subnet, SubnetId=first) == expected
-    assert client_error(ec2.delete_vpc, VpcId=vpc)[0] == "DependencyViolation"
+    assert expect_client_error(ec2.delete_subnet, SubnetId=first) == expected
+    assert expect_client_error(ec2.delete_vpc, VpcId=vpc)[0] == "DependencyViolation"
     assert (
-        client_error(rds.delete_db_subnet_group, DBSubnetGroupName="net")[0]
+        expect_client_error(rds.delete_db_subnet_group, DBSubnetGroupName="net")[0]
         == "InvalidDBSubnetGroupStateFault"
     )
     rds.delete_db_cluster(DBClusterIdentifier="shop", SkipFinalSnapshot=True)

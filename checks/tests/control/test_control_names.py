@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from support.paper import paper_region
+from support.fakes.region import start_fake_region
 from support.waiting import eventually
 
 HOST = re.compile(r"[\w.-]+\.rds\.amazonaws\.com")
@@ -34,8 +34,8 @@ def shown(value: Any) -> Iterator[str]:
 def test_whatever_has_a_host_name_is_found_by_it(tmp_path: Path) -> None:
     subnets = ["subnet-0a0000000000000a0"]
     auth = [{"SecretArn": "arn:aws:secretsmanager:us-west-2:123456789012:secret:shop"}]
-    with paper_region(tmp_path) as region:
-        region.cluster("shop", instances=2)
+    with start_fake_region(tmp_path) as region:
+        region.create_cluster("shop", instances=2)
         region.rds(
             "CreateDBClusterEndpoint",
             DBClusterIdentifier="shop",
@@ -59,7 +59,7 @@ def test_whatever_has_a_host_name_is_found_by_it(tmp_path: Path) -> None:
         region.rds(
             "CreateGlobalCluster",
             GlobalClusterIdentifier="world",
-            SourceDBClusterIdentifier=region.described("shop")["DBClusterArn"],
+            SourceDBClusterIdentifier=region.describe_cluster("shop")["DBClusterArn"],
         )
         names = {host for operation in LISTS for host in shown(region.rds(operation))}
         assert len(names) == 8

@@ -15,28 +15,28 @@ from botocore.exceptions import ClientError
 import aurora_lab
 from aurora_lab.emulator.controlplane.api import dispatch, known_parameters
 from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
-from support.paper import LOGIN
-from support.served import Served, served_region
+from support.fakes.region import MASTER_LOGIN
+from support.fakes.served_region import ServedRegion, start_served_region
 
-CLUSTER = {"DBClusterIdentifier": "new", "Engine": "aurora-postgresql", **LOGIN}
+CLUSTER = {"DBClusterIdentifier": "new", "Engine": "aurora-postgresql", **MASTER_LOGIN}
 SCALING = {"MinCapacity": 0, "MaxCapacity": 2, "SecondsUntilAutoPause": 600}
 
 
 @pytest.fixture(scope="module")
-def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
-    with served_region(tmp_path_factory.mktemp("region")) as found:
+def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServedRegion]:
+    with start_served_region(tmp_path_factory.mktemp("region")) as found:
         yield found
 
 
-def refusal(served: Served, client: Any, action: str, **parameters: Any) -> str:
+def refusal(served: ServedRegion, client: Any, action: str, **parameters: Any) -> str:
     with pytest.raises(ClientError) as raised:
         getattr(client, action)(**parameters)
     assert served.rds.describe_db_clusters()["DBClusters"] == []
-    assert served.boto("dsql").list_clusters()["clusters"] == []
+    assert served.boto_client("dsql").list_clusters()["clusters"] == []
     return str(raised.value.response["Error"]["Message"])
 
 
-def newer_client(served: Served, service: str, fields: dict[str, Any]) -> Any:
+def newer_client(served: ServedRegion, service: str, fields: dict[str, Any]) -> Any:
     """A client that sends `fields` besides its parameters, as an SDK with a newer model does."""
 
     def add(params: dict[str, Any], **_: Any) -> None:
@@ -47,7 +47,7 @@ def newer_client(served: Served, service: str, fields: dict[str, Any]) -> Any:
         else:
             params["body"] = json.dumps({**json.loads(params["body"]), **fields}).encode()
 
-    client = served.boto(service)
+    client = served.boto_client(service)
     client.meta.events.register("before-call", add)
     return client
 
@@ -77,7 +77,7 @@ def test_list_is_that_of_the_pinned_botocore() -> None:
     ],
 )
 def test_parameter_of_a_newer_botocore_in_the_region_is_refused(
-    served: Served,
+    served: ServedRegion,
     *,
     service: str,
     action: str,
@@ -87,7 +87,9 @@ def test_parameter_of_a_newer_botocore_in_the_region_is_refused(
 ) -> None:
     listed = dispatch.known_parameters
     monkeypatch.setattr(dispatch, "known_parameters", lambda *names: (listed(*names) or set()) - {new})
-    assert refusal(served, served.boto(service), action, **parameters).startswith(f"The parameter {new} of ")
+    assert refusal(served, served.boto_client(service), action, **parameters).startswith(
+        f"The parameter {new} of "
+    )
 
 
 @pytest.mark.parametrize(
@@ -116,13 +118,19 @@ def test_parameter_of_a_newer_botocore_in_the_region_is_refused(
     ],
 )
 def test_parameter_of_a_newer_client_is_refused(
-    served: Served, *, service: str, action: str, parameters: dict[str, Any], fields: dict[str, Any], new: str
+    served: ServedRegion,
+    *,
+    service: str,
+    action: str,
+    parameters: dict[str, Any],
+    fields: dict[str, Any],
+    new: str,
 ) -> None:
     message = refusal(served, newer_client(served, service, fields), action, **parameters)
     assert message.startswith(f"The parameter {new} of ")
 
 
-def test_newer_client_may_send_what_requests_nothing(served: Served) -> None:
+def test_newer_client_may_send_what_requests_nothing(served: ServedRegion) -> None:
     rds = newer_client(served, "rds", {"Later": "false", "Others": ""})
     assert rds.describe_db_clusters()["DBClusters"] == []
     tagging = newer_client(served, "resourcegroupstaggingapi", {"Later": False, "Others": []})

@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.notifications.messages import CONSOLE_PAGES, EVENTBRIDGE_TYPES
 from aurora_lab.emulator.controlplane.notifications.subscriptions import KIND_BY_SOURCE_TYPE
 from aurora_lab.emulator.controlplane.state.events import AURORA_EVENTS, MULTI_AZ_EVENTS, RDS_INSTANCE_EVENTS
-from support.served import Served, served_region
+from support.fakes.served_region import ServedRegion, start_served_region
 
 
 def texts(notices: list[dict[str, Any]]) -> list[str]:
@@ -20,12 +20,12 @@ def texts(notices: list[dict[str, Any]]) -> list[str]:
     return [json.loads(item["Message"])["Event Message"] for item in notices]
 
 
-def test_terraform_finds_what_it_has_asked_for(served: Served) -> None:
+def test_terraform_finds_what_it_has_asked_for(served_region: ServedRegion) -> None:
     """`aws_db_event_subscription`, in the order of its provider's calls."""
-    rds, (topic, _) = served.rds, served.topic("terraform")
-    other, _ = served.topic("terraform-2")
+    rds, (topic, _) = served_region.rds, served_region.create_subscribed_topic("terraform")
+    other, _ = served_region.create_subscribed_topic("terraform-2")
     for name in ("tf-1", "tf-2"):
-        served.region.cluster(name)
+        served_region.region.create_cluster(name)
     wanted: dict[str, Any] = {
         "SubscriptionName": "Tf-Events",
         "SnsTopicArn": topic,
@@ -73,11 +73,11 @@ def test_terraform_finds_what_it_has_asked_for(served: Served) -> None:
         rds.list_tags_for_resource(ResourceName=arn)
 
 
-def heard_until(served: Served, queue: str, text: str) -> list[str]:
+def heard_until(served: ServedRegion, queue: str, text: str) -> list[str]:
     """What a queue is told of, until something is among it."""
     found: list[str] = []
     while text not in found:
-        found += texts(served.heard(queue))
+        found += texts(served.receive_messages(queue))
     return found
 
 
@@ -102,9 +102,9 @@ def heard_until(served: Served, queue: str, text: str) -> list[str]:
     ],
 )
 def test_what_is_wrong_with_a_subscription(
-    served: Served, asked: dict[str, Any], code: str, said: str
+    served_region: ServedRegion, asked: dict[str, Any], code: str, said: str
 ) -> None:
-    rds, (topic, _) = served.rds, served.topic("errors")
+    rds, (topic, _) = served_region.rds, served_region.create_subscribed_topic("errors")
     rds.create_event_subscription(SubscriptionName="there", SnsTopicArn=topic)
     with pytest.raises(ClientError, match=said) as caught:
         rds.create_event_subscription(**{"SubscriptionName": "new", "SnsTopicArn": topic, **asked})
@@ -113,8 +113,8 @@ def test_what_is_wrong_with_a_subscription(
         rds.describe_event_subscriptions(SubscriptionName="new")
 
 
-def test_categories_keep_needing_a_source_type(served: Served) -> None:
-    rds, (topic, _) = served.rds, served.topic("typed")
+def test_categories_keep_needing_a_source_type(served_region: ServedRegion) -> None:
+    rds, (topic, _) = served_region.rds, served_region.create_subscribed_topic("typed")
     rds.create_event_subscription(
         SubscriptionName="typed", SnsTopicArn=topic, SourceType="db-cluster", EventCategories=["failover"]
     )
@@ -124,10 +124,10 @@ def test_categories_keep_needing_a_source_type(served: Served) -> None:
     assert kept["SourceType"] == "db-cluster"
 
 
-def test_each_hears_of_what_it_has_asked_for(served: Served) -> None:
-    rds = served.rds
-    everything, all_events = served.topic("everything")
-    clusters, of_clusters = served.topic("clusters")
+def test_each_hears_of_what_it_has_asked_for(served_region: ServedRegion) -> None:
+    rds = served_region.rds
+    everything, all_events = served_region.create_subscribed_topic("everything")
+    clusters, of_clusters = served_region.create_subscribed_topic("clusters")
     rds.create_event_subscription(SubscriptionName="everything", SnsTopicArn=everything)
     rds.create_event_subscription(
         SubscriptionName="clusters",
@@ -135,14 +135,14 @@ def test_each_hears_of_what_it_has_asked_for(served: Served) -> None:
         SourceType="db-cluster",
         EventCategories=["creation", "deletion"],
     )
-    (greeting,) = served.heard(of_clusters)
+    (greeting,) = served_region.receive_messages(of_clusters)
     assert greeting["Subject"] == "RDS Notification Message"
     assert greeting["Message"].endswith(f"notifications of type db-cluster to the topic {clusters}.")
-    served.heard(all_events)
-    served.region.cluster("heard", Tags=[{"Key": "team", "Value": "shop"}])
-    (told,) = served.heard(of_clusters)
+    served_region.receive_messages(all_events)
+    served_region.region.create_cluster("heard", Tags=[{"Key": "team", "Value": "shop"}])
+    (told,) = served_region.receive_messages(of_clusters)
     message = json.loads(told["Message"])
-    arn = served.region.described("heard")["DBClusterArn"]
+    arn = served_region.region.describe_cluster("heard")["DBClusterArn"]
     assert message["Event ID"].endswith("#RDS-EVENT-0170")
     assert (message["Source ID"], message["Source ARN"], message["Event Source"]) == (
         "heard",
@@ -153,26 +153,26 @@ def test_each_hears_of_what_it_has_asked_for(served: Served) -> None:
     assert told["MessageAttributes"]["EventID"]["Value"] == "RDS-EVENT-0170"
     (event,) = rds.describe_events(SourceType="db-cluster", SourceIdentifier="heard")["Events"]
     assert message["Event Message"] == event["Message"]
-    assert heard_until(served, all_events, "DB instance created.")[0] == "DB cluster created."
+    assert heard_until(served_region, all_events, "DB instance created.")[0] == "DB cluster created."
 
     # What came before a change is told as it was asked for then; what comes after it is not.
     rds.delete_db_instance(DBInstanceIdentifier="heard-1")
-    served.region.settled("heard")
+    served_region.region.wait_for_status("heard")
     rds.modify_event_subscription(SubscriptionName="clusters", Enabled=False)
     rds.delete_db_cluster(DBClusterIdentifier="heard", SkipFinalSnapshot=True)
-    heard_until(served, all_events, "DB cluster deleted.")
+    heard_until(served_region, all_events, "DB cluster deleted.")
     rds.modify_event_subscription(SubscriptionName="clusters", Enabled=True)
-    served.region.cluster("again")
-    assert texts(served.heard(of_clusters)) == ["DB cluster created."]
+    served_region.region.create_cluster("again")
+    assert texts(served_region.receive_messages(of_clusters)) == ["DB cluster created."]
 
 
-def test_who_waits_for_a_failover_hears_of_it(served: Served) -> None:
-    served.region.cluster("shop", instances=2)
-    topic, queue = served.topic("failovers")
+def test_who_waits_for_a_failover_hears_of_it(served_region: ServedRegion) -> None:
+    served_region.region.create_cluster("shop", instances=2)
+    topic, queue = served_region.create_subscribed_topic("failovers")
     asked = {"SourceType": "db-cluster", "SourceIds": ["shop"], "EventCategories": ["failover"]}
-    served.rds.create_event_subscription(SubscriptionName="failovers", SnsTopicArn=topic, **asked)
-    served.rds.failover_db_cluster(DBClusterIdentifier="shop")
-    greeting, *told = served.heard(queue, 3)
+    served_region.rds.create_event_subscription(SubscriptionName="failovers", SnsTopicArn=topic, **asked)
+    served_region.rds.failover_db_cluster(DBClusterIdentifier="shop")
+    greeting, *told = served_region.receive_messages(queue, 3)
     assert "RDS will attempt" in greeting["Message"]
     events = [json.loads(each["Message"])["Event ID"][-4:] for each in told]
     assert events == ["0073", "0071"], "to another AZ, and completed"
@@ -189,18 +189,20 @@ def test_whatever_the_region_tells_has_its_words() -> None:
     assert sources <= KIND_BY_SOURCE_TYPE.keys()
 
 
-def test_a_subscription_without_a_topic_says_so(served: Served) -> None:
-    topic, _ = served.topic("short-lived")
-    served.rds.create_event_subscription(SubscriptionName="lonely", SnsTopicArn=topic)
-    served.boto("sns").delete_topic(TopicArn=topic)
-    (found,) = served.rds.describe_event_subscriptions(SubscriptionName="lonely")["EventSubscriptionsList"]
+def test_a_subscription_without_a_topic_says_so(served_region: ServedRegion) -> None:
+    topic, _ = served_region.create_subscribed_topic("short-lived")
+    served_region.rds.create_event_subscription(SubscriptionName="lonely", SnsTopicArn=topic)
+    served_region.boto_client("sns").delete_topic(TopicArn=topic)
+    (found,) = served_region.rds.describe_event_subscriptions(SubscriptionName="lonely")[
+        "EventSubscriptionsList"
+    ]
     assert found["Status"] == "topic-not-exist"
 
 
-def test_events_reach_the_targets_of_eventbridges_rules(served: Served) -> None:
-    events, logs = served.boto("events"), served.boto("logs")
-    address, queue = served.queue("rule")
-    topic, of_topic = served.topic("rule-topic")
+def test_events_reach_the_targets_of_eventbridges_rules(served_region: ServedRegion) -> None:
+    events, logs = served_region.boto_client("events"), served_region.boto_client("logs")
+    address, queue = served_region.create_queue("rule")
+    topic, of_topic = served_region.create_subscribed_topic("rule-topic")
     logs.create_log_group(logGroupName="/aws/events/rds")
     pattern = {
         "source": ["aws.rds"],
@@ -208,7 +210,7 @@ def test_events_reach_the_targets_of_eventbridges_rules(served: Served) -> None:
         "detail": {"EventCategories": ["creation"], "SourceIdentifier": [{"prefix": "bus-"}]},
     }
     events.put_rule(Name="created", EventPattern=json.dumps(pattern))
-    group = f"arn:aws:logs:us-west-2:{served.region.account}:log-group:/aws/events/rds:*"
+    group = f"arn:aws:logs:us-west-2:{served_region.region.account}:log-group:/aws/events/rds:*"
     transformer = {
         "InputPathsMap": {"name": "$.detail.SourceIdentifier"},
         "InputTemplate": '"<name> is there"',
@@ -222,9 +224,9 @@ def test_events_reach_the_targets_of_eventbridges_rules(served: Served) -> None:
         ],
     )
     assert answer["FailedEntryCount"] == 0
-    served.region.cluster("bus")
-    arn = f"arn:aws:rds:us-west-2:{served.region.account}:db:bus-1"
-    (event,) = served.heard(address)
+    served_region.region.create_cluster("bus")
+    arn = f"arn:aws:rds:us-west-2:{served_region.region.account}:db:bus-1"
+    (event,) = served_region.receive_messages(address)
     assert (event["source"], event["resources"]) == ("aws.rds", [arn])
     detail = event["detail"]
     assert (detail["SourceType"], detail["SourceArn"], detail["EventID"], detail["Message"]) == (
@@ -233,17 +235,17 @@ def test_events_reach_the_targets_of_eventbridges_rules(served: Served) -> None:
         "RDS-EVENT-0005",
         "DB instance created.",
     )
-    (told,) = served.heard(of_topic)
+    (told,) = served_region.receive_messages(of_topic)
     assert told["Message"] == '"bus-1 is there"'
     (written,) = logs.filter_log_events(logGroupName="/aws/events/rds")["events"]
     assert json.loads(written["message"]) == detail
 
 
 def test_topics_and_queues_outlive_the_region(tmp_path: Path) -> None:
-    with served_region(tmp_path) as before:
-        sqs, sns = before.boto("sqs"), before.boto("sns")
-        _, dead_letters = before.queue("dead-letters")
-        topic, queue = before.topic("kept")
+    with start_served_region(tmp_path) as before:
+        sqs, sns = before.boto_client("sqs"), before.boto_client("sns")
+        _, dead_letters = before.create_queue("dead-letters")
+        topic, queue = before.create_subscribed_topic("kept")
         policy = {"deadLetterTargetArn": dead_letters, "maxReceiveCount": 3}
         sqs.set_queue_attributes(
             QueueUrl=queue, Attributes={"RedrivePolicy": json.dumps(policy), "VisibilityTimeout": "7"}
@@ -256,14 +258,21 @@ def test_topics_and_queues_outlive_the_region(tmp_path: Path) -> None:
             AttributeValue=json.dumps({"EventID": ["RDS-EVENT-0170"]}),
         )
         before.rds.create_event_subscription(SubscriptionName="kept", SnsTopicArn=topic)
-        events, pattern = before.boto("events"), json.dumps({"detail": {"EventID": ["RDS-EVENT-0005"]}})
+        events, pattern = (
+            before.boto_client("events"),
+            json.dumps({"detail": {"EventID": ["RDS-EVENT-0005"]}}),
+        )
         events.create_event_bus(Name="shop")
         events.put_rule(Name="kept", EventPattern=pattern, Tags=[{"Key": "team", "Value": "shop"}])
-        address, of_rule = before.queue("rule")
+        address, of_rule = before.create_queue("rule")
         events.put_targets(Rule="kept", Targets=[{"Id": "queue", "Arn": of_rule}])
 
-        def shown(region: Served) -> list[Any]:
-            sqs, sns, events = region.boto("sqs"), region.boto("sns"), region.boto("events")
+        def shown(region: ServedRegion) -> list[Any]:
+            sqs, sns, events = (
+                region.boto_client("sqs"),
+                region.boto_client("sns"),
+                region.boto_client("events"),
+            )
             rule = events.describe_rule(Name="kept")
             return [
                 {name: value for name, value in rule.items() if name != "ResponseMetadata"},
@@ -283,12 +292,12 @@ def test_topics_and_queues_outlive_the_region(tmp_path: Path) -> None:
             ]
 
         noted = shown(before)
-        sqs.delete_queue(QueueUrl=before.queue("gone")[0])
-    with served_region(tmp_path) as after:
+        sqs.delete_queue(QueueUrl=before.create_queue("gone")[0])
+    with start_served_region(tmp_path) as after:
         # The first event finds its way before anybody has asked for a queue.
-        after.region.cluster("shop")
-        assert texts(after.heard(queue)) == ["DB cluster created."]
-        (event,) = after.heard(address)
+        after.region.create_cluster("shop")
+        assert texts(after.receive_messages(queue)) == ["DB cluster created."]
+        (event,) = after.receive_messages(address)
         assert event["detail"]["SourceIdentifier"] == "shop-1"
         assert shown(after) == noted
-        assert len(after.boto("sqs").list_queues()["QueueUrls"]) == 3
+        assert len(after.boto_client("sqs").list_queues()["QueueUrls"]) == 3

@@ -16,8 +16,8 @@ from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.idle import IdleDetector
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import MetricsCollector
 from aurora_lab.emulator.dataplane.health_check import WalSample
-from support.paper import PaperPlane, PaperRegion
-from support.paper_databases import paper_databases
+from support.fakes.rds_instances import start_fake_rds_region
+from support.fakes.region import FakePlane, FakeRegion
 from support.waiting import eventually
 
 HOUR = 3600.0
@@ -27,7 +27,7 @@ STILL = WalSample(1000, "", 0.0)
 class Watched:
     """A cluster whose quiet rests last an hour, so that only something else can end them."""
 
-    def __init__(self, region: PaperRegion) -> None:
+    def __init__(self, region: FakeRegion) -> None:
         self.region = region
         self.rests = self.passes = 0
 
@@ -37,8 +37,8 @@ class Watched:
 
 
 @pytest.fixture
-def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
-    found, rest = Watched(region), Controller._idle_sleep_seconds
+def watched(fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
+    found, rest = Watched(fake_region), Controller._idle_sleep_seconds
 
     def counted(worker: Controller[Any], charge: Any) -> float:
         seconds = rest(worker, charge)
@@ -47,7 +47,7 @@ def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
         return seconds
 
     monkeypatch.setattr(Controller, "_idle_sleep_seconds", counted)
-    monkeypatch.setattr(PaperPlane, "last_wal_sample", lambda _plane: STILL)
+    monkeypatch.setattr(FakePlane, "last_wal_sample", lambda _plane: STILL)
     monkeypatch.setattr(MetricsCollector, "is_sample_due", lambda _meters: True)
     monkeypatch.setattr(MetricsCollector, "seconds_until_sample", lambda _meters: HOUR)
     monkeypatch.setattr(idle, "IDLE_AFTER_SECONDS", 0.0)
@@ -69,9 +69,9 @@ def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
     ids=["a client", "the lab's interface", "a request"],
 )
 def test_a_quiet_cluster_is_measured_when_somebody_comes(
-    watched: Watched, comes: Callable[[PaperRegion], object]
+    watched: Watched, comes: Callable[[FakeRegion], object]
 ) -> None:
-    watched.region.cluster("shop")
+    watched.region.create_cluster("shop")
     for _ in range(3):
         before = watched.rests
         watched.region.controllers.wake_all()
@@ -84,8 +84,8 @@ def test_a_quiet_cluster_is_measured_when_somebody_comes(
 
 def test_an_rds_instance_is_left_alone_too(watched: Watched, tmp_path: Path) -> None:
     (home := tmp_path / "rds").mkdir()
-    with paper_databases(home) as region:
-        region.database("pg", MultiAZ=True)
+    with start_fake_rds_region(home) as region:
+        region.create_rds_instance("pg", MultiAZ=True)
         (plane,) = region.planes.values()
         plane.lag_ms = 0.0
         eventually(lambda: watched.rests, "it is quiet")
@@ -98,9 +98,9 @@ def test_an_rds_instance_is_left_alone_too(watched: Watched, tmp_path: Path) -> 
 def test_a_cluster_in_use_is_never_quiet(
     watched: Watched, monkeypatch: pytest.MonkeyPatch, shows: dict[str, Any]
 ) -> None:
-    measure = PaperPlane.measure
-    monkeypatch.setattr(PaperPlane, "measure", lambda *a, **k: replace(measure(*a, **k), **shows))
-    watched.region.cluster("shop")
+    measure = FakePlane.measure
+    monkeypatch.setattr(FakePlane, "measure", lambda *a, **k: replace(measure(*a, **k), **shows))
+    watched.region.create_cluster("shop")
     watched.goes_on()
     assert not watched.rests
 

@@ -8,22 +8,22 @@ from __future__ import annotations
 
 import pytest
 
-from support.read_back import (
+from support.fakes.read_back import (
     AURORA,
     AUTH,
-    GROUP,
-    OPTIONS,
+    NO_EXTENDED_SUPPORT,
+    OPTION_GROUP,
     PROXY,
-    ROLE,
-    SECRET,
+    ROLE_ARN,
+    SECRET_ARN,
+    SECURITY_GROUPS,
     SUBNET_GROUP,
     SUBNETS,
-    SUPPORT,
     TAGS,
-    Asked,
-    Shop,
-    as_asked,
-    unlike,
+    Params,
+    ReadBackRegion,
+    find_drift,
+    response_to_params,
 )
 from support.waiting import eventually
 
@@ -51,7 +51,7 @@ CLUSTER = {
     "EnableHttpEndpoint": True,
     "EnableIAMDatabaseAuthentication": True,
     "Engine": AURORA,
-    "EngineLifecycleSupport": SUPPORT,
+    "EngineLifecycleSupport": NO_EXTENDED_SUPPORT,
     "EngineMode": "provisioned",
     "EngineVersion": "17.10",
     "MasterUsername": "boss",
@@ -61,9 +61,9 @@ CLUSTER = {
     "ServerlessV2ScalingConfiguration": {"MinCapacity": 0.5, "MaxCapacity": 4.0},
     "StorageEncrypted": True,
     "StorageType": "aurora-iopt1",
-    "VpcSecurityGroupIds": GROUP,
+    "VpcSecurityGroupIds": SECURITY_GROUPS,
 }
-CLUSTER_CHANGES: list[Asked] = [
+CLUSTER_CHANGES: list[Params] = [
     {"BackupRetentionPeriod": 3, "PreferredBackupWindow": "10:00-11:00", **OF_EVERY_CLUSTER},
     {
         LOGS: {"EnableLogTypes": ["instance"]},
@@ -76,7 +76,7 @@ CLUSTER_CHANGES: list[Asked] = [
     {"EnableIAMDatabaseAuthentication": False},
     {"ServerlessV2ScalingConfiguration": {"MinCapacity": 1.0, "MaxCapacity": 8.0}},
     {"StorageType": "aurora", "CopyTagsToSnapshot": False},
-    {"MonitoringInterval": 30, "MonitoringRoleArn": ROLE},
+    {"MonitoringInterval": 30, "MonitoringRoleArn": ROLE_ARN},
     {"MonitoringInterval": 0, "MonitoringRoleArn": ""},
     {"DatabaseInsightsMode": "advanced", **ADVANCED},
     {"VpcSecurityGroupIds": OTHER_GROUP},
@@ -86,7 +86,7 @@ OF_EVERY_INSTANCE = {
     "EnablePerformanceInsights": True,
     "EngineVersion": "17.10",
     "MonitoringInterval": 5,
-    "MonitoringRoleArn": ROLE,
+    "MonitoringRoleArn": ROLE_ARN,
     "PerformanceInsightsRetentionPeriod": 731,
 }
 MEMBER = {
@@ -103,7 +103,7 @@ MEMBER = {
     "PromotionTier": 3,
     "PubliclyAccessible": True,
 }
-MEMBER_CHANGES: list[Asked] = [
+MEMBER_CHANGES: list[Params] = [
     {"AutoMinorVersionUpgrade": True, "CopyTagsToSnapshot": False, "PromotionTier": 0},
     {"CACertificateIdentifier": "rds-ca-rsa2048-g1", "PubliclyAccessible": False},
     {"MonitoringInterval": 0, "MonitoringRoleArn": ""},
@@ -126,7 +126,7 @@ DATABASE = {
     "EnableCloudwatchLogsExports": ["postgresql", "upgrade"],
     "EnableIAMDatabaseAuthentication": True,
     "Engine": "postgres",
-    "EngineLifecycleSupport": SUPPORT,
+    "EngineLifecycleSupport": NO_EXTENDED_SUPPORT,
     "KmsKeyId": KEY,
     "LicenseModel": "postgresql-license",
     "MasterUsername": "boss",
@@ -141,13 +141,13 @@ DATABASE = {
     "PubliclyAccessible": False,
     "StorageEncrypted": True,
     "StorageType": "gp3",
-    "VpcSecurityGroupIds": GROUP,
+    "VpcSecurityGroupIds": SECURITY_GROUPS,
 }
-DATABASE_CHANGES: list[Asked] = [
+DATABASE_CHANGES: list[Params] = [
     {"BackupRetentionPeriod": 0},
     {"BackupRetentionPeriod": 1, "PreferredBackupWindow": "05:00-05:30"},
     {"MonitoringInterval": 0, "shown": {"MonitoringInterval": 0, "MonitoringRoleArn": None}},
-    {"MonitoringInterval": 60, "MonitoringRoleArn": ROLE},
+    {"MonitoringInterval": 60, "MonitoringRoleArn": ROLE_ARN},
     ADVANCED,
     {"DatabaseInsightsMode": "advanced", **ADVANCED},
     {
@@ -167,7 +167,7 @@ PROVISIONED = {
     **{"AllocatedStorage": 100, "StorageType": "io1", "Iops": 1000},
 }
 STATIC = {"EndpointType": "READER", "StaticMembers": ["shop-1"], "ExcludedMembers": []}
-ROWS: dict[str, tuple[str, Asked, list[Asked], str]] = {
+ROWS: dict[str, tuple[str, Params, list[Params], str]] = {
     "cluster": ("DBCluster", CLUSTER, CLUSTER_CHANGES, "DBClusterNotFoundFault"),
     "member": ("DBInstance", MEMBER, MEMBER_CHANGES, "DBInstanceNotFound"),
     "database": ("DBInstance", DATABASE, DATABASE_CHANGES, "DBInstanceNotFound"),
@@ -189,7 +189,7 @@ ROWS: dict[str, tuple[str, Asked, list[Asked], str]] = {
         ],
         "DBSubnetGroupNotFoundFault",
     ),
-    "options": ("OptionGroup", OPTIONS, [], "OptionGroupNotFoundFault"),
+    "options": ("OptionGroup", OPTION_GROUP, [], "OptionGroupNotFoundFault"),
     "endpoint": (
         "DBClusterEndpoint",
         {"DBClusterIdentifier": "shop", **STATIC},
@@ -206,7 +206,7 @@ ROWS: dict[str, tuple[str, Asked, list[Asked], str]] = {
         [
             {"NewDBProxyName": "tf", "IdleClientTimeout": 900, "DebugLogging": True},
             {"RequireTLS": False, "SecurityGroups": OTHER_GROUP, "DefaultAuthScheme": "NONE"},
-            {"Auth": [{**AUTH, "SecretArn": SECRET, "IAMAuth": "REQUIRED"}], "RequireTLS": True},
+            {"Auth": [{**AUTH, "SecretArn": SECRET_ARN, "IAMAuth": "REQUIRED"}], "RequireTLS": True},
         ],
         "DBProxyNotFoundFault",
     ),
@@ -216,7 +216,7 @@ ROWS: dict[str, tuple[str, Asked, list[Asked], str]] = {
             "DBProxyName": "px",
             "TargetRole": "READ_ONLY",
             "VpcSubnetIds": SUBNETS,
-            "VpcSecurityGroupIds": GROUP,
+            "VpcSecurityGroupIds": SECURITY_GROUPS,
         },
         [{"VpcSecurityGroupIds": OTHER_GROUP}],
         "DBProxyEndpointNotFoundFault",
@@ -227,7 +227,7 @@ ROWS: dict[str, tuple[str, Asked, list[Asked], str]] = {
             "DatabaseName": "shop",
             "DeletionProtection": False,
             "Engine": AURORA,
-            "EngineLifecycleSupport": SUPPORT,
+            "EngineLifecycleSupport": NO_EXTENDED_SUPPORT,
             "EngineVersion": "17.10",
             "StorageEncrypted": True,
         },
@@ -242,22 +242,26 @@ AT_ONCE = {"DBCluster", "DBInstance"}
 
 @pytest.mark.parametrize(("kind", "asked", "changes", "fault"), ROWS.values(), ids=ROWS)
 def test_every_attribute_is_read_back(
-    shop: Shop, kind: str, asked: Asked, changes: list[Asked], fault: str
+    read_back_region: ReadBackRegion, kind: str, asked: Params, changes: list[Params], fault: str
 ) -> None:
     member = f"{kind}{'Name' if kind in NAMED else 'Identifier'}"
-    named, rds = {member: "tf"}, shop.rds
-    assert shop.gone(kind, named, fault)
+    named, rds = {member: "tf"}, read_back_region.rds
+    assert read_back_region.is_deleted(kind, named, fault)
     rds(f"Create{kind}", **named, **asked, Tags=TAGS)
     wanted = dict(asked)
-    assert unlike(shop.settled(kind, named), wanted) == {}
+    assert find_drift(read_back_region.wait_available(kind, named), wanted) == {}
     for change in changes:
         shown = change.get("shown", change)
         at_once = {"ApplyImmediately": True} if kind in AT_ONCE else {}
         rds(f"Modify{kind}", **named, **at_once, **{key: change[key] for key in change if key != "shown"})
         wanted |= {SENT_AS.get(name, name): value for name, value in shown.items() if name != f"New{member}"}
-        assert unlike(shop.settled(kind, named), wanted) == {}, change
+        assert find_drift(read_back_region.wait_available(kind, named), wanted) == {}, change
 
-    arn = next(value for name, value in (shop.read(kind, named) or {}).items() if name == f"{kind}Arn")
+    arn = next(
+        value
+        for name, value in (read_back_region.describe(kind, named) or {}).items()
+        if name == f"{kind}Arn"
+    )
     assert rds("ListTagsForResource", ResourceName=arn)["TagList"] == TAGS
     rds("RemoveTagsFromResource", ResourceName=arn, TagKeys=["team"])
     assert rds("ListTagsForResource", ResourceName=arn)["TagList"] == []
@@ -265,41 +269,47 @@ def test_every_attribute_is_read_back(
     last = {"SkipFinalSnapshot": True} if kind in AT_ONCE else {}
     if "DeletionProtection" in wanted:
         rds(f"Modify{kind}", **named, DeletionProtection=True)
-        assert unlike(shop.settled(kind, named), {**wanted, "DeletionProtection": True}) == {}
-        code, message = shop.rds.refused(f"Delete{kind}", **named, **last)
+        assert (
+            find_drift(read_back_region.wait_available(kind, named), {**wanted, "DeletionProtection": True})
+            == {}
+        )
+        code, message = read_back_region.rds.expect_error(f"Delete{kind}", **named, **last)
         assert (code, "disable deletion pro" in message) == ("InvalidParameterCombination", True)
         rds(f"Modify{kind}", **named, DeletionProtection=False)
-        assert unlike(shop.settled(kind, named), wanted) == {}
+        assert find_drift(read_back_region.wait_available(kind, named), wanted) == {}
     rds(f"Delete{kind}", **named, **last)
     # A second deletion while the first is under way is no failure.
-    code, _ = shop.rds.refused(f"Delete{kind}", **named, **last)
+    code, _ = read_back_region.rds.expect_error(f"Delete{kind}", **named, **last)
     assert f"{kind}NotFound" in code or f"Invalid{kind}State" in code
-    eventually(lambda: shop.gone(kind, named, fault), "it is gone")
-    assert shop.unexpected() == set()
+    eventually(lambda: read_back_region.is_deleted(kind, named, fault), "it is gone")
+    assert read_back_region.unexpected_statuses() == set()
 
 
-def test_a_failover_is_no_difference(shop: Shop) -> None:
+def test_a_failover_is_no_difference(read_back_region: ReadBackRegion) -> None:
     """Which instance writes is only read."""
     names = [("DBCluster", "shop"), ("DBInstance", "shop-1"), ("DBInstance", "shop-2")]
 
-    def found() -> list[Asked]:
-        return [as_asked(shop.settled(kind, {f"{kind}Identifier": name})) for kind, name in names]
+    def found() -> list[Params]:
+        return [
+            response_to_params(read_back_region.wait_available(kind, {f"{kind}Identifier": name}))
+            for kind, name in names
+        ]
 
     before = found()
-    shop.rds("FailoverDBCluster", DBClusterIdentifier="shop")
-    shop.region.settled("shop")
-    assert shop.region.writer("shop") == "shop-2"
+    read_back_region.rds("FailoverDBCluster", DBClusterIdentifier="shop")
+    read_back_region.region.wait_for_status("shop")
+    assert read_back_region.region.writer_id("shop") == "shop-2"
     only_read = {"DBClusterMembers", "LatestRestorableTime", "EarliestRestorableTime"}
     assert [
-        unlike(shown, {k: v for k, v in old.items() if k not in only_read})
+        find_drift(shown, {k: v for k, v in old.items() if k not in only_read})
         for shown, old in zip(found(), before, strict=True)
     ] == [{}, {}, {}]
 
 
-def test_a_managed_password_is_active_with_an_instance(shop: Shop) -> None:
+def test_a_managed_password_is_active_with_an_instance(read_back_region: ReadBackRegion) -> None:
     """CloudFormation waits for that."""
-    shop.rds(
+    read_back_region.rds(
         "ModifyDBCluster", DBClusterIdentifier="shop", ManageMasterUserPassword=True, ApplyImmediately=True
     )
-    found = shop.settled("DBCluster", {"DBClusterIdentifier": "shop"})
+    found = read_back_region.wait_available("DBCluster", {"DBClusterIdentifier": "shop"})
     assert found["MasterUserSecret"]["SecretStatus"] == "active"

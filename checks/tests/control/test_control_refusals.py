@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from support.paper import LOGIN, PaperRegion, paper_region
+from support.fakes.region import MASTER_LOGIN, FakeRegion, start_fake_region
 from support.waiting import eventually
 
 POSTGRESQL = "aurora-postgresql"
@@ -39,7 +39,7 @@ RESTORES: list[tuple[dict[str, Any], str]] = [
 ]
 REFUSED: dict[str, tuple[dict[str, Any], list[tuple[dict[str, Any], str]]]] = {
     "CreateDBCluster": (
-        {"DBClusterIdentifier": "new", "Engine": POSTGRESQL, **LOGIN},
+        {"DBClusterIdentifier": "new", "Engine": POSTGRESQL, **MASTER_LOGIN},
         [
             ({"DBClusterIdentifier": "SHOP"}, "DBClusterAlreadyExistsFault"),
             ({"Engine": "aurora-postgres"}, f"{VALUE}Invalid DB engine: aurora-postgres does not exist"),
@@ -162,15 +162,15 @@ REFUSED: dict[str, tuple[dict[str, Any], list[tuple[dict[str, Any], str]]]] = {
 
 
 @pytest.fixture(scope="module")
-def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PaperRegion]:
+def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
     """With a cluster that has a reader, a snapshot, a branch and as many endpoints as it may have; and two others."""
-    with paper_region(tmp_path_factory.mktemp("region")) as found:
+    with start_fake_region(tmp_path_factory.mktemp("region")) as found:
         rds, shop = found.rds, {"DBClusterIdentifier": "shop"}
         family = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "of a test"}
         rds("CreateDBClusterParameterGroup", DBClusterParameterGroupName="own", **family)
-        found.cluster("shop", 2)
-        found.cluster("alone", 1, DBClusterParameterGroupName="own")
-        found.cluster("empty", 0, EngineVersion="18")
+        found.create_cluster("shop", 2)
+        found.create_cluster("alone", 1, DBClusterParameterGroupName="own")
+        found.create_cluster("empty", 0, EngineVersion="18")
         for number in range(5):
             rds(
                 "CreateDBClusterEndpoint",
@@ -188,12 +188,12 @@ def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PaperRegion]:
             }
 
         eventually(at_rest, "the snapshot and the branch are there")
-        found.stand_still()
+        found.stop_controllers()
         yield found
 
 
 @pytest.mark.parametrize("operation", REFUSED)
-def test_it_is_refused_and_changes_nothing(region: PaperRegion, operation: str) -> None:
+def test_it_is_refused_and_changes_nothing(region: FakeRegion, operation: str) -> None:
     def stored() -> list[Any]:
         kinds = ("DBCluster", "DBInstance", "DBClusterEndpoint", "DBClusterSnapshot")
         return [region.store.all(kind) for kind in kinds]
@@ -204,16 +204,18 @@ def test_it_is_refused_and_changes_nothing(region: PaperRegion, operation: str) 
     for asked, error in wrong:
         wanted = {name: value for name, value in {**usual, **asked}.items() if value is not None}
         wanted |= {name: branch["Endpoint"].partition(".")[0] for name in wanted if wanted[name] == BRANCH}
-        assert re.match(error, ": ".join(region.rds.refused(operation, **wanted))), asked
+        assert re.match(error, ": ".join(region.rds.expect_error(operation, **wanted))), asked
         assert stored() == before
 
 
 @pytest.mark.parametrize("operation", ["Describe", "Modify", "Delete", "Stop", "Start", "Failover"])
-def test_unknown_clusters_are_not_found(region: PaperRegion, operation: str) -> None:
+def test_unknown_clusters_are_not_found(region: FakeRegion, operation: str) -> None:
     name = f"{operation}DBCluster{'s' if operation == 'Describe' else ''}"
     more = {"SkipFinalSnapshot": True} if operation == "Delete" else {}
     for unknown in ("nosuch", ARN.replace(":cluster:", ":db:"), *FOREIGN):
-        assert region.rds.refused(name, DBClusterIdentifier=unknown, **more)[0] == NO_CLUSTER[:-2], unknown
+        assert region.rds.expect_error(name, DBClusterIdentifier=unknown, **more)[0] == NO_CLUSTER[:-2], (
+            unknown
+        )
     (found,) = region.rds("DescribeDBClusters", DBClusterIdentifier=ARN)["DBClusters"]
     assert found["DBClusterArn"] == ARN
 
@@ -233,11 +235,11 @@ def test_unknown_clusters_are_not_found(region: PaperRegion, operation: str) -> 
     ],
 )
 def test_a_range_that_is_refused(
-    region: PaperRegion, low: float, high: float | None, pause: int | None, message: str
+    region: FakeRegion, low: float, high: float | None, pause: int | None, message: str
 ) -> None:
     """FACTS 5.1–5.3, 5.14."""
     asked = {"MinCapacity": low, "MaxCapacity": high, "SecondsUntilAutoPause": pause}
     scaling = {name: value for name, value in asked.items() if value is not None}
     usual, _ = REFUSED["CreateDBCluster"]
-    said = region.rds.refused("CreateDBCluster", **usual, ServerlessV2ScalingConfiguration=scaling)
+    said = region.rds.expect_error("CreateDBCluster", **usual, ServerlessV2ScalingConfiguration=scaling)
     assert re.match(f"{VALUE}.*{message}", ": ".join(said)), said

@@ -9,21 +9,21 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from support.paper import LOGIN, PaperRegion
+from support.fakes.region import MASTER_LOGIN, FakeRegion
 from support.waiting import eventually
 
 ROLE = "arn:aws:iam::123456789012:role/monitor"
 ADVANCED = {"EnablePerformanceInsights": True, "PerformanceInsightsRetentionPeriod": 465}
 
 
-def create(region: PaperRegion, **asked: Any) -> dict[str, Any]:
+def create(region: FakeRegion, **asked: Any) -> dict[str, Any]:
     """CreateDBCluster with the least that it needs, and what is asked for."""
-    usual = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql", **LOGIN}
+    usual = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql", **MASTER_LOGIN}
     made: dict[str, Any] = region.rds("CreateDBCluster", **{**usual, **asked})["DBCluster"]
     return made
 
 
-def refusal(region: PaperRegion, operation: str, **asked: Any) -> str:
+def refusal(region: FakeRegion, operation: str, **asked: Any) -> str:
     """CODE: MESSAGE of the error that a request is refused with."""
     with pytest.raises(AwsError) as caught:
         region.rds(operation, **asked)
@@ -128,31 +128,31 @@ MODIFICATION = [
 ]
 
 
-def test_a_creation_is_refused_as_aws_does(region: PaperRegion) -> None:
-    usual = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql", **LOGIN}
+def test_a_creation_is_refused_as_aws_does(fake_region: FakeRegion) -> None:
+    usual = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql", **MASTER_LOGIN}
     for asked, error in CREATION:
-        assert_matches(refusal(region, "CreateDBCluster", **{**usual, **asked}), error, asked)
-    assert region.rds("DescribeDBClusters")["DBClusters"] == []
+        assert_matches(refusal(fake_region, "CreateDBCluster", **{**usual, **asked}), error, asked)
+    assert fake_region.rds("DescribeDBClusters")["DBClusters"] == []
 
 
-def test_a_modification_is_refused_as_aws_does_and_changes_nothing(region: PaperRegion) -> None:
-    region.cluster("shop")
-    before = region.store.get("DBCluster", "shop")
+def test_a_modification_is_refused_as_aws_does_and_changes_nothing(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
+    before = fake_region.store.get("DBCluster", "shop")
     for asked, error in MODIFICATION:
         answer = refusal(
-            region, "ModifyDBCluster", DBClusterIdentifier="shop", ApplyImmediately=True, **asked
+            fake_region, "ModifyDBCluster", DBClusterIdentifier="shop", ApplyImmediately=True, **asked
         )
         assert_matches(answer, error, asked)
-    assert region.store.get("DBCluster", "shop") == before
+    assert fake_region.store.get("DBCluster", "shop") == before
 
 
 def assert_matches(answer: str, error: str, asked: dict[str, Any]) -> None:
     assert re.match(error, answer), f"{asked}: {answer}"
 
 
-def test_what_is_so_anyway_may_be_asked_for(region: PaperRegion) -> None:
+def test_what_is_so_anyway_may_be_asked_for(fake_region: FakeRegion) -> None:
     made = create(
-        region,
+        fake_region,
         EngineMode="provisioned",
         NetworkType="IPV4",
         ClusterScalabilityType="standard",
@@ -164,22 +164,28 @@ def test_what_is_so_anyway_may_be_asked_for(region: PaperRegion) -> None:
     assert (made["EngineMode"], made["NetworkType"]) == ("provisioned", "IPV4")
 
 
-def test_a_password_may_have_a_single_quote(region: PaperRegion) -> None:
-    assert create(region, MasterUserPassword="correct'horse9")["Status"] == "creating"
+def test_a_password_may_have_a_single_quote(fake_region: FakeRegion) -> None:
+    assert create(fake_region, MasterUserPassword="correct'horse9")["Status"] == "creating"
 
 
 @pytest.mark.parametrize("named", [["us-west-2b"], ["us-west-2c", "us-west-2a"], None])
-def test_a_cluster_is_in_three_zones_whatever_is_named(region: PaperRegion, named: list[str] | None) -> None:
+def test_a_cluster_is_in_three_zones_whatever_is_named(
+    fake_region: FakeRegion, named: list[str] | None
+) -> None:
     asked = {"AvailabilityZones": named} if named else {}
-    assert set(create(region, **asked)["AvailabilityZones"]) == {"us-west-2a", "us-west-2b", "us-west-2c"}
-    region.instance("shop", "shop-1", AvailabilityZone="us-west-2c")
+    assert set(create(fake_region, **asked)["AvailabilityZones"]) == {
+        "us-west-2a",
+        "us-west-2b",
+        "us-west-2c",
+    }
+    fake_region.add_instance("shop", "shop-1", AvailabilityZone="us-west-2c")
 
 
-def test_what_is_only_written_down_is_shown(region: PaperRegion) -> None:
+def test_what_is_only_written_down_is_shown(fake_region: FakeRegion) -> None:
     role = {"RoleArn": "arn:aws:iam::123456789012:role/import", "FeatureName": "s3Import"}
     tags = [{"Key": "for", "Value": "backups"}]
     made = create(
-        region,
+        fake_region,
         AssociatedRoles=[role],
         EnableCloudwatchLogsExports=["postgresql"],
         MonitoringInterval=60,
@@ -194,17 +200,17 @@ def test_what_is_only_written_down_is_shown(region: PaperRegion) -> None:
     assert (made["DatabaseInsightsMode"], made["PerformanceInsightsRetentionPeriod"]) == ("advanced", 465)
     assert made["PerformanceInsightsKMSKeyId"].startswith("arn:aws:kms:us-west-2:")
     assert made["HostedZoneId"].startswith("Z")
-    region.settled("shop")
-    (backup,) = region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
-    found = region.store.get("Tags", backup["DBClusterAutomatedBackupsArn"])
+    fake_region.wait_for_status("shop")
+    (backup,) = fake_region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
+    found = fake_region.store.get("Tags", backup["DBClusterAutomatedBackupsArn"])
     assert found is not None
     assert found["TagList"] == tags
     assert made["TagList"] == []
 
 
-def test_a_change_is_shown(region: PaperRegion) -> None:
-    region.cluster("shop")
-    changed = region.rds(
+def test_a_change_is_shown(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
+    changed = fake_region.rds(
         "ModifyDBCluster",
         DBClusterIdentifier="shop",
         CloudwatchLogsExportConfiguration={"EnableLogTypes": ["postgresql", "instance"]},
@@ -215,14 +221,14 @@ def test_a_change_is_shown(region: PaperRegion) -> None:
     )["DBCluster"]
     assert changed["EnabledCloudwatchLogsExports"] == ["postgresql", "instance"]
     assert (changed["PerformanceInsightsEnabled"], changed["PerformanceInsightsRetentionPeriod"]) == (True, 7)
-    (member,) = region.rds("DescribeDBInstances")["DBInstances"]
+    (member,) = fake_region.rds("DescribeDBInstances")["DBInstances"]
     # Its members show what they have of it.
     assert (member["BackupRetentionPeriod"], member["PreferredBackupWindow"]) == (9, "02:00-03:00")
     assert member["VpcSecurityGroups"] == [{"VpcSecurityGroupId": "sg-0123456789abcdef0", "Status": "active"}]
     assert member["PerformanceInsightsEnabled"] is True
     fewer = {"DisableLogTypes": ["postgresql"]}
-    region.rds("ModifyDBCluster", DBClusterIdentifier="shop", CloudwatchLogsExportConfiguration=fewer)
-    assert region.described("shop")["EnabledCloudwatchLogsExports"] == ["instance"]
+    fake_region.rds("ModifyDBCluster", DBClusterIdentifier="shop", CloudwatchLogsExportConfiguration=fewer)
+    assert fake_region.describe_cluster("shop")["EnabledCloudwatchLogsExports"] == ["instance"]
 
 
 @pytest.mark.parametrize(
@@ -235,22 +241,24 @@ def test_a_change_is_shown(region: PaperRegion) -> None:
     ],
 )
 def test_the_window_that_nobody_names_does_not_overlap_the_other(
-    region: PaperRegion, backup: str | None, maintenance: str | None
+    fake_region: FakeRegion, backup: str | None, maintenance: str | None
 ) -> None:
     windows = {"PreferredBackupWindow": backup, "PreferredMaintenanceWindow": maintenance}
-    made = create(region, **{name: window for name, window in windows.items() if window})
+    made = create(fake_region, **{name: window for name, window in windows.items() if window})
     # To name both, as they are, is no mistake either.
-    create(region, DBClusterIdentifier="again", **{name: made[name] for name in windows})
+    create(fake_region, DBClusterIdentifier="again", **{name: made[name] for name in windows})
 
 
-def test_to_io_optimized_only_once_in_thirty_days(region: PaperRegion) -> None:
-    region.cluster("shop")
+def test_to_io_optimized_only_once_in_thirty_days(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop")
 
     def switch(storage: str) -> dict[str, Any]:
-        return region.rds("ModifyDBCluster", DBClusterIdentifier="shop", StorageType=storage)["DBCluster"]
+        return fake_region.rds("ModifyDBCluster", DBClusterIdentifier="shop", StorageType=storage)[
+            "DBCluster"
+        ]
 
     assert switch("aurora-iopt1")["StorageType"] == "aurora-iopt1"
-    (member,) = region.rds("DescribeDBInstances")["DBInstances"]
+    (member,) = fake_region.rds("DescribeDBInstances")["DBInstances"]
     assert member["StorageType"] == "aurora-iopt1"
     back = switch("aurora")
     assert "StorageType" not in back
@@ -259,20 +267,22 @@ def test_to_io_optimized_only_once_in_thirty_days(region: PaperRegion) -> None:
         switch("aurora-iopt1")
     # Thirty days of the lab clock.
     waits = datetime.fromisoformat(moment) - datetime.now().astimezone()
-    assert timedelta(days=30) / region.clock.scale - waits < timedelta(minutes=1)
-    region.update_document(
-        "DBCluster", "shop", lambda item: item.update(IOOptimizedNextAllowedModificationTime=region.now())
+    assert timedelta(days=30) / fake_region.clock.scale - waits < timedelta(minutes=1)
+    fake_region.update_document(
+        "DBCluster",
+        "shop",
+        lambda item: item.update(IOOptimizedNextAllowedModificationTime=fake_region.now()),
     )
     assert switch("aurora-iopt1")["StorageType"] == "aurora-iopt1"
 
 
-def test_a_stopped_cluster_is_not_deleted(region: PaperRegion) -> None:
-    region.cluster("shop", instances=0)
-    region.rds("StopDBCluster", DBClusterIdentifier="shop")
-    region.settled("shop", "stopped")
+def test_a_stopped_cluster_is_not_deleted(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop", instances=0)
+    fake_region.rds("StopDBCluster", DBClusterIdentifier="shop")
+    fake_region.wait_for_status("shop", "stopped")
     with pytest.raises(AwsError, match=r"InvalidDBClusterStateFault: .* is in stopped state"):
-        region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
-    region.rds("StartDBCluster", DBClusterIdentifier="shop")
-    region.settled("shop")
-    region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
-    eventually(lambda: not region.rds("DescribeDBClusters")["DBClusters"], "it is gone")
+        fake_region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
+    fake_region.rds("StartDBCluster", DBClusterIdentifier="shop")
+    fake_region.wait_for_status("shop")
+    fake_region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
+    eventually(lambda: not fake_region.rds("DescribeDBClusters")["DBClusters"], "it is gone")

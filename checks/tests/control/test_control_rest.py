@@ -17,7 +17,7 @@ from aurora_lab.emulator.controlplane.controllers.scheduling import seconds_unti
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime.timeouts import wait_until
-from support.paper import PaperPlane, PaperRegion
+from support.fakes.region import FakePlane, FakeRegion
 from support.waiting import eventually
 
 BEATS = 5
@@ -31,18 +31,18 @@ class Looks:
     time.
     """
 
-    def __init__(self, region: PaperRegion) -> None:
+    def __init__(self, region: FakeRegion) -> None:
         self.region = region
         self.count: Counter[str] = Counter()
 
     def at(self, name: str) -> int:
-        return self.count[self.region.described(name)["DbClusterResourceId"]]
+        return self.count[self.region.describe_cluster(name)["DbClusterResourceId"]]
 
     def besides(self) -> dict[str, int]:
         """Those at other clusters, until `pulse` was looked at a few times."""
         before, until = Counter(self.count), self.at("pulse") + BEATS
         eventually(lambda: self.at("pulse") >= until, "the pulse goes on", 30.0)
-        pulse = self.region.described("pulse")["DbClusterResourceId"]
+        pulse = self.region.describe_cluster("pulse")["DbClusterResourceId"]
         return {name: more for name, more in (self.count - before).items() if name != pulse}
 
     def end(self) -> None:
@@ -50,8 +50,8 @@ class Looks:
 
 
 @pytest.fixture
-def looks(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Looks:
-    found, measure = Looks(region), ClusterController.measure_if_due
+def looks(fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> Looks:
+    found, measure = Looks(fake_region), ClusterController.measure_if_due
 
     def counted(worker: ClusterController) -> None:
         found.count[worker.resource_id] += 1
@@ -59,32 +59,32 @@ def looks(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Looks:
 
     monkeypatch.setattr(workers, "MEASURE_INTERVAL_SECONDS", 0.02)
     monkeypatch.setattr(ClusterController, "measure_if_due", counted)
-    region.cluster("pulse")
+    fake_region.create_cluster("pulse")
     return found
 
 
-def stopped(region: PaperRegion, name: str) -> None:
-    region.cluster(name, instances=2)
+def stopped(region: FakeRegion, name: str) -> None:
+    region.create_cluster(name, instances=2)
     region.rds("StopDBCluster", DBClusterIdentifier=name)
-    region.settled(name, "stopped")
+    region.wait_for_status(name, "stopped")
 
 
-def empty(region: PaperRegion, name: str) -> None:
-    region.cluster(name, instances=0)
+def empty(region: FakeRegion, name: str) -> None:
+    region.create_cluster(name, instances=0)
 
 
 @pytest.mark.parametrize(("make", "number"), [(empty, 39), (stopped, 5)])
 def test_nobody_looks_at_clusters_without_a_running_server(
-    region: PaperRegion, looks: Looks, make: Callable[[PaperRegion, str], None], number: int
+    fake_region: FakeRegion, looks: Looks, make: Callable[[FakeRegion, str], None], number: int
 ) -> None:
     for each in range(number):
-        make(region, f"idle-{each}")
+        make(fake_region, f"idle-{each}")
     looks.end()
     assert looks.besides() == {}
 
 
 def test_a_step_that_outlasts_its_look_does_not_bring_the_next(
-    region: PaperRegion, looks: Looks, monkeypatch: pytest.MonkeyPatch
+    fake_region: FakeRegion, looks: Looks, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pauses, pause, start = Counter[BackgroundSteps](), ClusterController._prepare_sleep, BackgroundSteps.start
 
@@ -99,50 +99,52 @@ def test_a_step_that_outlasts_its_look_does_not_bring_the_next(
 
     monkeypatch.setattr(ClusterController, "_prepare_sleep", counted)
     monkeypatch.setattr(BackgroundSteps, "start", outlasting)
-    empty(region, "idle")
+    empty(fake_region, "idle")
     looks.end()
     assert looks.besides() == {}
 
 
-def test_a_change_wakes_the_worker_of_its_cluster_alone(region: PaperRegion, looks: Looks) -> None:
+def test_a_change_wakes_the_worker_of_its_cluster_alone(fake_region: FakeRegion, looks: Looks) -> None:
     for name in ("shop", "bakery"):
-        empty(region, name)
+        empty(fake_region, name)
     looks.end()
     before = Counter(looks.count)
     # Without a word to the worker: the document is enough.
-    region.update_document("DBCluster", "shop", lambda cluster: cluster.update(CopyTagsToSnapshot=True))
-    shop, bakery = (region.described(name)["DbClusterResourceId"] for name in ("shop", "bakery"))
+    fake_region.update_document("DBCluster", "shop", lambda cluster: cluster.update(CopyTagsToSnapshot=True))
+    shop, bakery = (fake_region.describe_cluster(name)["DbClusterResourceId"] for name in ("shop", "bakery"))
     eventually(lambda: looks.count[shop] > before[shop], "its worker looks")
     looks.end()
     assert looks.count[bakery] == before[bakery]
 
 
 def test_a_stopped_cluster_starts_by_itself_though_nobody_looks_at_it(
-    region: PaperRegion, looks: Looks
+    fake_region: FakeRegion, looks: Looks
 ) -> None:
-    stopped(region, "shop")
+    stopped(fake_region, "shop")
     looks.end()
     # Its seven days are over in a moment.
-    region.clock.scale = 1000.0
-    soon = region.now()
-    region.update_document("DBCluster", "shop", lambda cluster: cluster.update(AutomaticRestartTime=soon))
-    region.settled("shop")
+    fake_region.clock.scale = 1000.0
+    soon = fake_region.now()
+    fake_region.update_document(
+        "DBCluster", "shop", lambda cluster: cluster.update(AutomaticRestartTime=soon)
+    )
+    fake_region.wait_for_status("shop")
 
 
 def test_a_volume_is_left_alone_until_its_writer_says_something_new(
-    region: PaperRegion, looks: Looks, monkeypatch: pytest.MonkeyPatch
+    fake_region: FakeRegion, looks: Looks, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     written, tended = [1000], Counter[str]()
     followers = ", ".join(f"{node} streaming 0/3E8" for node in NODE_NAMES)
     monkeypatch.setattr(volume_maintenance, "SIZE_INTERVAL_SECONDS", 0.0)
     monkeypatch.setattr(volume_maintenance, "FULL_CHECK_SECONDS", 3600.0)
-    monkeypatch.setattr(PaperPlane, "last_wal_sample", lambda _plane: WalSample(written[0], followers, 0.0))
+    monkeypatch.setattr(FakePlane, "last_wal_sample", lambda _plane: WalSample(written[0], followers, 0.0))
 
     def tend(_seconds: float) -> tuple[str, ...]:
         tended["pulse"] += 1
         return ()
 
-    region.plane_of_cluster("pulse").volume_monitor.reconcile = tend
+    fake_region.cluster_plane("pulse").volume_monitor.reconcile = tend
 
     def more() -> int:
         before = tended["pulse"]
@@ -173,9 +175,9 @@ def test_an_open_window_is_not_waited_for() -> None:
     assert seconds_until_window("sun:09:30-sun:10:00", SUNDAY) <= 1
 
 
-def test_a_worker_that_is_woken_in_a_transaction_finds_what_that_writes(region: PaperRegion) -> None:
-    empty(region, "shop")
-    found = region.store.get("DBCluster", "shop")
+def test_a_worker_that_is_woken_in_a_transaction_finds_what_that_writes(fake_region: FakeRegion) -> None:
+    empty(fake_region, "shop")
+    found = fake_region.store.get("DBCluster", "shop")
     assert found is not None
     new = {
         **found,
@@ -183,37 +185,39 @@ def test_a_worker_that_is_woken_in_a_transaction_finds_what_that_writes(region: 
         "DbClusterResourceId": "cluster-NEW",
         "Status": "creating",
     }
-    with region.store.transaction():
-        region.store.put("DBCluster", "bakery", new)
-        region.wake_cluster("bakery")
-        assert region.workers.find("cluster-NEW") is None
-    region.settled("bakery")
+    with fake_region.store.transaction():
+        fake_region.store.put("DBCluster", "bakery", new)
+        fake_region.wake_cluster("bakery")
+        assert fake_region.controllers.find("cluster-NEW") is None
+    fake_region.wait_for_status("bakery")
 
 
 def test_a_group_that_comes_in_the_middle_of_a_look_is_not_slept_through(
-    region: PaperRegion, monkeypatch: pytest.MonkeyPatch
+    fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    region.cluster("shop")
+    fake_region.create_cluster("shop")
     group = {"DBClusterParameterGroupName": "own"}
-    region.rds(
+    fake_region.rds(
         "CreateDBClusterParameterGroup",
         **group,
         DBParameterGroupFamily="aurora-postgresql17",
         Description="own",
     )
     value = {"ParameterName": "work_mem", "ParameterValue": "8192", "ApplyMethod": "immediate"}
-    region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[value])
+    fake_region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[value])
     write, statuses = steps._sync_parameters, []
 
     def meanwhile(*look: object) -> bool:
         if statuses:
             return write(*look)
-        region.rds("ModifyDBCluster", DBClusterIdentifier="shop", ApplyImmediately=True, **group)
+        fake_region.rds("ModifyDBCluster", DBClusterIdentifier="shop", ApplyImmediately=True, **group)
         done = write(*look)
-        statuses.append(region.described("shop")["DBClusterMembers"][0]["DBClusterParameterGroupStatus"])
+        statuses.append(
+            fake_region.describe_cluster("shop")["DBClusterMembers"][0]["DBClusterParameterGroupStatus"]
+        )
         return done
 
     monkeypatch.setattr(steps, "_sync_parameters", meanwhile)
-    region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=True)
+    fake_region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=True)
     eventually(lambda: statuses, "the cluster was looked at", 30.0)
     assert statuses == ["pending-reboot"]

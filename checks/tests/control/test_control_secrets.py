@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.controlplane.secrets_manager import SecretNotFoundError, read_secret_credentials
-from support.served import served_region
+from support.fakes.served_region import start_served_region
 
 
 def test_secrets_outlive_the_regions_process(tmp_path: Path) -> None:
-    with served_region(tmp_path) as before:
-        secrets = before.boto("secretsmanager")
+    with start_served_region(tmp_path) as before:
+        secrets = before.boto_client("secretsmanager")
         value = json.dumps({"username": "shop", "password": "old"})
         arn = secrets.create_secret(Name="shop", SecretString=value, Tags=[{"Key": "a", "Value": "b"}])["ARN"]
         secrets.put_secret_value(SecretId="shop", SecretString=value.replace("old", "new"))
@@ -21,13 +21,13 @@ def test_secrets_outlive_the_regions_process(tmp_path: Path) -> None:
         secrets.create_secret(Name="gone", SecretString=value)
         secrets.delete_secret(SecretId="gone")
         described = secrets.describe_secret(SecretId="shop")
-    with served_region(tmp_path) as after:
+    with start_served_region(tmp_path) as after:
         for name in ("shop", arn, arn[:-7]):
             assert read_secret_credentials(after.region, name) == ("shop", "new")
         for name in ("gone", "never"):
             with pytest.raises(SecretNotFoundError):
                 read_secret_credentials(after.region, name)
-        secrets = after.boto("secretsmanager")
+        secrets = after.boto_client("secretsmanager")
         assert secrets.get_secret_value(SecretId="key")["SecretBinary"] == b"\0\xff"
         earlier = secrets.get_secret_value(SecretId=arn, VersionStage="AWSPREVIOUS")
         assert json.loads(earlier["SecretString"])["password"] == "old"

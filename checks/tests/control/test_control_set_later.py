@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
-from support.read_back import AURORA, GROUP, SUPPORT, TAGS, Asked, Shop, unlike
+from support.fakes.read_back import (
+    AURORA,
+    NO_EXTENDED_SUPPORT,
+    SECURITY_GROUPS,
+    TAGS,
+    Params,
+    ReadBackRegion,
+    find_drift,
+)
 from support.waiting import eventually
 
 
-def test_a_restored_cluster_has_its_new_password_before_its_first_instance(shop: Shop) -> None:
-    rds, region, restored = shop.rds, shop.region, {"DBClusterIdentifier": "restored"}
+def test_a_restored_cluster_has_its_new_password_before_its_first_instance(
+    read_back_region: ReadBackRegion,
+) -> None:
+    rds, region, restored = read_back_region.rds, read_back_region.region, {"DBClusterIdentifier": "restored"}
     snapshot = {"DBClusterSnapshotIdentifier": "last"}
     rds("CreateDBClusterSnapshot", **snapshot, DBClusterIdentifier="shop", Tags=TAGS)
-    found = shop.settled("DBClusterSnapshot", snapshot)
+    found = read_back_region.wait_available("DBClusterSnapshot", snapshot)
     assert (found["DBClusterIdentifier"], found["TagList"]) == ("shop", TAGS)
     wanted = {
         "CopyTagsToSnapshot": False,
@@ -19,7 +29,7 @@ def test_a_restored_cluster_has_its_new_password_before_its_first_instance(shop:
         "EngineMode": "provisioned",
     }
     rds("RestoreDBClusterFromSnapshot", **restored, SnapshotIdentifier="last", **wanted)
-    shop.settled("DBCluster", restored)
+    read_back_region.wait_available("DBCluster", restored)
     change = {
         "BackupRetentionPeriod": 5,
         "MasterUserPassword": "battery-staple-7",
@@ -27,12 +37,12 @@ def test_a_restored_cluster_has_its_new_password_before_its_first_instance(shop:
         "ServerlessV2ScalingConfiguration": {"MinCapacity": 0.5, "MaxCapacity": 2.0},
     }
     rds("ModifyDBCluster", **restored, ApplyImmediately=True, **change)
-    assert unlike(shop.settled("DBCluster", restored), wanted | change) == {}
-    region.instance("restored", "restored-1")
-    region.settled("restored")
-    passwords = region.plane_of_cluster("restored").passwords
+    assert find_drift(read_back_region.wait_available("DBCluster", restored), wanted | change) == {}
+    region.add_instance("restored", "restored-1")
+    region.wait_for_status("restored")
+    passwords = region.cluster_plane("restored").passwords
     eventually(lambda: passwords == {"teacher": "battery-staple-7"}, "it has the new one")
-    assert shop.unexpected() == set()
+    assert read_back_region.unexpected_statuses() == set()
 
 
 LATER = {
@@ -45,9 +55,11 @@ LATER = {
 }
 
 
-def test_a_replica_gets_what_its_request_cannot_have_and_is_promoted(shop: Shop) -> None:
-    rds, replica = shop.rds, {"DBInstanceIdentifier": "replica"}
-    shop.region.database()
+def test_a_replica_gets_what_its_request_cannot_have_and_is_promoted(
+    read_back_region: ReadBackRegion,
+) -> None:
+    rds, replica = read_back_region.rds, {"DBInstanceIdentifier": "replica"}
+    read_back_region.region.create_rds_instance()
     wanted = {
         "AvailabilityZone": "us-west-2c",
         "DBInstanceClass": "db.t4g.micro",
@@ -57,39 +69,44 @@ def test_a_replica_gets_what_its_request_cannot_have_and_is_promoted(shop: Shop)
         "Port": 5432,
         "SourceDBInstanceIdentifier": "pg",
         "StorageType": "gp3",
-        "VpcSecurityGroupIds": GROUP,
+        "VpcSecurityGroupIds": SECURITY_GROUPS,
     }
     rds("CreateDBInstanceReadReplica", **replica, **wanted)
-    assert unlike(shop.settled("DBInstance", replica), wanted) == {}
+    assert find_drift(read_back_region.wait_available("DBInstance", replica), wanted) == {}
     rds("ModifyDBInstance", **replica, **LATER, ApplyImmediately=True)
-    shop.settled("DBInstance", replica)
+    read_back_region.wait_available("DBInstance", replica)
     rds("RebootDBInstance", **replica)
-    assert unlike(shop.settled("DBInstance", replica), wanted | LATER) == {}
+    assert find_drift(read_back_region.wait_available("DBInstance", replica), wanted | LATER) == {}
 
     def parameters() -> str:
-        groups: list[dict[str, str]] = shop.settled("DBInstance", replica)["DBParameterGroups"]
+        groups: list[dict[str, str]] = read_back_region.wait_available("DBInstance", replica)[
+            "DBParameterGroups"
+        ]
         return groups[0]["ParameterApplyStatus"]
 
     eventually(lambda: parameters() == "in-sync", "its parameters count")
     rds("PromoteReadReplica", **replica, BackupRetentionPeriod=2)
     promoted = {**wanted, **LATER, "SourceDBInstanceIdentifier": None}
-    eventually(lambda: unlike(shop.settled("DBInstance", replica), promoted) == {}, "it is promoted")
-    assert shop.unexpected() == set()
+    eventually(
+        lambda: find_drift(read_back_region.wait_available("DBInstance", replica), promoted) == {},
+        "it is promoted",
+    )
+    assert read_back_region.unexpected_statuses() == set()
 
 
-def test_a_restored_instance_gets_what_its_request_cannot_have(shop: Shop) -> None:
-    rds, restored = shop.rds, {"DBInstanceIdentifier": "restored"}
-    shop.region.database()
+def test_a_restored_instance_gets_what_its_request_cannot_have(read_back_region: ReadBackRegion) -> None:
+    rds, restored = read_back_region.rds, {"DBInstanceIdentifier": "restored"}
+    read_back_region.region.create_rds_instance()
     rds("CreateDBSnapshot", DBInstanceIdentifier="pg", DBSnapshotIdentifier="last")
-    shop.region.snapshot("last")
+    read_back_region.region.wait_for_snapshot("last")
     wanted = {
         "DBInstanceClass": "db.t4g.micro",
         "Engine": "postgres",
-        "EngineLifecycleSupport": SUPPORT,
+        "EngineLifecycleSupport": NO_EXTENDED_SUPPORT,
         "Port": 5432,
     }
     rds("RestoreDBInstanceFromDBSnapshot", **restored, DBSnapshotIdentifier="last", **wanted, Tags=TAGS)
-    assert unlike(shop.settled("DBInstance", restored), {**wanted, "Tags": TAGS}) == {}
+    assert find_drift(read_back_region.wait_available("DBInstance", restored), {**wanted, "Tags": TAGS}) == {}
     change = {**LATER, "AllocatedStorage": 30, "BackupRetentionPeriod": 0, "EnablePerformanceInsights": True}
     rds(
         "ModifyDBInstance",
@@ -98,16 +115,16 @@ def test_a_restored_instance_gets_what_its_request_cannot_have(shop: Shop) -> No
         MasterUserPassword="another-password-1",
         ApplyImmediately=True,
     )
-    found = shop.settled("DBInstance", restored)
-    assert unlike(found, wanted | change) == {}
+    found = read_back_region.wait_available("DBInstance", restored)
+    assert find_drift(found, wanted | change) == {}
     # What was turned on later has the same defaults as what was turned on at the creation.
     assert found["PerformanceInsightsRetentionPeriod"] == 7
     assert found["PerformanceInsightsKMSKeyId"].startswith("arn:aws:kms:")
-    assert shop.unexpected() == set()
+    assert read_back_region.unexpected_statuses() == set()
 
 
-def test_a_proxys_pool_and_target_are_read_back(shop: Shop) -> None:
-    rds, group = shop.rds, {"DBProxyName": "px", "TargetGroupName": "default"}
+def test_a_proxys_pool_and_target_are_read_back(read_back_region: ReadBackRegion) -> None:
+    rds, group = read_back_region.rds, {"DBProxyName": "px", "TargetGroupName": "default"}
     defaults = {
         "ConnectionBorrowTimeout": 120,
         "MaxConnectionsPercent": 100,
@@ -121,17 +138,17 @@ def test_a_proxys_pool_and_target_are_read_back(shop: Shop) -> None:
         "MaxIdleConnectionsPercent": 25,
     }
 
-    def pool() -> Asked:
+    def pool() -> Params:
         (found,) = rds("DescribeDBProxyTargetGroups", DBProxyName="px")["TargetGroups"]
         assert (found["IsDefault"], found["Status"]) == (True, "available")
         return dict(found["ConnectionPoolConfig"])
 
     for config in (defaults, own, {**defaults, "InitQuery": ""}):
         rds("ModifyDBProxyTargetGroup", **group, ConnectionPoolConfig=config)
-        assert unlike(pool(), config) == {}
+        assert find_drift(pool(), config) == {}
     # Without a `connection_pool_config`, nothing is asked for.
     rds("ModifyDBProxyTargetGroup", **group)
-    assert unlike(pool(), defaults) == {}
+    assert find_drift(pool(), defaults) == {}
 
     target = {**group, "DBClusterIdentifiers": ["shop"]}
     made = rds("RegisterDBProxyTargets", **target)["DBProxyTargets"][0]
@@ -140,9 +157,17 @@ def test_a_proxys_pool_and_target_are_read_back(shop: Shop) -> None:
     assert [item["Type"] for item in found if item["RdsResourceId"] == "shop"] == ["TRACKED_CLUSTER"]
     rds("DeregisterDBProxyTargets", **target)
     assert rds("DescribeDBProxyTargets", **group)["Targets"] == []
-    assert shop.rds.refused("DeregisterDBProxyTargets", **target)[0] == "DBProxyTargetNotFoundFault"
+    assert (
+        read_back_region.rds.expect_error("DeregisterDBProxyTargets", **target)[0]
+        == "DBProxyTargetNotFoundFault"
+    )
     rds("DeleteDBProxy", DBProxyName="px")
     eventually(
-        lambda: shop.gone("DBProxy", {"DBProxyName": "px"}, "DBProxyNotFoundFault"), "it is gone", 10.0
+        lambda: read_back_region.is_deleted("DBProxy", {"DBProxyName": "px"}, "DBProxyNotFoundFault"),
+        "it is gone",
+        10.0,
     )
-    assert shop.rds.refused("DescribeDBProxyTargetGroups", DBProxyName="px")[0] == "DBProxyNotFoundFault"
+    assert (
+        read_back_region.rds.expect_error("DescribeDBProxyTargetGroups", DBProxyName="px")[0]
+        == "DBProxyNotFoundFault"
+    )

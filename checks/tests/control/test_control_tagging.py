@@ -8,22 +8,25 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER as DSQL_CLUSTER
-from support.served import Served
+from support.fakes.served_region import ServedRegion
 
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 
 
-def cluster(served: Served, name: str, **tags: str) -> str:
+def cluster(served: ServedRegion, name: str, **tags: str) -> str:
     asked = {"DBClusterIdentifier": name, "Engine": "aurora-postgresql", **LOGIN}
     listed = [{"Key": key, "Value": value} for key, value in tags.items()]
     arn: str = served.rds.create_db_cluster(**asked, Tags=listed)["DBCluster"]["DBClusterArn"]
     return arn
 
 
-def test_tags_of_many_services_are_read_and_written(served: Served) -> None:
-    api, sns, dsql = (served.boto(name) for name in ("resourcegroupstaggingapi", "sns", "dsql"))
-    shop, other = cluster(served, "shop", team="a"), cluster(served, "other", team="b", stage="test")
-    cluster(served, "plain")
+def test_tags_of_many_services_are_read_and_written(served_region: ServedRegion) -> None:
+    api, sns, dsql = (served_region.boto_client(name) for name in ("resourcegroupstaggingapi", "sns", "dsql"))
+    shop, other = (
+        cluster(served_region, "shop", team="a"),
+        cluster(served_region, "other", team="b", stage="test"),
+    )
+    cluster(served_region, "plain")
     topic = sns.create_topic(Name="heard", Tags=[{"Key": "team", "Value": "a"}])["TopicArn"]
     # It has no server on paper.
     tickets = "arn:aws:dsql:us-west-2:123456789012:cluster/tickets"
@@ -35,7 +38,7 @@ def test_tags_of_many_services_are_read_and_written(served: Served) -> None:
         "tags": {"team": "c"},
         "_lab": {"port": 1},
     }
-    served.region.store.put(DSQL_CLUSTER, "tickets", kept)
+    served_region.region.store.put(DSQL_CLUSTER, "tickets", kept)
 
     def found(**asked: Any) -> list[str]:
         return [item["ResourceARN"] for item in api.get_resources(**asked)["ResourceTagMappingList"]]
@@ -51,7 +54,7 @@ def test_tags_of_many_services_are_read_and_written(served: Served) -> None:
     done = api.tag_resources(ResourceARNList=[shop, topic, tickets], Tags={"checked": "yes"})
     assert done["FailedResourcesMap"] == {}
     checked = {"Key": "checked", "Value": "yes"}
-    assert checked in served.rds.list_tags_for_resource(ResourceName=shop)["TagList"]
+    assert checked in served_region.rds.list_tags_for_resource(ResourceName=shop)["TagList"]
     assert checked in sns.list_tags_for_resource(ResourceArn=topic)["Tags"]
     assert dsql.list_tags_for_resource(resourceArn=tickets)["tags"]["checked"] == "yes"
     api.untag_resources(ResourceARNList=[shop, topic, tickets], TagKeys=["checked", "team"])
@@ -61,17 +64,19 @@ def test_tags_of_many_services_are_read_and_written(served: Served) -> None:
     assert shown == {"ResourceARN": shop, "Tags": []}
 
 
-def test_pages_end(served: Served) -> None:
-    api = served.boto("resourcegroupstaggingapi")
-    arns = [cluster(served, f"c{number}", **{f"k{key}": "v" for key in range(40)}) for number in range(5)]
+def test_pages_end(served_region: ServedRegion) -> None:
+    api = served_region.boto_client("resourcegroupstaggingapi")
+    arns = [
+        cluster(served_region, f"c{number}", **{f"k{key}": "v" for key in range(40)}) for number in range(5)
+    ]
     for size in ({"ResourcesPerPage": 2}, {"TagsPerPage": 100}):
         pages = list(api.get_paginator("get_resources").paginate(**size))
         assert [len(page["ResourceTagMappingList"]) for page in pages] == [2, 2, 1]
         assert [item["ResourceARN"] for page in pages for item in page["ResourceTagMappingList"]] == arns
 
 
-def test_what_fails_is_named(served: Served) -> None:
-    api, shop = served.boto("resourcegroupstaggingapi"), cluster(served, "shop")
+def test_what_fails_is_named(served_region: ServedRegion) -> None:
+    api, shop = served_region.boto_client("resourcegroupstaggingapi"), cluster(served_region, "shop")
     nobody, elsewhere = shop.replace("shop", "nobody"), shop.replace("us-west-2", "eu-west-1")
     function = "arn:aws:lambda:us-west-2:123456789012:function:f"
     failed = api.tag_resources(ResourceARNList=[shop, nobody, elsewhere, function], Tags={"a": "b"})

@@ -9,17 +9,20 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
-from support.served import Served
-from support.stub_region import client_error
+from support.api.stub_server import expect_client_error
+from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 
 ENGINE, GROUP, CLUSTER = "aurora-mysql", "doc-example-group", "doc-example-aurora"
 
 
-def test_the_example(served: Served) -> None:
-    rds = served.rds
+def test_the_example(served_region: ServedRegion) -> None:
+    rds = served_region.rds
     group, cluster = {"DBClusterParameterGroupName": GROUP}, {"DBClusterIdentifier": CLUSTER}
-    assert client_error(rds.describe_db_cluster_parameter_groups, **group)[0] == "DBParameterGroupNotFound"
+    assert (
+        expect_client_error(rds.describe_db_cluster_parameter_groups, **group)[0]
+        == "DBParameterGroupNotFound"
+    )
     versions = rds.describe_db_engine_versions(Engine=ENGINE)["DBEngineVersions"]
     families = sorted({item["DBParameterGroupFamily"] for item in versions})
     family = families[-1]
@@ -44,7 +47,7 @@ def test_the_example(served: Served) -> None:
         "auto_increment_offset": "5",
     }
 
-    assert client_error(rds.describe_db_clusters, **cluster)[0] == "DBClusterNotFoundFault"
+    assert expect_client_error(rds.describe_db_clusters, **cluster)[0] == "DBClusterNotFoundFault"
     offered = rds.describe_db_engine_versions(Engine=ENGINE, DBParameterGroupFamily=family)[
         "DBEngineVersions"
     ]
@@ -65,7 +68,7 @@ def test_the_example(served: Served) -> None:
         "the cluster is there",
     )
     instance = {"DBInstanceIdentifier": CLUSTER}
-    assert client_error(rds.describe_db_instances, **instance)[0] == "DBInstanceNotFound"
+    assert expect_client_error(rds.describe_db_instances, **instance)[0] == "DBInstanceNotFound"
     paginator = rds.get_paginator("describe_orderable_db_instance_options")
     pages = paginator.paginate(Engine=ENGINE, EngineVersion=version)
     classes = sorted(
@@ -92,4 +95,7 @@ def test_the_example(served: Served) -> None:
         "both are gone",
     )
     rds.delete_db_cluster_parameter_group(**group)
-    assert client_error(rds.describe_db_cluster_parameter_groups, **group)[0] == "DBParameterGroupNotFound"
+    assert (
+        expect_client_error(rds.describe_db_cluster_parameter_groups, **group)[0]
+        == "DBParameterGroupNotFound"
+    )

@@ -10,43 +10,46 @@ import pytest
 from aurora_lab.emulator.controlplane.clusters import steps, volume_steps
 from aurora_lab.emulator.runtime.base import ToolError
 from aurora_lab.emulator.runtime.errors import PermanentStartError
-from support.mysql_paper import MYSQL, create
-from support.paper import PaperPlane, PaperRegion
+from support.fakes.mysql_clusters import MYSQL, create_mysql_cluster
+from support.fakes.region import FakePlane, FakeRegion
 from support.waiting import eventually
 
 CAUSE = "the option is not supported"
 
 
-def reports(region: PaperRegion) -> list[str]:
+def reports(region: FakeRegion) -> list[str]:
     return [event["Message"] for event in region.rds("DescribeEvents")["Events"] if CAUSE in event["Message"]]
 
 
 @pytest.mark.parametrize("step", ["create_volume", "start_writer"])
 def test_permanent_error_fails_at_once_with_one_event(
-    region: PaperRegion, monkeypatch: pytest.MonkeyPatch, step: str
+    fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:
     def refuse(*_: object) -> NoReturn:
         raise PermanentStartError(CAUSE)
 
-    monkeypatch.setattr(PaperPlane, step, refuse)
-    create(region)
+    monkeypatch.setattr(FakePlane, step, refuse)
+    create_mysql_cluster(fake_region)
     if step == "start_writer":
         instance = {"DBInstanceIdentifier": "shop-1", "DBInstanceClass": "db.r6g.large", **MYSQL}
-        region.rds("CreateDBInstance", DBClusterIdentifier="shop", **instance)
-    eventually(lambda: "failed" in region.statuses("shop"), "it has failed")
-    assert len(reports(region)) == 1
+        fake_region.rds("CreateDBInstance", DBClusterIdentifier="shop", **instance)
+    eventually(lambda: "failed" in fake_region.statuses("shop"), "it has failed")
+    assert len(reports(fake_region)) == 1
 
 
 @pytest.mark.ci("retries that last seconds", unless="aurora_lab/emulator/controlplane/controllers/")
 def test_error_with_a_random_folder_is_not_reported_at_each_retry(
-    region: PaperRegion, monkeypatch: pytest.MonkeyPatch
+    fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: object) -> NoReturn:
         raise ToolError(f"/data/template.making-{secrets.token_hex(4)}/data: {CAUSE}")
 
     monkeypatch.setattr(volume_steps, "VOLUME_RETRY_LIMIT_SECONDS", 5.0)
     monkeypatch.setattr(steps, "INSTANCE_RETRY_LIMIT_SECONDS", 5.0)
-    monkeypatch.setattr(PaperPlane, "create_volume", fail)
-    create(region)
-    eventually(lambda: region.statuses("shop") == {"failed"}, "it has failed")
-    assert [each.startswith("The cluster could not be created") for each in reports(region)] == [False, True]
+    monkeypatch.setattr(FakePlane, "create_volume", fail)
+    create_mysql_cluster(fake_region)
+    eventually(lambda: fake_region.statuses("shop") == {"failed"}, "it has failed")
+    assert [each.startswith("The cluster could not be created") for each in reports(fake_region)] == [
+        False,
+        True,
+    ]

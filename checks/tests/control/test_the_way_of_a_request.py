@@ -7,7 +7,7 @@ from pathlib import Path
 from types import FrameType
 
 import aurora_lab
-from support.served import served_region
+from support.fakes.served_region import start_served_region
 
 PACKAGE = str(Path(aurora_lab.__file__).parent)
 MOST_FILES = 30
@@ -26,10 +26,10 @@ def test_a_new_instance_is_answered_in_thirty_files(tmp_path: Path) -> None:
     before = threading.getprofile()
     threading.setprofile(note)
     try:
-        with served_region(tmp_path) as served:
+        with start_served_region(tmp_path) as served:
             engine = {"DBClusterIdentifier": "a", "Engine": "aurora-postgresql"}
             served.rds.create_db_cluster(**engine, MasterUsername="me", MasterUserPassword="first-steps-1")
-            served.region.settled("a")
+            served.region.wait_for_status("a")
             noting = True
             served.rds.create_db_instance(
                 **engine, DBInstanceIdentifier="a-1", DBInstanceClass="db.r6g.large"

@@ -1,4 +1,4 @@
-"""A browser on a JupyterLab of the test's own, and a machine without a way out."""
+"""Fixtures for a browser on a temporary JupyterLab, and for blocking the network."""
 
 from __future__ import annotations
 
@@ -8,22 +8,22 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page
 
-from support.browser_session import browser_page, chromium, opened_lab
-from support.no_way_out import no_way_out
+from support.course.browser import open_browser_page, require_chromium, serve_lesson
+from support.network_guard import block_network
 
 
 @pytest.fixture
-def page() -> Iterator[Page]:
-    """A browser that shows lesson 05, with a home and a workspace of the test's own."""
-    chromium()
-    with opened_lab() as address, browser_page(address) as page:
+def lesson_page() -> Iterator[Page]:
+    """A browser page that shows lesson 05, with a temporary home and workspace."""
+    require_chromium()
+    with serve_lesson() as url, open_browser_page(url) as page:
         yield page
 
 
 @pytest.fixture
-def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Nothing leaves this machine, nor is it tried; and the user's own record of AWS accounts is not touched."""
+def no_network(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Fail the test if it tries to reach another machine. Also keep it away from the user's record of AWS accounts."""
     monkeypatch.setattr("aurora_lab.course.real_aws.ledger.ledger_dir", lambda: tmp_path / "ledger")
-    with no_way_out() as tried:
+    with block_network() as blocked_hosts:
         yield
-    assert tried == []
+    assert blocked_hosts == []

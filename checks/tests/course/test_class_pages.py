@@ -11,8 +11,8 @@ from aurora_lab.course.classroom import projector_view_json, read_class_status, 
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.shift.record import ShiftRecord, save_shift
 from aurora_lab.emulator.controlplane.home import Home
-from support.browser_session import ARGUMENTS, chromium
-from support.hub_session import WORKSHOP
+from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
+from support.course.jupyterhub import WORKSHOP
 
 NAME = "<img src=x onerror=document.title='run'>"
 INCOME = [[100, 100], [50, 100], [0, 100]]
@@ -35,13 +35,13 @@ def opened(page: Page, file: str, answer: str) -> None:
 @pytest.mark.browser
 @pytest.mark.ci("the class's pages in a browser", unless="docker/workshop/")
 def test_income_is_drawn_by_the_minute_and_names_stay_text(tmp_path: Path) -> None:
-    path = chromium()
+    path = require_chromium()
     save_shift(Home(tmp_path / NAME / "region"), ShiftRecord(7, 45, "2027-01-02", 5, [], 150, 300, INCOME))
     (tmp_path / "bo" / "region").mkdir(parents=True)
     entry = read_catalog(find_places().lessons)[0]
     learners = read_class_status(tmp_path, entry.number)
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=path, args=ARGUMENTS)
+        browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
         page = browser.new_page()
         opened(page, "class_page.html", teacher_view_json(learners, entry))
         row = page.locator("tr", has_text=NAME)

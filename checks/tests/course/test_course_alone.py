@@ -14,16 +14,16 @@ from aurora_lab.course.kernel_runner import KernelRunner
 from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.places import CourseError, find_places, read_catalog
 from aurora_lab.course.standalone_exercise import build_standalone_exercise
-from support import further
-from support.lesson_sources import skip_without_mysql
-from support.local_region import LocalRegion, local_region
+from support import marks
+from support.course.lesson_sources import skip_without_mysql
+from support.live.region import LocalRegion, start_local_region
 
 PLACES = find_places()
 EXERCISES = [exercise for lesson in read_catalog(PLACES.lessons) for exercise in lesson.exercises]
 QUICK = ("00.3", "17.1")
 """Solved in an ordinary run, too; the others by CI, a share of the lessons in each run."""
 
-pytestmark = further.slow("aurora_lab/course/standalone_exercise.py", "aurora_lab/course/checkpoint.py")
+pytestmark = marks.slow("aurora_lab/course/standalone_exercise.py", "aurora_lab/course/checkpoint.py")
 
 
 def python(source: str) -> str:
@@ -39,7 +39,7 @@ def solved(exercise: str) -> dict[str, str]:
 
 @pytest.fixture
 def region() -> Iterator[LocalRegion]:
-    with local_region() as found:
+    with start_local_region() as found:
         yield found
 
 

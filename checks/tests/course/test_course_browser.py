@@ -8,7 +8,14 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from support.browser_session import SECONDS, browser_page, cell, opened_lab, run, says
+from support.course.browser import (
+    TIMEOUT_SECONDS,
+    expect_output,
+    find_code_cell,
+    open_browser_page,
+    run_cell,
+    serve_lesson,
+)
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
 
@@ -46,45 +53,47 @@ WATCH = """(node) => {
 
 @pytest.mark.ci("lessons in a browser")
 @pytest.mark.user
-def test_a_learner_fails_is_helped_and_passes(page: Page) -> None:
-    expect(page.locator("h1").first).to_contain_text("Hands-on with psql")
-    expect(page.locator("img[alt^='A cluster']")).to_be_visible()
-    first = cell(page, "rds = boto3.client")
-    run(page, first)
-    expect(first.locator(".aurora-lab-map-picture svg")).to_be_visible(timeout=SECONDS * 1000)
+def test_a_learner_fails_is_helped_and_passes(lesson_page: Page) -> None:
+    expect(lesson_page.locator("h1").first).to_contain_text("Hands-on with psql")
+    expect(lesson_page.locator("img[alt^='A cluster']")).to_be_visible()
+    first = find_code_cell(lesson_page, "rds = boto3.client")
+    run_cell(lesson_page, first)
+    expect(first.locator(".aurora-lab-map-picture svg")).to_be_visible(timeout=TIMEOUT_SECONDS * 1000)
 
-    prediction = cell(page, 'lab.predict("05.1"')
-    run(page, prediction, 'lab.predict("05.1", "b")')
-    says(prediction, "Noted: b")
+    prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    run_cell(lesson_page, prediction, 'lab.predict("05.1", "b")')
+    expect_output(prediction, "Noted: b")
 
-    answer, check = cell(page, "%%bash"), cell(page, 'lab.check("05.1")')
+    answer, check = find_code_cell(lesson_page, "%%bash"), find_code_cell(lesson_page, 'lab.check("05.1")')
     answer.evaluate("node => node.scrollIntoView()")
-    run(page, answer, WRONG)
-    answer = cell(page, "create_db_cluster(")
-    run(page, check)
-    says(check, "not yet", "The master user of library is postgres", 'lab.hint("05.1")')
+    run_cell(lesson_page, answer, WRONG)
+    answer = find_code_cell(lesson_page, "create_db_cluster(")
+    run_cell(lesson_page, check)
+    expect_output(check, "not yet", "The master user of library is postgres", 'lab.hint("05.1")')
 
-    run(page, answer, RIGHT)
-    run(page, check)
-    says(check, "passed", "You predicted b; the answer is a.")
-    assert Path(page.url.partition("?")[0]).name == "05_hands_on_psql.ipynb"
+    run_cell(lesson_page, answer, RIGHT)
+    run_cell(lesson_page, check)
+    expect_output(check, "passed", "You predicted b; the answer is a.")
+    assert Path(lesson_page.url.partition("?")[0]).name == "05_hands_on_psql.ipynb"
 
 
 @pytest.mark.ci("lessons in a browser")
-def test_lines_of_prose_stay_short_in_a_wide_window(page: Page) -> None:
-    page.set_viewport_size({"width": 2400, "height": 900})
-    prose = page.locator(".jp-MarkdownOutput > p").first
+def test_lines_of_prose_stay_short_in_a_wide_window(lesson_page: Page) -> None:
+    lesson_page.set_viewport_size({"width": 2400, "height": 900})
+    prose = lesson_page.locator(".jp-MarkdownOutput > p").first
     width, size = prose.evaluate("node => [node.clientWidth, parseFloat(getComputedStyle(node).fontSize)]")
     assert width <= 50 * size + 1
-    table = page.locator(".jp-MarkdownOutput").first
+    table = lesson_page.locator(".jp-MarkdownOutput").first
     assert table.evaluate("node => node.clientWidth") > 2 * width
 
 
 @pytest.mark.ci("lessons in a browser")
-def test_prices_on_a_card_are_shown_as_they_are(page: Page) -> None:
-    prediction = cell(page, 'lab.predict("05.1"')
-    run(page, prediction, PRICES)
-    says(cell(page, "from aurora_lab.course.cards"), "It is $0.225 instead of $0.10 a GB.")
+def test_prices_on_a_card_are_shown_as_they_are(lesson_page: Page) -> None:
+    prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    run_cell(lesson_page, prediction, PRICES)
+    expect_output(
+        find_code_cell(lesson_page, "from aurora_lab.course.cards"), "It is $0.225 instead of $0.10 a GB."
+    )
 
 
 def timed(page: Page, check: Locator) -> float:
@@ -98,58 +107,58 @@ def timed(page: Page, check: Locator) -> float:
 
 @pytest.mark.ci("lessons in a browser")
 def test_a_wrong_answer_has_its_card_at_once_hints_come_one_by_one_and_progress_moves(
-    page: Page, record_property: Callable[[str, object], None]
+    lesson_page: Page, record_property: Callable[[str, object], None]
 ) -> None:
-    check = cell(page, 'lab.check("05.1")')
+    check = find_code_cell(lesson_page, 'lab.check("05.1")')
     check.evaluate("node => node.scrollIntoView()")
     expect(check.locator(".jp-OutputArea-output")).to_contain_text("not checked yet")
-    first = cell(page, "rds = boto3.client")
-    run(page, first)
+    first = find_code_cell(lesson_page, "rds = boto3.client")
+    run_cell(lesson_page, first)
     expect(first.locator(".aurora-lab-map-picture svg")).to_be_visible()
 
-    scratch = cell(page, 'lab.predict("05.1"')
-    run(page, scratch, "lab.progress()" + MARK)
-    says(scratch, "0 of ", "○○○○○○○○○○ 0 of 10")
+    scratch = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    run_cell(lesson_page, scratch, "lab.progress()" + MARK)
+    expect_output(scratch, "0 of ", "○○○○○○○○○○ 0 of 10")
     for number in (1, 2, 3):
-        run(page, scratch, 'lab.hint("05.1")' + MARK)
-        says(scratch, f"Hint {number} of 3")
+        run_cell(lesson_page, scratch, 'lab.hint("05.1")' + MARK)
+        expect_output(scratch, f"Hint {number} of 3")
         expect(scratch.locator(".jp-OutputArea-output")).to_have_count(1)
         expect(scratch.locator(".jp-OutputArea-output")).not_to_contain_text(f"Hint {number + 1} of 3")
 
     check.evaluate(WATCH)
     took = []
     for _ in range(TRIES):
-        took.append(timed(page, check))
+        took.append(timed(lesson_page, check))
         if min(took) < QUICK_MS:
             break
     record_property("card after ms", took)
     assert min(took) < QUICK_MS, took
-    says(check, "05.1 Create the cluster: not yet", "There is no DB cluster")
+    expect_output(check, "05.1 Create the cluster: not yet", "There is no DB cluster")
     expect(check.locator(".jp-OutputArea-output")).to_have_count(1)
-    assert "Traceback" not in page.content()
+    assert "Traceback" not in lesson_page.content()
 
-    answer = cell(page, "%%bash")
-    run(page, answer, RIGHT)
-    run(page, check)
-    says(check, "passed", "1 of 10 exercises solved. Next is 05.2.")
-    run(page, scratch, "lab.progress()" + MARK)
-    says(scratch, "1 of ", "●○○○○○○○○○ 1 of 10", "Next is ")
+    answer = find_code_cell(lesson_page, "%%bash")
+    run_cell(lesson_page, answer, RIGHT)
+    run_cell(lesson_page, check)
+    expect_output(check, "passed", "1 of 10 exercises solved. Next is 05.2.")
+    run_cell(lesson_page, scratch, "lab.progress()" + MARK)
+    expect_output(scratch, "1 of ", "●○○○○○○○○○ 1 of 10", "Next is ")
 
 
 @pytest.mark.ci("lessons in a browser")
-def test_the_learners_readme_opens_as_a_page(page: Page) -> None:
-    page.locator(".jp-DirListing-item", has_text="README.md").dblclick()
-    expect(page.locator(".jp-MarkdownViewer h1")).to_be_visible()
+def test_the_learners_readme_opens_as_a_page(lesson_page: Page) -> None:
+    lesson_page.locator(".jp-DirListing-item", has_text="README.md").dblclick()
+    expect(lesson_page.locator(".jp-MarkdownViewer h1")).to_be_visible()
 
 
 @pytest.mark.ci("lessons in a browser")
 def test_who_comes_back_is_asked_and_led_on() -> None:
     solved = "".join(f"05.{number} passed 2026-03-04T05:06:07.000Z\n" for number in (1, 2))
-    with opened_lab("", solved) as address, browser_page(address) as page:
+    with serve_lesson("", solved) as address, open_browser_page(address) as page:
         home = page.locator(".jp-MarkdownViewer")
         expect(home.locator("h1")).to_contain_text("Your lessons")
         home.get_by_role("link", name="answer here").click()
-        run(page, cell(page, "lab.review()"))
+        run_cell(page, find_code_cell(page, "lab.review()"))
         line = page.locator(".jp-Stdin-input")
         line.fill("a")
         line.press("Enter")

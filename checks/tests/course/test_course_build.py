@@ -29,7 +29,7 @@ from aurora_lab.course.cards import Card, Status
 from aurora_lab.course.exercises import Lesson, Prediction, Wrong, load_lesson
 from aurora_lab.course.lesson_source import LessonSource, SourceCell, find_solution, read_source
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
-from support.lesson_sources import copied, source_of
+from support.course.lesson_sources import copy_course, load_source
 
 NUMBERS = find_places().lesson_numbers()
 
@@ -41,7 +41,7 @@ def places() -> CoursePaths:
 
 @pytest.fixture(params=NUMBERS)
 def authored(request: pytest.FixtureRequest, places: CoursePaths) -> tuple[LessonSource, Lesson]:
-    return source_of(request.param), load_lesson(places.checks_path(request.param))
+    return load_source(request.param), load_lesson(places.checks_path(request.param))
 
 
 @pytest.mark.parametrize("number", NUMBERS)
@@ -50,7 +50,7 @@ def test_the_built_notebooks_are_what_their_source_gives(places: CoursePaths, nu
 
 
 def test_drift_is_found(places: CoursePaths, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    spoiled = copied(places, tmp_path)
+    spoiled = copy_course(places, tmp_path)
     lesson, solved = spoiled.notebook_path("05"), spoiled.source_path("05").with_suffix(".ipynb")
     lesson.write_text(lesson.read_text().replace("cluster", "clutter"))
     solved.write_text(solved.read_text().replace("cluster", "clutter"))
@@ -67,7 +67,7 @@ def test_drift_is_found(places: CoursePaths, tmp_path: Path, monkeypatch: pytest
 def test_a_lesson_that_is_not_there_is_named(
     places: CoursePaths, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], why: str
 ) -> None:
-    monkeypatch.setenv(COURSE_ENV_VAR, str(copied(places, tmp_path).root))
+    monkeypatch.setenv(COURSE_ENV_VAR, str(copy_course(places, tmp_path).root))
     result = click.testing.CliRunner().invoke(main, ["build", *arguments])
     assert result.exit_code == 1
     assert why in result.stderr
@@ -232,7 +232,7 @@ def _uncited(source: LessonSource) -> LessonSource:
     ],
 )
 def test_a_lesson_that_lacks_something_is_named(places: CoursePaths, spoil: Spoil, why: str) -> None:
-    source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
+    source, lesson = load_source("05"), load_lesson(places.checks_path("05"))
     assert any(why in fault for fault in lint_lesson(spoil(source), lesson))
 
 
@@ -253,7 +253,7 @@ def test_notes_for_instructors_are_not_for_learners(places: CoursePaths, tmp_pat
 def test_each_prediction_has_its_question_and_what_to_make_of_it_in_class(
     places: CoursePaths, number: str
 ) -> None:
-    source, lesson = source_of(number), load_lesson(places.checks_path(number))
+    source, lesson = load_source(number), load_lesson(places.checks_path(number))
     notes = format_instructor_notes(source, lesson)
     predictions = {name: item.prediction for name, item in lesson.exercises.items() if item.prediction}
     for name, prediction in predictions.items():
@@ -266,7 +266,7 @@ def test_each_prediction_has_its_question_and_what_to_make_of_it_in_class(
 
 @pytest.mark.parametrize("number", NUMBERS)
 def test_the_notes_hold_every_exercise_with_its_answer_and_mistakes(places: CoursePaths, number: str) -> None:
-    source, lesson = source_of(number), load_lesson(places.checks_path(number))
+    source, lesson = load_source(number), load_lesson(places.checks_path(number))
     notes = click.testing.CliRunner().invoke(main, ["notes", number]).stdout
     for item in lesson.exercises.values():
         assert f"## {item.id} {item.title}" in notes
@@ -293,7 +293,7 @@ def _whole_solution(source: LessonSource) -> str:
 def test_an_exercise_that_lacks_something_is_named(
     places: CoursePaths, changed: dict[str, Any], why: str
 ) -> None:
-    source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
+    source, lesson = load_source("05"), load_lesson(places.checks_path("05"))
     if "hints" in changed:
         changed = {"hints": [hint(source) if callable(hint) else hint for hint in changed["hints"]]}
     poor = dataclasses.replace(lesson["05.2"], **changed)
@@ -301,7 +301,7 @@ def test_an_exercise_that_lacks_something_is_named(
 
 
 def test_a_lesson_with_few_exercises_is_named(places: CoursePaths) -> None:
-    source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
+    source, lesson = load_source("05"), load_lesson(places.checks_path("05"))
     few = Lesson("05", dict(list(lesson.exercises.items())[:5]))
     assert "05_hands_on_psql.py: 5 exercises, at least 6." in lint_lesson(source, few)
 

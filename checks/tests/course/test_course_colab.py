@@ -29,7 +29,7 @@ from aurora_lab.course.lesson_source import read_source
 from aurora_lab.course.places import find_places
 from aurora_lab.course.views.cluster_map import ClusterMap
 from aurora_lab.course.views.live_map import LiveMap
-from support.lesson_sources import copied
+from support.course.lesson_sources import copy_course
 
 PLACES = find_places()
 ADDRESS = "https://github.com/example/learn-aurora"
@@ -128,7 +128,7 @@ def test_the_address_stands_in_one_place(tmp_path: Path, urls: str, expected: st
 
 
 def test_a_new_address_needs_no_new_execution(tmp_path: Path) -> None:
-    places = copied(PLACES, tmp_path)
+    places = copy_course(PLACES, tmp_path)
     (tmp_path / "pyproject.toml").write_text(f'[project]\n[project.urls]\nRepository = "{ADDRESS}"\n')
     solved = places.source_path("05").with_suffix(".ipynb")
 

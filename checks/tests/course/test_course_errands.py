@@ -15,8 +15,8 @@ from aurora_lab.course import waiting
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.scenarios import helpers
 from aurora_lab.course.waiting import StillWaitingError
-from support import further
-from support.local_region import LocalRegion, eventually, local_region
+from support import marks
+from support.live.region import LocalRegion, eventually, start_local_region
 
 TABLE = "CREATE TABLE IF NOT EXISTS orders (id integer PRIMARY KEY)"
 COUNT = "SELECT count(*) FROM orders WHERE id BETWEEN %s AND %s"
@@ -24,13 +24,13 @@ COUNT = "SELECT count(*) FROM orders WHERE id BETWEEN %s AND %s"
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
-    with local_region() as found:
+    with start_local_region() as found:
         yield found
 
 
 @pytest.fixture(scope="module")
 def shop(region: LocalRegion) -> str:
-    return region.cluster(1, prefix="shop")
+    return region.create_cluster(1, prefix="shop")
 
 
 @pytest.fixture
@@ -46,12 +46,12 @@ def lab(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Lab:
 @pytest.fixture
 def host(region: LocalRegion, shop: str, lab: Lab) -> str:
     """The shop's writer endpoint, with a table of orders."""
-    found: str = region.describe(shop)["Endpoint"]
+    found: str = region.describe_cluster(shop)["Endpoint"]
     lab.ask(found, TABLE)
     return found
 
 
-@further.experiments
+@marks.experiments
 def test_the_register_sells_on_through_a_crash(
     lab: Lab, host: str, shop: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -72,7 +72,7 @@ def test_the_register_tells_why_a_call_was_refused(
     assert "must be a function" in capsys.readouterr().out
 
 
-@further.experiments
+@marks.experiments
 def test_the_last_orders_wait_for_a_slow_command(lab: Lab, host: str) -> None:
     seen = []
 
@@ -102,7 +102,7 @@ def test_the_register_gives_up(lab: Lab, capsys: pytest.CaptureFixture[str]) -> 
     assert "Nobody took order 1 for " in capsys.readouterr().out
 
 
-@further.experiments
+@marks.experiments
 def test_a_statement_waits_in_the_background_until_the_storage_is_mended(
     lab: Lab, host: str, shop: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -139,7 +139,7 @@ def test_a_statement_is_at_the_server_before_the_next_line(
     sent.join()
 
 
-@further.experiments
+@marks.experiments
 def test_a_slow_node_hangs_again_and_again(lab: Lab, region: LocalRegion, shop: str) -> None:
     def hung() -> int:
         told = region.rds.describe_events(SourceType="db-cluster", SourceIdentifier=shop)["Events"]
@@ -148,7 +148,7 @@ def test_a_slow_node_hangs_again_and_again(lab: Lab, region: LocalRegion, shop: 
     with lab.slow("b1", shop):
         eventually(lambda: hung() >= 2, "the node has hung twice")
     known = hung()
-    lab.mend(region.describe(shop)["Endpoint"])
+    lab.mend(region.describe_cluster(shop)["Endpoint"])
     assert hung() == known
 
 
@@ -190,7 +190,7 @@ def test_waiting_says_for_what_and_ends_in_a_sentence(
     assert len(raised.value._render_traceback_()) == 1
 
 
-@further.experiments
+@marks.experiments
 @pytest.mark.usefixtures("az_out")
 def test_a_new_instance_that_is_late_is_told_what_may_hold_it_up(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -205,7 +205,7 @@ def test_a_new_instance_that_is_late_is_told_what_may_hold_it_up(
     assert capsys.readouterr().out.count('lab.fault("az", "us-west-2c", "undo")') == 1
 
 
-@further.experiments
+@marks.experiments
 def test_an_instance_is_waited_for_and_removed(lab: Lab, region: LocalRegion) -> None:
     asked: dict[str, Any] = {"DBInstanceClass": "db.r6g.large", "AllocatedStorage": 20}
     region.rds.create_db_instance(
@@ -221,17 +221,17 @@ def test_an_instance_is_waited_for_and_removed(lab: Lab, region: LocalRegion) ->
     assert "single" not in names
 
 
-@further.experiments
+@marks.experiments
 def test_a_cluster_fails_over_to_the_instance_named(region: LocalRegion, lab: Lab, shop: str) -> None:
     cluster = lab.cluster(shop)
     cluster.add(f"{shop}-2")
     cluster.fail_over(f"{shop}-2")
-    assert region.writer(shop) == f"{shop}-2"
+    assert region.writer_id(shop) == f"{shop}-2"
     cluster.fail_over(f"{shop}-2")
-    assert region.writer(shop) == f"{shop}-2"
+    assert region.writer_id(shop) == f"{shop}-2"
 
 
-@further.experiments
+@marks.experiments
 def test_the_load_is_drawn_and_its_statements_are_named(
     lab: Lab,
     host: str,
@@ -249,7 +249,7 @@ def test_the_load_is_drawn_and_its_statements_are_named(
         plt.close()
 
     monkeypatch.setattr(plt, "show", show)
-    instance = region.writer(host.split(".", maxsplit=1)[0])  # Another test may have failed over.
+    instance = region.writer_id(host.split(".", maxsplit=1)[0])  # Another test may have failed over.
     lab.load(instance)
     assert "EnablePerformanceInsights=True" in capsys.readouterr().out
     lab.load("nobody")

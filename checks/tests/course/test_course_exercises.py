@@ -20,7 +20,7 @@ from aurora_lab.course.exercises import (
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.region_view import RegionGoneError, SqlError
 from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, run_check
-from support.own_clock import Clock
+from support.fakes.clock import FakeClock
 
 CHECKS = """
 from aurora_lab.course.exercises import Mistake, Passed, exercise
@@ -151,7 +151,7 @@ def test_a_change_that_is_under_way_is_waited_for(changes: list[list[str]], look
 
 def test_a_busy_machine_does_not_decide_about_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     """What gets on is waited for, however long it takes; what doesn't is not."""
-    clock = Clock(monkeypatch, verdict_module)
+    clock = FakeClock(monkeypatch, verdict_module)
 
     class Region:
         gets_on = True

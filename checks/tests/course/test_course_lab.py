@@ -22,7 +22,7 @@ from aurora_lab.course.places import COURSE_ENV_VAR, CourseError
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from support.running import ran
+from support.commands import run_command
 
 ABOUT = {
     "id": "99.1",
@@ -121,7 +121,7 @@ def test_a_checkpoints_answer_is_not_counted_as_solved(
     notebooks.set_checkpoint_answer(cell, "x = 3")
     saved.write_text(notebooks.dumps(made))
     card = notebook.lab.check("99.1")
-    assert (card.mood, card.passed) == (Status.INFO, False)
+    assert (card.status, card.passed) == (Status.INFO, False)
     assert "a checkpoint filled in the answer" in repr(card)
     progress = ProgressLog(Home(tmp_path))
     assert progress.solved_exercises() == {}
@@ -346,5 +346,5 @@ def test_importing_the_package_is_light() -> None:
         "import sys, aurora_lab; "
         "print([name for name in ('boto3', 'botocore', 'psycopg', 'IPython') if name in sys.modules])"
     )
-    done = ran([sys.executable, "-c", code], check=True, timeout=None)
+    done = run_command([sys.executable, "-c", code], check=True, timeout=None)
     assert done.stdout.strip() == "[]"

@@ -8,17 +8,17 @@ import pytest
 
 from aurora_lab.course import waiting
 from aurora_lab.course.scenarios import global_database
-from support.own_clock import Clock
+from support.fakes.clock import FakeClock
 
 ARN = "arn:aws:rds:{}:123456789012:cluster:shop"
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    return Clock(monkeypatch, waiting)
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    return FakeClock(monkeypatch, waiting)
 
 
-def moving(clock: Clock, arrives: float, follows: float) -> Any:
+def moving(clock: FakeClock, arrives: float, follows: float) -> Any:
     """What the Regions show of a switchover that is over by then, and of a reader that restarts for it."""
 
     def shown(_region: str, call: str, **_: object) -> dict[str, list[dict[str, Any]]]:
@@ -33,7 +33,7 @@ def moving(clock: Clock, arrives: float, follows: float) -> Any:
 
 
 def test_a_region_stays_up_until_its_writer_has_arrived(
-    clock: Clock, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    clock: FakeClock, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(global_database, "_describe_in_region", moving(clock, arrives=40, follows=90))
     global_database.wait_for_global_switchovers("us-west-2")
@@ -42,7 +42,7 @@ def test_a_region_stays_up_until_its_writer_has_arrived(
 
 
 def test_a_switchover_that_stands_still_holds_up_no_fault(
-    clock: Clock, monkeypatch: pytest.MonkeyPatch
+    clock: FakeClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(global_database, "_describe_in_region", moving(clock, arrives=1e9, follows=0))
     global_database.wait_for_global_switchovers("us-west-2")

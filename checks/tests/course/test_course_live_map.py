@@ -14,24 +14,24 @@ from jupyter_client.manager import start_new_kernel
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
-from support import further
-from support.local_region import LocalRegion, local_region
+from support import marks
+from support.live.region import LocalRegion, start_local_region
 
 SECONDS = 60.0
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 
-pytestmark = [further.slow("aurora_lab/course/views/"), pytest.mark.timeout(240)]
+pytestmark = [marks.slow("aurora_lab/course/views/"), pytest.mark.timeout(240)]
 
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
-    with local_region("embedded") as region:
+    with start_local_region("embedded") as region:
         yield region
 
 
 @pytest.fixture(scope="module")
 def cluster(region: LocalRegion) -> str:
-    return region.cluster(instances=2, prefix="map")
+    return region.create_cluster(instances=2, prefix="map")
 
 
 class Screen:
@@ -99,8 +99,8 @@ def screen(region: LocalRegion, cluster: str) -> Iterator[Screen]:  # noqa: ARG0
 
 
 def readers_and_writer(region: LocalRegion, cluster: str) -> tuple[str, str]:
-    writer = region.writer(cluster)
-    return next(name for name in region.instances(cluster) if name != writer), writer
+    writer = region.writer_id(cluster)
+    return next(name for name in region.describe_instances(cluster) if name != writer), writer
 
 
 def test_a_map_goes_on_while_a_cell_runs_and_the_former_one_stands_still(
@@ -191,7 +191,7 @@ def test_a_terminal_follows_a_failover_until_q(region: LocalRegion, cluster: str
     shown.expect_exact(f"{following} is the writer now")
     shown.send("q")
     shown.expect_exact("The region goes on as it is.")
-    shown.expect(pexpect.EOF)
+    shown.require_worker(pexpect.EOF)
     shown.close()
     assert shown.exitstatus == 0
 
@@ -199,12 +199,12 @@ def test_a_terminal_follows_a_failover_until_q(region: LocalRegion, cluster: str
     interrupted.expect_exact("[q] quit")
     interrupted.sendintr()
     interrupted.expect_exact("The region goes on as it is.")
-    interrupted.expect(pexpect.EOF)
+    interrupted.require_worker(pexpect.EOF)
     interrupted.close()
     assert interrupted.exitstatus == 0
 
     once = terminal(region, "--once")
-    once.expect(pexpect.EOF)
+    once.require_worker(pexpect.EOF)
     once.close()
     assert f"──▶ {following}" in once.before
     assert "[q] quit" not in once.before

@@ -7,8 +7,8 @@ import re
 import pytest
 from playwright.sync_api import Page, expect
 
-from support.browser_session import SECONDS, cell, run, says
-from support.local_region import eventually
+from support.course.browser import TIMEOUT_SECONDS, expect_output, find_code_cell, run_cell
+from support.live.region import eventually
 
 pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(300)]
 
@@ -31,25 +31,25 @@ STORED = """async () => {
 }"""
 
 
-def test_a_failover_is_followed_on_the_map_while_a_cell_runs(page: Page) -> None:
-    first = cell(page, "rds = boto3.client")
+def test_a_failover_is_followed_on_the_map_while_a_cell_runs(lesson_page: Page) -> None:
+    first = find_code_cell(lesson_page, "rds = boto3.client")
     first.evaluate("node => node.scrollIntoView()")
-    run(page, first)
+    run_cell(lesson_page, first)
     live = first.locator(".aurora-lab-map-all")
     picture = live.locator("[role=img].aurora-lab-map-picture")
-    expect(picture.locator("svg")).to_be_visible(timeout=SECONDS * 1000)
+    expect(picture.locator("svg")).to_be_visible(timeout=TIMEOUT_SECONDS * 1000)
     expect(live.locator(".aurora-lab-map-note")).to_have_text("This map is live.")
 
-    scratch = cell(page, 'lab.predict("05.1"')
-    run(page, scratch, MAKE + MARK)
+    scratch = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    run_cell(lesson_page, scratch, MAKE + MARK)
     expect(picture.locator("path.al-writer[data-to=shop-1]")).to_have_count(1)
     expect(picture.locator("path.al-reader[data-to=shop-2]")).to_have_count(1)
-    says(scratch, "made")
+    expect_output(scratch, "made")
     events = live.locator(".aurora-lab-map-lately details").first
     expect(events.locator("pre")).to_be_hidden()
     events.locator("summary").click()
 
-    run(page, scratch, FAILOVER + MARK)
+    run_cell(lesson_page, scratch, FAILOVER + MARK)
     expect(picture.locator("path.al-writer[data-to=shop-2]")).to_have_count(1)
     expect(picture.locator("path.al-reader[data-to=shop-1]")).to_have_count(1)
     expect(live.locator("[aria-live=polite]")).to_contain_text("shop-2 is the writer now")
@@ -61,6 +61,6 @@ def test_a_failover_is_followed_on_the_map_while_a_cell_runs(page: Page) -> None
 
     # In the file there is only the picture: the widget ends with its kernel. The file is asked for as text: a
     # notebook that is read in the middle of its saving is taken for a broken one and moved away (jupyter_server).
-    page.keyboard.press("Control+s")
-    stored = eventually(lambda: page.evaluate(STORED), "the notebook with the map's picture is saved")
+    lesson_page.keyboard.press("Control+s")
+    stored = eventually(lambda: lesson_page.evaluate(STORED), "the notebook with the map's picture is saved")
     assert "widget-view" not in stored

@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import Page, sync_playwright
 
 from aurora_lab.course.views import live_map
-from support.browser_session import ARGUMENTS, chromium
+from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
 
 pytestmark = [pytest.mark.browser]
 
@@ -39,9 +39,9 @@ def frame(lag: int, extra: str = "", width: int = 3) -> dict[str, Any]:
 
 @pytest.fixture
 def page() -> Iterator[Page]:
-    path = chromium()
+    path = require_chromium()
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=path, args=ARGUMENTS)
+        browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
         yield browser.new_page()
         browser.close()
 

@@ -16,8 +16,8 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.fresh_region import fresh_region
-from support.lesson_sources import copied
-from support.running import ran
+from support.commands import run_command
+from support.course.lesson_sources import copy_course
 
 PLACES = find_places()
 NUMBERS = PLACES.lesson_numbers()
@@ -34,7 +34,7 @@ def nbgrader(folder: Path, *arguments: str, environ: dict[str, str] | None = Non
     # It calls programs that were installed beside it.
     path = os.pathsep.join([str(Path(sys.executable).parent), environ["PATH"]])
     own = {"JUPYTER_CONFIG_DIR": f"{folder}/config", "JUPYTER_DATA_DIR": f"{folder}/data", "PATH": path}
-    done = ran(
+    done = run_command(
         [sys.executable, "-m", "nbgrader", *arguments],
         cwd=folder,
         env={**environ, **own, "HOME": str(folder)},
@@ -83,7 +83,7 @@ def test_one_learners_clusters_do_not_count_for_the_next(tmp_path: Path) -> None
 
 
 def test_a_crashed_check_gives_no_score(tmp_path: Path) -> None:
-    course = copied(PLACES, tmp_path / "course")
+    course = copy_course(PLACES, tmp_path / "course")
     check = course.checks_path("00") / "e01_version.py"
     check.write_text(re.sub(r"(?m)^def check.*\n", r"\g<0>    1 / 0\n", check.read_text()))
     solved = PLACES.source_path("00").with_suffix(".ipynb")

@@ -20,8 +20,8 @@ from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
 from aurora_lab.grader.items import BY_CHECKPOINT
-from support.local_region import LocalRegion, local_region
-from support.running import ran
+from support.commands import run_command
+from support.live.region import LocalRegion, start_local_region
 
 SECONDS = 180.0
 
@@ -110,12 +110,12 @@ def course(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CoursePaths]:
 
 @pytest.fixture(scope="module")
 def real() -> Iterator[LocalRegion]:
-    with local_region(scale=50.0) as found:
+    with start_local_region(scale=50.0) as found:
         yield found
 
 
 def aurora_lab(*arguments: str, **more: str) -> subprocess.CompletedProcess[str]:
-    return ran(
+    return run_command(
         [sys.executable, "-m", "aurora_lab.cli", *arguments],
         env={**os.environ, **more, "PATH": os.pathsep.join([*program_folders(None), os.environ["PATH"]])},
         stdin=subprocess.DEVNULL,
@@ -172,7 +172,7 @@ def test_its_cells_may_take_longer_than_usual(course: CoursePaths, tmp_path: Pat
 
 
 def test_a_checkpoint_asks_removes_and_begins(course: CoursePaths, real: LocalRegion, tmp_path: Path) -> None:
-    name = real.cluster(2)
+    name = real.create_cluster(2)
     real.rds.create_db_cluster_endpoint(
         DBClusterIdentifier=name,
         DBClusterEndpointIdentifier="custom",
@@ -180,7 +180,7 @@ def test_a_checkpoint_asks_removes_and_begins(course: CoursePaths, real: LocalRe
         StaticMembers=[f"{name}-2"],
     )
     real.rds.modify_db_cluster(DBClusterIdentifier=name, DeletionProtection=True)
-    dsql = real.boto("dsql")
+    dsql = real.boto_client("dsql")
     dsql.create_cluster(deletionProtectionEnabled=True)
     work = tmp_path / "work"
     work.mkdir()
@@ -194,7 +194,7 @@ def test_a_checkpoint_asks_removes_and_begins(course: CoursePaths, real: LocalRe
     (other,) = dsql.list_clusters()["clusters"]
     assert f"This would remove the clusters {name}, {other['identifier']}, with all data," in refused.stderr
     assert "--yes" in refused.stderr
-    assert real.describe(name)["Status"] == "available"
+    assert real.describe_cluster(name)["Status"] == "available"
     assert (work / "98_tiny.ipynb").read_text() == "my work"
 
     done = aurora_lab("checkpoint", "98", "--yes", **own)
@@ -285,7 +285,7 @@ def test_a_notebook_that_its_own_kernel_runs_is_followed(
             terminal.expect_exact(sees)
         terminal.send("q")
         terminal.expect_exact("stay as they are")
-        terminal.expect(pexpect.EOF)
+        terminal.require_worker(pexpect.EOF)
     finally:
         kernel.close()
         terminal.close(force=True)

@@ -19,9 +19,15 @@ from aurora_lab.course.real_aws.api import RealAws, emulated_account
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError, to_real_aws_error
 from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
-from support.fake_account import refusal
-from support.lab_surroundings import LAB, REAL_KEY, lab_shell, plain_shell, write_profiles
-from support.no_way_out import no_way_out
+from support.course.aws_environment import (
+    DEAD_ENDPOINT_URL,
+    REAL_KEY,
+    patch_lab_shell,
+    patch_plain_shell,
+    write_profiles,
+)
+from support.fakes.aws_account import make_client_error
+from support.network_guard import block_network
 
 AWS = "amazonaws.com"
 
@@ -29,13 +35,13 @@ AWS = "amazonaws.com"
 @pytest.fixture(autouse=True)
 def tried() -> Iterator[list[str]]:
     """What a test tried to reach on other machines. Nothing gets there."""
-    with no_way_out() as hosts:
+    with block_network() as hosts:
         yield hosts
 
 
 @pytest.fixture
 def profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
-    lab_shell(monkeypatch, tmp_path)
+    patch_lab_shell(monkeypatch, tmp_path)
     return write_profiles(tmp_path / "mine")
 
 
@@ -93,7 +99,7 @@ def test_a_profile_of_aws_login_says_which_package_it_needs(
 
 
 def test_in_a_shell_of_ones_own_its_keys_are_taken(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", REAL_KEY)
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "real")
     found = open_aws_session(None, "us-east-1").get_credentials()
@@ -103,7 +109,7 @@ def test_in_a_shell_of_ones_own_its_keys_are_taken(tmp_path: Path, monkeypatch: 
 def test_a_role_of_the_machine_is_not_asked_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, tried: list[str]
 ) -> None:
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://169.254.170.2/keys")
     with pytest.raises(CredentialsError, match="no AWS credentials for this shell"):
         open_aws_session(None, "us-east-1")
@@ -116,7 +122,7 @@ def test_a_role_of_the_machine_is_not_asked_for(
         (DUMMY_KEY, DUMMY_SECRET, None),
         (DUMMY_KEY, DUMMY_SECRET, "http://192.0.2.1:9"),
         (DUMMY_KEY, DUMMY_SECRET, f"https://rds.us-east-1.{AWS}"),
-        (REAL_KEY, "real", LAB),
+        (REAL_KEY, "real", DEAD_ENDPOINT_URL),
     ],
 )
 def test_dummy_keys_go_to_the_lab_and_real_keys_to_aws(key: str, secret: str, url: str | None) -> None:
@@ -126,11 +132,11 @@ def test_dummy_keys_go_to_the_lab_and_real_keys_to_aws(key: str, secret: str, ur
 
 
 def test_the_lab_in_the_place_of_aws_gets_dummy_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", REAL_KEY)
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "real")
     account = emulated_account(RegionInfo(1, 9, "127.0.0.1", 5432, "", "us-west-2", "embedded"))
-    assert account.rds.meta.endpoint_url == LAB
+    assert account.rds.meta.endpoint_url == DEAD_ENDPOINT_URL
     assert account.rds._get_credentials().access_key == DUMMY_KEY
 
 
@@ -150,7 +156,7 @@ def test_a_region_that_is_none_is_said(profiles: str, region: str, says: str) ->
 def test_a_region_that_is_named_is_the_only_one_looked_at(
     named: tuple[str, ...], regions: object, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     write_profiles(tmp_path / ".aws")
     asked: list[object] = []
 
@@ -166,14 +172,18 @@ def test_a_region_that_is_named_is_the_only_one_looked_at(
 @pytest.mark.parametrize(
     ("error", "kind", "says"),
     [
-        (refusal("ExpiredToken"), CredentialsError, r"expired \(ExpiredToken\): sign in again"),
-        (refusal("InvalidClientTokenId"), CredentialsError, "does not accept these credentials"),
+        (make_client_error("ExpiredToken"), CredentialsError, r"expired \(ExpiredToken\): sign in again"),
+        (make_client_error("InvalidClientTokenId"), CredentialsError, "does not accept these credentials"),
         (
-            refusal("AccessDenied", message="User x is\n not."),
+            make_client_error("AccessDenied", message="User x is\n not."),
             RealAwsError,
             "may not do DescribeDBClusters.*User x is not",
         ),
-        (refusal("Throttling"), RealAwsError, r"AWS refused DescribeDBClusters \(Throttling\): No\."),
+        (
+            make_client_error("Throttling"),
+            RealAwsError,
+            r"AWS refused DescribeDBClusters \(Throttling\): No\.",
+        ),
         (exceptions.ProfileNotFound(profile="x"), CredentialsError, "could not be found"),
         (
             exceptions.SSOTokenLoadError(error_msg="old"),

@@ -33,11 +33,11 @@ from aurora_lab.course.real_aws.plan import (
     read_notebook_plan,
 )
 from aurora_lab.emulator.controlplane.home import Home
-from support.fake_account import ADA
-from support.lab_surroundings import lab_shell
-from support.lesson_sources import source_of, with_real_aws
+from support.course.aws_environment import patch_lab_shell
+from support.course.lesson_sources import load_source, real_aws_lessons
+from support.fakes.aws_account import ADA
 
-pytestmark = pytest.mark.usefixtures("sealed")
+pytestmark = pytest.mark.usefixtures("no_network")
 
 PLAN = "05 | 1 Aurora db.t4g.medium"
 PLACES = find_places()
@@ -54,11 +54,11 @@ def account(**settings: Any) -> RealAws:
 
 def optional_cells(lesson: str) -> list[SourceCell]:
     """The lesson's cells on a real account; the call that allows them is a comment, and not among them."""
-    cells = [cell for cell in source_of(lesson).cells if cell.role == REAL_AWS]
+    cells = [cell for cell in load_source(lesson).cells if cell.role == REAL_AWS]
     return [cell for cell in cells if not cell.source.startswith("# lab.use_real_aws(")]
 
 
-LESSONS = with_real_aws()
+LESSONS = real_aws_lessons()
 
 
 def test_cells_do_nothing_until_they_are_asked_for() -> None:
@@ -138,10 +138,10 @@ def test_in_a_notebook_a_failure_is_a_sentence(capsys: pytest.CaptureFixture[str
 
 
 def test_a_profile_that_is_not_there_is_a_card(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lab_shell(monkeypatch, tmp_path)
+    patch_lab_shell(monkeypatch, tmp_path)
     lab = Lab(Home(tmp_path), dict, CheckerClient(Home(tmp_path)))
     card = lab.use_real_aws("nobody")
-    assert (card.mood, "nobody" in card.title) == (Status.FAIL, True)
+    assert (card.status, "nobody" in card.title) == (Status.FAIL, True)
     with pytest.raises(RealAwsError, match="use_real_aws"):
         _ = lab.aws
 

@@ -21,9 +21,9 @@ from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import lab_bin_folders
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.environment import Audience
-from support.lab_surroundings import plain_shell
+from support.course.aws_environment import patch_plain_shell
 
-pytestmark = pytest.mark.usefixtures("sealed")
+pytestmark = pytest.mark.usefixtures("no_network")
 
 START_URL = "https://example.awsapps.com/start"
 CONFIG = f"""
@@ -71,7 +71,7 @@ Connect = Callable[[Audience], None]
 @pytest.fixture(autouse=True)
 def users(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """The environment of a user with an AWS config file elsewhere, and with helpers on the PATH."""
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     (tmp_path / "bin").mkdir()
     for name in ("my-helper", "aws"):
         (tmp_path / "bin" / name).write_text(HELPER)

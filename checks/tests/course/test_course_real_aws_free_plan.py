@@ -16,16 +16,16 @@ from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import magic_arguments, parse_plan, read_notebook_plan
-from support.fake_account import ADA, BOB, FakeAccount, refusal
-from support.lesson_sources import source_of, with_real_aws
+from support.course.lesson_sources import load_source, real_aws_lessons
+from support.fakes.aws_account import ADA, BOB, FakeAccount, make_client_error
 
-pytestmark = pytest.mark.usefixtures("sealed")
+pytestmark = pytest.mark.usefixtures("no_network")
 
 PLAIN, EITHER = "03 | 2 Aurora db.t4g.medium", "05 | 1 Aurora db.t4g.medium | or express"
 
 
 def cells_of(account: FakeAccount, run: Callable[[str], Any]) -> tuple[RealAwsMagic, RealAws]:
-    cells, aws = RealAwsMagic(run, account.said.append), account.open()
+    cells, aws = RealAwsMagic(run, account.printed.append), account.open()
     cells.enable_account(aws)
     return cells, aws
 
@@ -55,9 +55,10 @@ def test_a_cell_that_can_do_with_less_is_told_so_and_priced() -> None:
     cells.run_cell(EITHER, "spend()")
     assert seen == [True]
     assert (
-        "  1 x Aurora serverless with express configuration, up to 4 ACUs: $0.480 an hour" in account.said[1]
+        "  1 x Aurora serverless with express configuration, up to 4 ACUs: $0.480 an hour"
+        in account.printed[1]
     )
-    assert "AWS's free plan pays for it from your credits [8.46]." in account.said
+    assert "AWS's free plan pays for it from your credits [8.46]." in account.printed
 
 
 def test_what_aws_does_not_tell_is_learnt_from_its_refusal() -> None:
@@ -67,7 +68,7 @@ def test_what_aws_does_not_tell_is_learnt_from_its_refusal() -> None:
     def run(_source: str) -> None:
         seen.append(aws.express)
         if not aws.express:
-            raise refusal("FreeTierRestrictionError", "CreateDBCluster")
+            raise make_client_error("FreeTierRestrictionError", "CreateDBCluster")
 
     cells, aws = cells_of(account, run)
     with pytest.raises(RealAwsError, match=r"free plan.*Run this cell again: it then asks for one"):
@@ -78,11 +79,11 @@ def test_what_aws_does_not_tell_is_learnt_from_its_refusal() -> None:
         cells.run_cell(PLAIN, "spend()")
 
 
-@pytest.mark.parametrize("lesson", with_real_aws())
+@pytest.mark.parametrize("lesson", real_aws_lessons())
 def test_a_lesson_asks_for_an_express_cluster_where_its_plan_says_that_it_can(lesson: str) -> None:
     plan = read_notebook_plan(find_places().notebook_path(lesson))
     assert plan is not None
-    code = "".join(cell.source for cell in source_of(lesson).cells if cell.role == REAL_AWS)
+    code = "".join(cell.source for cell in load_source(lesson).cells if cell.role == REAL_AWS)
     assert ("WithExpressConfiguration=True" in code) is plan.allows_express
     assert plan.allows_express is (lesson == "05")
 
@@ -115,14 +116,16 @@ def test_the_terminal_asks_and_removes_what_is_yours(
 ) -> None:
     monkeypatch.setattr("time.sleep", lambda _seconds: None)
     account = FakeAccount()
-    account.home.cluster("aurora-lab-05", ADA)
-    account.home.cluster("bobs", BOB)
-    account.home.cluster("old")
+    account.home.add_cluster("aurora-lab-05", ADA)
+    account.home.add_cluster("bobs", BOB)
+    account.home.add_cluster("old")
     declined = command(account, "teardown", answer="n\n")
     assert (declined.exit_code, "Nothing was removed" in declined.output) == (1, True)
-    assert "aurora-lab-05" in account.home.names()
+    assert "aurora-lab-05" in account.home.resource_names()
     agreed = command(account, "teardown", answer="y\n")
-    assert (agreed.exit_code, account.home.names()) == (0, {"bobs", "bobs-1", "old", "old-1"}), agreed.output
+    assert (agreed.exit_code, account.home.resource_names()) == (0, {"bobs", "bobs-1", "old", "old-1"}), (
+        agreed.output
+    )
     assert "teardown --region us-east-1 --unnamed" in agreed.output
     agreed = command(account, "teardown", "--unnamed", "--yes")
-    assert (agreed.exit_code, account.home.names()) == (0, {"bobs", "bobs-1"}), agreed.output
+    assert (agreed.exit_code, account.home.resource_names()) == (0, {"bobs", "bobs-1"}), agreed.output

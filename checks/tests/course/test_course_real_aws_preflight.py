@@ -27,25 +27,34 @@ from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.permissions import ACTIONS_BY_LESSON, required_actions
 from aurora_lab.course.real_aws.resource_kinds import CLUSTER
 from aurora_lab.course.real_aws.session import open_aws_session
-from support.fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, VPC, FakeAccount, refusal
-from support.lab_surroundings import plain_shell
-from support.lesson_sources import source_of, with_real_aws
+from support.course.aws_environment import patch_plain_shell
+from support.course.lesson_sources import load_source, real_aws_lessons
+from support.fakes.aws_account import (
+    ACCOUNT,
+    ADA,
+    BOB,
+    DEFAULT_VPC,
+    HOME_REGION,
+    OTHER_REGION,
+    FakeAccount,
+    make_client_error,
+)
 
-pytestmark = pytest.mark.usefixtures("sealed")
+pytestmark = pytest.mark.usefixtures("no_network")
 
 PLAN_05, PLAN_14 = "05 | 1 Aurora db.t4g.medium | or express", "14 | 1 Aurora db.r6g.large"
 SIMULATOR = "iam:SimulatePrincipalPolicy"
 BEYOND_RDS = {action for action in ACTIONS_BY_LESSON["14"] if not action.startswith("rds:")}
 """What AmazonRDSFullAccess lacks."""
 PROFILE = "my course"
-TEARDOWN = f"aurora-lab aws teardown 05 --profile '{PROFILE}' --region {HOME}"
+TEARDOWN = f"aurora-lab aws teardown 05 --profile '{PROFILE}' --region {HOME_REGION}"
 
 Command = Callable[..., Result]
 
 
 @pytest.fixture(autouse=True)
 def profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    plain_shell(monkeypatch, tmp_path)
+    patch_plain_shell(monkeypatch, tmp_path)
     monkeypatch.setattr(time, "sleep", lambda _seconds: None)
     (tmp_path / ".aws").mkdir()
     keys = "aws_access_key_id = KEY\naws_secret_access_key = secret\n"
@@ -60,7 +69,7 @@ def account() -> FakeAccount:
 
 @pytest.fixture
 def default_account() -> FakeAccount:
-    return FakeAccount("arn:aws:iam::999999999999:user/ada", number="999999999999")
+    return FakeAccount("arn:aws:iam::999999999999:user/ada", account_id="999999999999")
 
 
 @pytest.fixture
@@ -78,8 +87,8 @@ def command(account: FakeAccount, default_account: FakeAccount, monkeypatch: pyt
 
 
 def notebook(account: FakeAccount, run: Callable[[str], Any]) -> RealAwsMagic:
-    cells = RealAwsMagic(run, account.said.append)
-    cells.enable_account(account.open(session=open_aws_session(PROFILE, HOME)))
+    cells = RealAwsMagic(run, account.printed.append)
+    cells.enable_account(account.open(session=open_aws_session(PROFILE, HOME_REGION)))
     return cells
 
 
@@ -88,7 +97,7 @@ def must_not_run(_source: str) -> None:
 
 
 def create_lesson_05(account: FakeAccount) -> RealAwsMagic:
-    cells = notebook(account, lambda _source: account.home.cluster("aurora-lab-05", ADA))
+    cells = notebook(account, lambda _source: account.home.add_cluster("aurora-lab-05", ADA))
     cells.run_cell(PLAN_05, "create()")
     return cells
 
@@ -97,9 +106,9 @@ def create_lesson_05(account: FakeAccount) -> RealAwsMagic:
     ("subnets", "group_vpc", "remedy"),
     [
         (None, "", "aws ec2 create-default-vpc"),
-        ([f"{HOME}a"], "", "aws ec2 create-default-subnet --availability-zone ZONE"),
+        ([f"{HOME_REGION}a"], "", "aws ec2 create-default-subnet --availability-zone ZONE"),
         (
-            [f"{HOME}a", f"{HOME}b"],
+            [f"{HOME_REGION}a", f"{HOME_REGION}b"],
             "vpc-0deleted",
             "aws rds delete-db-subnet-group --db-subnet-group-name default",
         ),
@@ -109,7 +118,7 @@ def test_unusable_default_vpc_stops_cells_check_and_plan(
     subnets: list[str] | None, group_vpc: str, remedy: str, account: FakeAccount, command: Command
 ) -> None:
     account.default_subnets, account.home.default_group_vpc = subnets, group_vpc
-    remedy = f"`{remedy} --profile '{PROFILE}' --region {HOME}`"
+    remedy = f"`{remedy} --profile '{PROFILE}' --region {HOME_REGION}`"
     cells = notebook(account, must_not_run)
     with pytest.raises(RealAwsError, match=r"^This cell was not run") as raised:
         cells.run_cell(PLAN_05, "create()")
@@ -124,7 +133,7 @@ def test_unusable_default_vpc_stops_cells_check_and_plan(
 
 
 def test_usable_account_passes(account: FakeAccount, command: Command) -> None:
-    account.home.default_group_vpc = VPC
+    account.home.default_group_vpc = DEFAULT_VPC
     for arguments in (("check",), ("plan", "05")):
         result = command(*arguments, "--profile", PROFILE)
         assert (result.exit_code, "Checked: the network" in result.output) == (0, True), result.output
@@ -136,13 +145,13 @@ def test_express_cluster_needs_no_vpc() -> None:
     account = FakeAccount(plan="FREE")
     account.default_subnets = None
     create_lesson_05(account)
-    assert "aurora-lab-05" in account.home.names()
+    assert "aurora-lab-05" in account.home.resource_names()
 
 
 def test_vpc_that_may_not_be_described_is_a_warning(account: FakeAccount) -> None:
     account.denied = {"ec2:DescribeVpcs"}
     create_lesson_05(account)
-    assert any(re.match("Not checked: .*default VPC.*DescribeVpcs", line) for line in account.said)
+    assert any(re.match("Not checked: .*default VPC.*DescribeVpcs", line) for line in account.printed)
 
 
 @pytest.mark.parametrize("action", required_actions("14"))
@@ -163,14 +172,14 @@ def test_rds_full_access_is_found_lacking_without_the_simulator(
     assert (checked.exit_code, "Lesson 14 needs permissions" in checked.output) == (0, True), "others can run"
     assert "Checked:" not in checked.output
     create_lesson_05(account)
-    assert any(re.match("Not checked: .*rds:DeleteDBCluster", line) for line in account.said)
+    assert any(re.match("Not checked: .*rds:DeleteDBCluster", line) for line in account.printed)
 
 
 def test_condition_unknown_to_the_simulator_is_a_warning(account: FakeAccount) -> None:
     account.conditional = {"rds:CreateDBCluster"}
     create_lesson_05(account)
     assert any(
-        line.startswith("Not checked: whether you may call rds:CreateDBCluster.") for line in account.said
+        line.startswith("Not checked: whether you may call rds:CreateDBCluster.") for line in account.printed
     )
 
 
@@ -189,44 +198,49 @@ def test_simulator_gets_the_role_and_the_cells_resources(denied: set[str], role:
     account.denied = denied
     assert account.open().run_preflight("14").errors == ()
     model = botocore.session.Session().get_service_model("iam").operation_model("SimulatePrincipalPolicy")
-    for request in account.simulated:
+    for request in account.simulation_requests:
         validate_parameters(request, model.input_shape)
         assert request["PolicySourceArn"] == f"arn:aws:iam::{ACCOUNT}:role/{role}"
     resources = {
-        action: each["ResourceArns"][0] for each in account.simulated for action in each["ActionNames"]
+        action: each["ResourceArns"][0]
+        for each in account.simulation_requests
+        for action in each["ActionNames"]
     }
     assert set(resources) == set(required_actions("14"))
-    assert f":{HOME}:{ACCOUNT}:db:aurora-lab-14-" in resources["rds:DeleteDBInstance"]
+    assert f":{HOME_REGION}:{ACCOUNT}:db:aurora-lab-14-" in resources["rds:DeleteDBInstance"]
     assert ":secret:rds!cluster-" in resources["secretsmanager:GetSecretValue"]
 
 
-@pytest.mark.parametrize("lesson", with_real_aws())
+@pytest.mark.parametrize("lesson", real_aws_lessons())
 def test_every_rds_call_of_a_lesson_is_checked(lesson: str) -> None:
-    code = "".join(cell.source for cell in source_of(lesson).cells if cell.role == REAL_AWS)
+    code = "".join(cell.source for cell in load_source(lesson).cells if cell.role == REAL_AWS)
     called = set(re.findall(r"\breal\.(\w+)\(", code)) - {"get_waiter"}
     assert "create_db_cluster" in called
     assert called <= {xform_name(action.partition(":")[2]) for action in required_actions(lesson)}
 
 
-@pytest.mark.parametrize("lesson", with_real_aws())
+@pytest.mark.parametrize("lesson", real_aws_lessons())
 def test_lesson_names_the_whole_teardown_command(lesson: str) -> None:
-    text = "\n".join(cell.source for cell in source_of(lesson).cells)
+    text = "\n".join(cell.source for cell in load_source(lesson).cells)
     assert re.findall(r"`aurora-lab aws teardown(.*?)`", text) == [
-        f" {lesson} --profile my-profile --region {HOME}"
+        f" {lesson} --profile my-profile --region {HOME_REGION}"
     ]
 
 
 def test_plain_teardown_points_to_the_profile_that_was_used(account: FakeAccount, command: Command) -> None:
     create_lesson_05(account)
-    assert f"`{TEARDOWN}`" in account.said[-1]
+    assert f"`{TEARDOWN}`" in account.printed[-1]
     plain = command("teardown", "--yes")
     assert (plain.exit_code, f"`{TEARDOWN}`" in plain.stderr) == (1, True), plain.output
     assert "is left" not in plain.output
     assert f"`{TEARDOWN}`" in command("check").output
     assert command("teardown", "08").exit_code == 0, "another lesson"
-    assert f"teardown --profile '{PROFILE}' --region {HOME}`" in command("check", "--profile", PROFILE).output
+    assert (
+        f"teardown --profile '{PROFILE}' --region {HOME_REGION}`"
+        in command("check", "--profile", PROFILE).output
+    )
     advised = command(*shlex.split(TEARDOWN)[2:], "--yes")
-    assert (advised.exit_code, account.home.names()) == (0, set()), advised.output
+    assert (advised.exit_code, account.home.resource_names()) == (0, set()), advised.output
     assert f"Looked again in account {ACCOUNT} (profile '{PROFILE}'): nothing" in advised.output
     assert command("teardown").exit_code == 0
 
@@ -234,7 +248,7 @@ def test_plain_teardown_points_to_the_profile_that_was_used(account: FakeAccount
 def test_plain_teardown_without_a_record_names_the_other_profiles(
     account: FakeAccount, command: Command
 ) -> None:
-    account.home.cluster("aurora-lab-05", ADA)
+    account.home.add_cluster("aurora-lab-05", ADA)
     plain = command("teardown")
     assert "is left" not in plain.output
     assert "only account 999999999999 (profile 'default') was searched" in plain.output
@@ -248,9 +262,9 @@ def test_teardown_as_another_user_of_the_account_keeps_the_record(account: FakeA
 
 
 def test_teardown_of_another_region_keeps_the_record(account: FakeAccount) -> None:
-    ledger.Deployment("05", ACCOUNT, PROFILE, AWAY, ADA).save()
-    del account.regions[AWAY]
-    with pytest.raises(RealAwsError, match=f"--region {AWAY}`"):
+    ledger.Deployment("05", ACCOUNT, PROFILE, OTHER_REGION, ADA).save()
+    del account.regions[OTHER_REGION]
+    with pytest.raises(RealAwsError, match=f"--region {OTHER_REGION}`"):
         account.open().remove_everything(yes=True)
 
 
@@ -262,8 +276,8 @@ def test_last_cell_deletes_the_record(account: FakeAccount) -> None:
 @pytest.mark.parametrize(
     ("creates", "error", "billed"),
     [
-        (False, refusal("InvalidSubnet", "CreateDBCluster"), False),
-        (True, refusal("InstanceQuotaExceeded", "CreateDBInstance"), True),
+        (False, make_client_error("InvalidSubnet", "CreateDBCluster"), False),
+        (True, make_client_error("InstanceQuotaExceeded", "CreateDBInstance"), True),
         (False, ReadTimeoutError(endpoint_url="https://rds"), True),
     ],
 )
@@ -272,7 +286,7 @@ def test_failed_cell_says_whether_something_is_billed(
 ) -> None:
     def run(_source: str) -> None:
         if creates:
-            account.home.cluster("aurora-lab-05", ADA)
+            account.home.add_cluster("aurora-lab-05", ADA)
         raise error
 
     with pytest.raises(RealAwsError, match=re.escape(TEARDOWN) if billed else "nothing is billed"):
@@ -289,7 +303,7 @@ def with_secret(account: FakeAccount, *states: tuple[str, str]) -> RealAws:
     def describe(**_asked: Any) -> dict[str, Any]:
         if remaining:
             current["SecretStatus"], current["VersionId"] = remaining.pop(0)
-        return {"DBClusters": account.home.things[CLUSTER]}
+        return {"DBClusters": account.home.resources[CLUSTER]}
 
     account.home.describe_db_clusters = describe  # type: ignore[method-assign]
     account.secrets.get_secret_value = lambda **_asked: current

@@ -22,14 +22,14 @@ from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import LessonPlan, magic_arguments, parse_plan, read_notebook_plan
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
-from support import further
-from support.lesson_sources import source_of, with_real_aws
-from support.local_region import LocalRegion, eventually, local_region, unique
+from support import marks
+from support.course.lesson_sources import load_source, real_aws_lessons
+from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
-pytestmark = [further.slow("aurora_lab/course/real_aws/"), pytest.mark.usefixtures("sealed")]
+pytestmark = [marks.slow("aurora_lab/course/real_aws/"), pytest.mark.usefixtures("no_network")]
 
 PLACES = find_places()
-LESSONS = with_real_aws()
+LESSONS = real_aws_lessons()
 LOGIN = {"MasterUsername": "librarian", "MasterUserPassword": "quiet-please-5"}
 AURORA = {"Engine": "aurora-postgresql", "DBInstanceClass": "db.t4g.medium"}
 DUMMY = {"aws_access_key_id": DUMMY_KEY, "aws_secret_access_key": DUMMY_SECRET}
@@ -39,7 +39,7 @@ OF_17 = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "x"}
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
     """One region for this file."""
-    with local_region() as found:
+    with start_local_region() as found:
         yield found
 
 
@@ -134,8 +134,8 @@ def cut_short_at(number: int, said: list[str]) -> Callable[[str], None]:
 def test_all_of_a_lesson_is_removed_also_when_it_is_cut_short_again_and_again(
     aws: RealAws, region: LocalRegion
 ) -> None:
-    kept = region.cluster(instances=1, prefix="kept")
-    name = unique("made")
+    kept = region.create_cluster(instances=1, prefix="kept")
+    name = unique_name("made")
     begun(aws, "03")
     aws.rds.create_db_parameter_group(DBParameterGroupName=f"{name}-other", Tags=aws.tags, **OF_17)
     make_one_of_each(begun(aws, "02"), region, name)
@@ -163,17 +163,17 @@ def test_all_of_a_lesson_is_removed_also_when_it_is_cut_short_again_and_again(
     )
     assert kinds(aws, "02") == Counter()
     assert kinds(aws) == {"parameter group": 1}, "that of lesson 03"
-    assert list(region.instances(kept)) == [f"{kept}-1"]
+    assert list(region.describe_instances(kept)) == [f"{kept}-1"]
 
 
 def test_a_global_database_goes_from_both_of_its_regions(region: LocalRegion, said: list[str]) -> None:
     both = (region.info.region, "eu-west-1")
     aws = begun(emulated_account(region.info, say=said.append, regions=both), "10")
     there = boto3.client("rds", both[1], endpoint_url=region.info.url, **DUMMY)
-    name = unique("world")
+    name = unique_name("world")
     make_cluster(aws, name, 1)
     region.wait_available(name)
-    source = region.describe(name)["DBClusterArn"]
+    source = region.describe_cluster(name)["DBClusterArn"]
     aws.rds.create_global_cluster(
         GlobalClusterIdentifier=name, SourceDBClusterIdentifier=source, Tags=aws.tags
     )
@@ -194,7 +194,7 @@ def test_a_global_database_goes_from_both_of_its_regions(region: LocalRegion, sa
 
 
 def test_what_is_just_being_made_goes_too(aws: RealAws, said: list[str]) -> None:
-    make_cluster(begun(aws, "02"), unique("young"), 2)
+    make_cluster(begun(aws, "02"), unique_name("young"), 2)
     aws.remove_everything(seconds=120, yes=True)
     assert kinds(aws) == Counter()
     assert said[-1].startswith("Looked again: nothing")
@@ -203,11 +203,11 @@ def test_what_is_just_being_made_goes_too(aws: RealAws, said: list[str]) -> None
 def test_a_stopped_cluster_is_started_to_be_removed(
     aws: RealAws, region: LocalRegion, said: list[str]
 ) -> None:
-    name = unique("stopped")
+    name = unique_name("stopped")
     make_cluster(begun(aws, "02"), name, 1)
     region.wait_available(name)
     aws.rds.stop_db_cluster(DBClusterIdentifier=name)
-    eventually(lambda: region.describe(name)["Status"] == "stopped", "it is stopped")
+    eventually(lambda: region.describe_cluster(name)["Status"] == "stopped", "it is stopped")
     aws.remove_everything(seconds=120, yes=True)
     assert f"starting DB cluster {name}, because AWS can't delete a stopped cluster" in said
     assert kinds(aws) == Counter()
@@ -217,11 +217,11 @@ def test_what_does_not_go_is_named_and_not_called_gone(
     aws: RealAws, region: LocalRegion, said: list[str]
 ) -> None:
     # Somebody else's cluster uses a parameter group of ours.
-    group = unique("used")
+    group = unique_name("used")
     aws.rds.create_db_cluster_parameter_group(
         DBClusterParameterGroupName=group, Tags=begun(aws, "02").tags, **OF_17
     )
-    user = region.cluster(instances=0, prefix="user", DBClusterParameterGroupName=group)
+    user = region.create_cluster(instances=0, prefix="user", DBClusterParameterGroupName=group)
     with pytest.raises(
         RealAwsError, match=rf"still billed at .*: cluster parameter group {group}.*console.*State"
     ):
@@ -237,7 +237,7 @@ def answers_of_dns(region: LocalRegion) -> Callable[[str], str]:
 
     def look(host: str) -> str:
         name, _, rest = host.partition(".")
-        writer = region.writer(name) if rest.startswith("cluster-") else name
+        writer = region.writer_id(name) if rest.startswith("cluster-") else name
         return f"10.0.0.{sum(writer.encode()) % 250}"
 
     return look
@@ -254,7 +254,7 @@ def test_the_cells_of_a_lesson_make_what_they_say_tag_it_and_remove_it(
     names: dict[str, Any] = {"lab": SimpleNamespace(aws=aws), "time": time}
     cells = RealAwsMagic(run=lambda source: exec(source, names), say=said.append)
     cells.enable_account(aws)
-    asking, *sources = [cell.source for cell in source_of(lesson).cells if cell.role == REAL_AWS]
+    asking, *sources = [cell.source for cell in load_source(lesson).cells if cell.role == REAL_AWS]
     assert asking.startswith("# lab.use_real_aws(")
     for source in sources[:-1]:
         cells.run_cell(magic_arguments(source), source.partition("\n")[2])
@@ -287,7 +287,7 @@ def priced(item: dict[str, Any]) -> tuple[str, str, int]:
 
 def test_the_commands_on_the_lab(aws: RealAws, region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AURORA_LAB_HOME", str(region.home.folder))
-    name = unique("made")
+    name = unique_name("made")
     make_cluster(begun(aws, "05"), name, 1)
 
     def run(*arguments: str, **options: str) -> tuple[int, str]:

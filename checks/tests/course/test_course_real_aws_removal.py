@@ -25,9 +25,19 @@ from aurora_lab.course.real_aws.resource_kinds import (
     ResourceKind,
 )
 from aurora_lab.emulator.runtime import timeouts
-from support.fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, OFF, FakeAccount, refusal, tags
+from support.fakes.aws_account import (
+    ACCOUNT,
+    ADA,
+    BOB,
+    DISABLED_REGION,
+    HOME_REGION,
+    OTHER_REGION,
+    FakeAccount,
+    lesson_tags,
+    make_client_error,
+)
 
-pytestmark = pytest.mark.usefixtures("sealed")
+pytestmark = pytest.mark.usefixtures("no_network")
 
 ROLE = f"arn:aws:sts::{ACCOUNT}:assumed-role"
 
@@ -59,57 +69,59 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 def shared() -> FakeAccount:
     """An account in which Ada and Bob each have a cluster, and an earlier release has left one."""
     account = FakeAccount()
-    account.home.cluster("aurora-lab-05", ADA)
-    account.home.cluster("bobs", BOB, "08")
-    account.home.cluster("old")
+    account.home.add_cluster("aurora-lab-05", ADA)
+    account.home.add_cluster("bobs", BOB, "08")
+    account.home.add_cluster("old")
     return account
 
 
 def test_the_first_call_shows_and_the_second_removes_what_is_yours(shared: FakeAccount) -> None:
     aws = shared.open()
     aws.remove_everything()
-    assert "aurora-lab-05" in shared.home.names(), "nothing is deleted before somebody has read the list"
-    assert shared.said[1] == "Yours, up to $0.07 an hour (prices of us-east-1):"
-    assert shared.said[-1].endswith("Run this cell again to delete what is yours.")
-    shared.said.clear()
+    assert "aurora-lab-05" in shared.home.resource_names(), (
+        "nothing is deleted before somebody has read the list"
+    )
+    assert shared.printed[1] == "Yours, up to $0.07 an hour (prices of us-east-1):"
+    assert shared.printed[-1].endswith("Run this cell again to delete what is yours.")
+    shared.printed.clear()
     aws.remove_everything()
-    assert shared.home.names() == {"bobs", "bobs-1", "old", "old-1"}
-    (title,) = [number for number, line in enumerate(shared.said) if line.startswith("Other people's")]
-    assert f"made by {BOB}" in shared.said[title + 1]
-    assert "nothing tagged made-by=aurora-lab with your name on it is left" in shared.said[-1]
+    assert shared.home.resource_names() == {"bobs", "bobs-1", "old", "old-1"}
+    (title,) = [number for number, line in enumerate(shared.printed) if line.startswith("Other people's")]
+    assert f"made by {BOB}" in shared.printed[title + 1]
+    assert "nothing tagged made-by=aurora-lab with your name on it is left" in shared.printed[-1]
 
 
 def test_an_argument_confirms_at_once(shared: FakeAccount) -> None:
     shared.open().remove_everything(yes=True)
-    assert shared.home.names() == {"bobs", "bobs-1", "old", "old-1"}
+    assert shared.home.resource_names() == {"bobs", "bobs-1", "old", "old-1"}
 
 
 def test_what_was_made_since_the_list_was_shown_is_shown_first(shared: FakeAccount) -> None:
     aws = shared.open()
     aws.remove_everything()
-    shared.home.cluster("newer", ADA)
+    shared.home.add_cluster("newer", ADA)
     aws.remove_everything()
-    assert {"aurora-lab-05", "newer"} <= shared.home.names()
+    assert {"aurora-lab-05", "newer"} <= shared.home.resource_names()
     aws.remove_everything()
-    assert shared.home.names() == {"bobs", "bobs-1", "old", "old-1"}
+    assert shared.home.resource_names() == {"bobs", "bobs-1", "old", "old-1"}
 
 
 def test_what_has_nobodys_name_on_it_goes_only_when_asked_for(shared: FakeAccount) -> None:
     aws = shared.open()
     aws.remove_everything(yes=True)
-    assert any(line.startswith("Nobody's name on it") for line in shared.said)
-    assert any("remove_everything(unnamed=True)" in line for line in shared.said)
+    assert any(line.startswith("Nobody's name on it") for line in shared.printed)
+    assert any("remove_everything(unnamed=True)" in line for line in shared.printed)
     aws.remove_everything(unnamed=True)
-    assert "old" in shared.home.names()
+    assert "old" in shared.home.resource_names()
     aws.remove_everything(unnamed=True)
-    assert shared.home.names() == {"bobs", "bobs-1"}
+    assert shared.home.resource_names() == {"bobs", "bobs-1"}
 
 
 def test_one_lesson_of_yours_goes_and_the_others_stay(shared: FakeAccount) -> None:
-    shared.home.cluster("third", ADA, "03")
+    shared.home.add_cluster("third", ADA, "03")
     shared.open().remove_everything("03", yes=True)
-    assert {"aurora-lab-05", "bobs", "old"} <= shared.home.names()
-    assert "third" not in shared.home.names()
+    assert {"aurora-lab-05", "bobs", "old"} <= shared.home.resource_names()
+    assert "third" not in shared.home.resource_names()
 
 
 def test_a_name_that_a_colleague_has_taken_up_meanwhile_is_theirs(
@@ -117,12 +129,12 @@ def test_a_name_that_a_colleague_has_taken_up_meanwhile_is_theirs(
 ) -> None:
     def sleep(seconds: float) -> None:
         clock.sleep(seconds)
-        if "aurora-lab-05" not in shared.home.names():
-            shared.home.cluster("aurora-lab-05", BOB)
+        if "aurora-lab-05" not in shared.home.resource_names():
+            shared.home.add_cluster("aurora-lab-05", BOB)
 
     monkeypatch.setattr(time, "sleep", sleep)
     shared.open().remove_everything(yes=True)
-    assert {"aurora-lab-05", "aurora-lab-05-1"} <= shared.home.names()
+    assert {"aurora-lab-05", "aurora-lab-05-1"} <= shared.home.resource_names()
 
 
 def test_two_people_who_do_the_same_lesson_have_clusters_of_their_own() -> None:
@@ -139,12 +151,12 @@ def test_two_people_who_do_the_same_lesson_have_clusters_of_their_own() -> None:
 
 def test_what_somebody_else_has_put_into_your_cluster_is_not_yours(shared: FakeAccount, clock: Clock) -> None:
     (instance,) = [
-        item for item in shared.home.things[INSTANCE] if item[INSTANCE.id_field] == "aurora-lab-05-1"
+        item for item in shared.home.resources[INSTANCE] if item[INSTANCE.id_field] == "aurora-lab-05-1"
     ]
-    instance["TagList"] = tags(BOB)
+    instance["TagList"] = lesson_tags(BOB)
     with pytest.raises(RealAwsError, match=r"still billed at .*DB cluster aurora-lab-05 in us-east-1"):
         shared.open().remove_everything(yes=True)
-    assert "aurora-lab-05-1" in shared.home.names()
+    assert "aurora-lab-05-1" in shared.home.resource_names()
     assert clock.now() < 60, "it is not waited for"
 
 
@@ -177,14 +189,14 @@ def test_colleagues_who_share_a_role_are_told_apart_by_their_computers() -> None
     assert me == identify_owner(f"{ROLE}/Developer/botocore-session-18")
     assert me.name_suffix != colleague.name_suffix
     account = FakeAccount(arn)
-    account.home.cluster("mine", me.tag)
-    account.home.cluster("another", colleague.tag)
-    account.home.cluster("bobs", BOB)
+    account.home.add_cluster("mine", me.tag)
+    account.home.add_cluster("another", colleague.tag)
+    account.home.add_cluster("bobs", BOB)
     aws = account.open()
     aws.remove_everything(yes=True)
-    assert account.home.names() == {"another", "another-1", "bobs", "bobs-1"}
+    assert account.home.resource_names() == {"another", "another-1", "bobs", "bobs-1"}
     aws.remove_everything(yes=True, unnamed=True)
-    assert account.home.names() == {"bobs", "bobs-1"}
+    assert account.home.resource_names() == {"bobs", "bobs-1"}
 
 
 def test_a_removal_goes_on_after_the_connection_has_dropped(shared: FakeAccount, clock: Clock) -> None:
@@ -193,7 +205,7 @@ def test_a_removal_goes_on_after_the_connection_has_dropped(shared: FakeAccount,
     looked = aws.take_inventory()
     shared.home.faults["describe_db_instances"] = [*dropped]
     aws.remove_resources(looked)
-    assert "aurora-lab-05" not in shared.home.names()
+    assert "aurora-lab-05" not in shared.home.resource_names()
     assert clock.pauses[:3] == [30, 60, 120], "each pause is longer than the last"
 
 
@@ -204,9 +216,12 @@ def test_a_removal_goes_on_after_the_connection_has_dropped(shared: FakeAccount,
 def test_a_removal_goes_on_after_aws_was_too_busy(
     shared: FakeAccount, operation: str, code: str, status: int
 ) -> None:
-    shared.home.faults[operation] = [refusal(code, operation, status), refusal(code, operation, status)]
+    shared.home.faults[operation] = [
+        make_client_error(code, operation, status),
+        make_client_error(code, operation, status),
+    ]
     shared.open().remove_everything(yes=True)
-    assert "aurora-lab-05" not in shared.home.names()
+    assert "aurora-lab-05" not in shared.home.resource_names()
 
 
 @pytest.mark.parametrize("kind", RESOURCE_KINDS, ids=lambda kind: kind.title)
@@ -222,53 +237,57 @@ def test_one_permission_that_is_missing_does_not_stop_the_rest(
             aws.remove_everything(yes=True)
     else:
         aws.remove_everything(yes=True)
-        assert any(f"You aren't allowed to list {kind.title}s" in line for line in shared.said)
-    assert "aurora-lab-05-1" not in shared.home.names()
-    assert ("aurora-lab-05" in shared.home.names()) is (kind is CLUSTER)
+        assert any(f"You aren't allowed to list {kind.title}s" in line for line in shared.printed)
+    assert "aurora-lab-05-1" not in shared.home.resource_names()
+    assert ("aurora-lab-05" in shared.home.resource_names()) is (kind is CLUSTER)
 
 
 def test_a_region_that_is_closed_to_you_is_named_once(shared: FakeAccount) -> None:
     shared.away.denied = {kind.describe_operation for kind in RESOURCE_KINDS}
     shared.open().remove_everything(yes=True)
-    assert [line for line in shared.said if "no access" in line] == [
-        f"You have no access to RDS in {AWAY}. If you have ever used it there, ask your administrator."
+    assert [line for line in shared.printed if "no access" in line] == [
+        f"You have no access to RDS in {OTHER_REGION}. If you have ever used it there, ask your administrator."
     ]
 
 
 def test_every_region_that_was_used_is_found(shared: FakeAccount) -> None:
-    shared.away.cluster("second", ADA, "10")
+    shared.away.add_cluster("second", ADA, "10")
     aws = shared.open()
-    assert {thing.region for thing in aws.list_my_resources()} == {HOME, AWAY}
+    assert {thing.region for thing in aws.list_my_resources()} == {HOME_REGION, OTHER_REGION}
     aws.remove_everything(yes=True)
-    assert shared.away.names() == set()
-    assert shared.said[-1].endswith(f"is left in {HOME} and {AWAY}.")
+    assert shared.away.resource_names() == set()
+    assert shared.printed[-1].endswith(f"is left in {HOME_REGION} and {OTHER_REGION}.")
 
 
 def test_a_region_without_an_answer_is_named(shared: FakeAccount) -> None:
     shared.away.faults["describe_db_clusters"] = [EndpointConnectionError(endpoint_url="https://rds")]
-    assert any(f"no answer from {AWAY}" in line for line in shared.open().take_inventory().format_lines())
+    assert any(
+        f"no answer from {OTHER_REGION}" in line for line in shared.open().take_inventory().format_lines()
+    )
 
 
 def test_a_region_that_is_on_and_refuses_the_keys_is_named(shared: FakeAccount) -> None:
     """It takes no token of STS's global endpoint."""
     assert shared.open().take_inventory().warnings == ()
-    shared.switched_on = [OFF]
+    shared.opt_in_regions = [DISABLED_REGION]
     (sentence,) = shared.open().take_inventory().warnings
-    assert sentence.startswith(f"Your keys aren't accepted in {OFF}, so something may be left there.")
+    assert sentence.startswith(
+        f"Your keys aren't accepted in {DISABLED_REGION}, so something may be left there."
+    )
 
 
 @pytest.mark.parametrize("kind", [CLUSTER_BACKUP, BACKUP], ids=lambda kind: kind.title)
 def test_a_retained_backup_is_found(kind: ResourceKind) -> None:
     account = FakeAccount()
     whose = {"DBClusterIdentifier": "aurora-lab-05", "DBInstanceIdentifier": "aurora-lab-05-1"}
-    account.home.add(kind, "tagged", tags(ADA), AllocatedStorage=10, Status="retained")
+    account.home.add(kind, "tagged", lesson_tags(ADA), AllocatedStorage=10, Status="retained")
     account.home.add(kind, "untagged", [], Status="retained", **whose)
     account.home.add(kind, "somebodys", [], Status="retained", DBClusterIdentifier="shop")
     aws = account.open()
     aws.remove_everything(yes=True)
-    assert account.home.names() == {"untagged", "somebodys"}
+    assert account.home.resource_names() == {"untagged", "somebodys"}
     aws.remove_everything(yes=True, unnamed=True)
-    assert account.home.names() == {"somebodys"}
+    assert account.home.resource_names() == {"somebodys"}
 
 
 @pytest.mark.parametrize(
@@ -289,9 +308,9 @@ def test_a_retained_backup_is_found(kind: ResourceKind) -> None:
 def test_a_backup_gets_the_tags_of_what_it_is_of(
     operation: str, asked: dict[str, str], resource: str
 ) -> None:
-    rds = boto3.client("rds", HOME, aws_access_key_id="key", aws_secret_access_key="secret")
+    rds = boto3.client("rds", HOME_REGION, aws_access_key_id="key", aws_secret_access_key="secret")
     enable_backup_tagging(rds, on_lab=False)
-    mine = tags(ADA)
+    mine = lesson_tags(ADA)
     with Stubber(rds) as stub:
         wanted = {**asked, "Tags": mine, "TagSpecifications": [{"ResourceType": resource, "Tags": mine}]}
         stub.add_response(operation, {}, wanted)
@@ -302,30 +321,30 @@ def test_a_backup_gets_the_tags_of_what_it_is_of(
 
 
 def test_what_aws_refuses_for_good_is_left_with_its_price_and_the_rest_goes(shared: FakeAccount) -> None:
-    shared.home.add(SNAPSHOT, "kept", tags(ADA), AllocatedStorage=100)
-    shared.home.add(GROUP_KINDS[0], "group", tags(ADA))
+    shared.home.add(SNAPSHOT, "kept", lesson_tags(ADA), AllocatedStorage=100)
+    shared.home.add(GROUP_KINDS[0], "group", lesson_tags(ADA))
     shared.home.denied = {SNAPSHOT.delete_operation}
     with pytest.raises(
         RealAwsError, match=r"still billed at up to \$0\.01 an hour .*: DB snapshot kept"
     ) as raised:
         shared.open().remove_everything(yes=True)
     assert "delete_db_snapshot (AccessDenied)" in str(raised.value)
-    assert shared.home.names() == {"kept", "bobs", "bobs-1", "old", "old-1"}
+    assert shared.home.resource_names() == {"kept", "bobs", "bobs-1", "old", "old-1"}
 
 
 def test_the_last_instance_goes_though_its_cluster_is_protected(shared: FakeAccount) -> None:
-    shared.home.things[CLUSTER][0]["DeletionProtection"] = True
+    shared.home.resources[CLUSTER][0]["DeletionProtection"] = True
     shared.home.denied = {CLUSTER.modify_operation}
     with pytest.raises(RealAwsError, match=r"still billed at .*DB cluster aurora-lab-05"):
         shared.open().remove_everything(yes=True)
-    assert "aurora-lab-05-1" not in shared.home.names()
+    assert "aurora-lab-05-1" not in shared.home.resource_names()
     shared.home.denied = set()
     shared.open().remove_everything(yes=True)
-    assert "aurora-lab-05" not in shared.home.names()
+    assert "aurora-lab-05" not in shared.home.resource_names()
 
 
 def test_keys_that_expire_meanwhile_are_told_from_other_trouble(shared: FakeAccount) -> None:
-    shared.home.faults["delete_db_cluster"] = [refusal("ExpiredToken", "DeleteDBCluster")]
+    shared.home.faults["delete_db_cluster"] = [make_client_error("ExpiredToken", "DeleteDBCluster")]
     with pytest.raises(CredentialsError, match=r"have expired.*still billed at .*run the same again"):
         shared.open().remove_everything(yes=True)
 
@@ -336,6 +355,8 @@ def test_what_goes_step_by_step_may_take_longer(shared: FakeAccount, clock: Cloc
 
 
 def test_what_does_not_go_in_time_is_named(shared: FakeAccount) -> None:
-    shared.home.faults["delete_db_cluster"] = [refusal("InvalidDBClusterStateFault") for _ in range(99)]
+    shared.home.faults["delete_db_cluster"] = [
+        make_client_error("InvalidDBClusterStateFault") for _ in range(99)
+    ]
     with pytest.raises(RealAwsError, match=r"Not removed, and still billed at .*DB cluster aurora-lab-05"):
         shared.open().remove_everything(seconds=60, yes=True)

@@ -13,8 +13,8 @@ import pytest
 
 from aurora_lab.course.lesson_source import find_solution
 from aurora_lab.course.scenarios.lesson_11 import ConflictTrials, EndlessRetryError, Sale
-from support.lesson_sources import source_of
-from support.local_region import LocalRegion, local_region
+from support.course.lesson_sources import load_source
+from support.live.region import LocalRegion, start_local_region
 
 ONLY_THE_COMMIT = """
 def sell(session, sale, customer):
@@ -40,7 +40,7 @@ class Shop:
     """A DSQL cluster with the lesson's hall, and what a notebook has there."""
 
     def __init__(self, region: LocalRegion) -> None:
-        self._region, self._api = region, region.boto("dsql")
+        self._region, self._api = region, region.boto_client("dsql")
         made = self._api.create_cluster(deletionProtectionEnabled=False)["identifier"]
         self._api.get_waiter("cluster_active").wait(identifier=made)
         self._host = str(self._api.get_cluster(identifier=made)["endpoint"])
@@ -58,8 +58,8 @@ class Shop:
             "rush": lambda _: (24, 1),
             "time": time,
         }
-        (taking,) = [cell.source for cell in source_of("11").cells if "def take(" in cell.source]
-        (selling,) = [cell.source for cell in source_of("11").cells if cell.source.startswith("def sale(")]
+        (taking,) = [cell.source for cell in load_source("11").cells if "def take(" in cell.source]
+        (selling,) = [cell.source for cell in load_source("11").cells if cell.source.startswith("def sale(")]
         exec(taking[taking.index("def take(") :] + "\n" + selling, self.notebook)
 
     def connect(self, autocommit: bool = False) -> psycopg.Connection[Any]:
@@ -80,14 +80,14 @@ class Shop:
 
 @pytest.fixture(scope="module")
 def shop() -> Iterator[Shop]:
-    with local_region() as region:
+    with start_local_region() as region:
         yield Shop(region)
 
 
 @pytest.mark.ci("200 rivals", unless=("solutions/11", "aurora_lab/course/scenarios/lesson_11.py"))
 def test_the_solution_sells_two_hundred_times(shop: Shop) -> None:
     wrong = {}
-    with shop.rehearsal(find_solution(source_of("11"), "11.3")) as rehearsal:
+    with shop.rehearsal(find_solution(load_source("11"), "11.3")) as rehearsal:
         for seed in range(1, 201):
             wrong[seed] = rehearsal.run_trial(seed)
             rehearsal.undo_trial(seed)

@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.kernel_runner import INTERRUPT_TIMEOUT_SECONDS, KernelRunner
-from support.own_clock import Clock
+from support.fakes.clock import FakeClock
 
 
 class DeafKernel:
     """Prints a line each second, and never ends."""
 
-    def __init__(self, clock: Clock) -> None:
+    def __init__(self, clock: FakeClock) -> None:
         self.clock = clock
         self.interrupted = False
 
@@ -45,8 +45,8 @@ class DeafKernel:
 def test_an_interrupted_cell_is_left_after_a_while(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, wanting: float
 ) -> None:
-    clock, said = Clock(monkeypatch), list[str]()
-    clock.wanting = wanting
+    clock, said = FakeClock(monkeypatch), list[str]()
+    clock.load_factor = wanting
     runner = KernelRunner(tmp_path, {}, "05", said.append)
     runner._kernel = runner._client = DeafKernel(clock)
     assert not runner.run("while True: print('still here')")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 
-from support.running import ran
+from support.commands import run_command
 
 CELL = """
 from botocore.exceptions import ClientError, ParamValidationError
@@ -35,7 +35,9 @@ print(json.dumps(shown))
 
 def shown(*cells: str) -> list[str]:
     """What IPython shows of each cell, run one after the other in a process of their own."""
-    result = ran([sys.executable, "-W", "ignore", "-c", SHOW], input=json.dumps([CELL, *cells]), check=True)
+    result = run_command(
+        [sys.executable, "-W", "ignore", "-c", SHOW], input=json.dumps([CELL, *cells]), check=True
+    )
     answers: list[str] = json.loads(result.stdout.splitlines()[-1])
     assert answers[0] == ""
     return [answer.replace("\x1b[31m", "").replace("\x1b[0m", "").strip() for answer in answers[1:]]

@@ -25,9 +25,9 @@ from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_d
 from aurora_lab.course.scenarios.replays import replay_trial
 from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.cut_relay import REQUEST_LOST, RESPONSE_LOST
-from support import further
-from support.lesson_sources import source_of
-from support.local_region import MASTER, PASSWORD, LocalRegion, local_region
+from support import marks
+from support.course.lesson_sources import load_source
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region
 
 LEDGER = "select count(*) from ledger where customer = 'trial ' || %s"
 REPORTS = "select count(*) from report where number = -%s"
@@ -42,14 +42,14 @@ in_full = pytest.mark.ci(
 )
 # The lesson's own `sent` drops a connection that broke, and leaves the rest to Python.
 pytestmark = [
-    further.slow("aurora_lab/course/scenarios/trials.py", "aurora_lab/testing/cut_relay.py"),
+    marks.slow("aurora_lab/course/scenarios/trials.py", "aurora_lab/testing/cut_relay.py"),
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
 ]
 
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
-    with local_region() as found:
+    with start_local_region() as found:
         yield found
     with warnings.catch_warnings():  # or a later test is blamed for these connections
         warnings.simplefilter("ignore", ResourceWarning)
@@ -58,14 +58,14 @@ def region() -> Iterator[LocalRegion]:
 
 @pytest.fixture(scope="module")
 def name(region: LocalRegion) -> str:
-    return region.cluster(prefix="trials")
+    return region.create_cluster(prefix="trials")
 
 
 @pytest.fixture
 def cluster(region: LocalRegion, name: str, monkeypatch: pytest.MonkeyPatch) -> ExperimentCluster:
     for variable, value in region.environment().items():
         monkeypatch.setitem(os.environ, variable, value)
-    monkeypatch.setitem(os.environ, "PGUSER", MASTER)
+    monkeypatch.setitem(os.environ, "PGUSER", MASTER_USERNAME)
     monkeypatch.setitem(os.environ, "PGDATABASE", "postgres")
     found = Lab(region.home, dict, None).cluster(name)  # type: ignore[arg-type]
     found.ask("drop table if exists ledger, report, trials")
@@ -109,7 +109,7 @@ def report(number):
 
 def notebook_with(lesson: str, answer: str, cluster: ExperimentCluster) -> dict[str, Any]:
     """What a notebook has after an answer, which may use the lesson's own `sent`. Pauses take a tenth of the time."""
-    given = [cell.source for cell in source_of(lesson).cells if "def sent(" in cell.source]
+    given = [cell.source for cell in load_source(lesson).cells if "def sent(" in cell.source]
     notebook: dict[str, Any] = {
         "WRITER": cluster.about()["Endpoint"],
         "DAY_LIST": [],
@@ -146,11 +146,11 @@ Attempt = Callable[[ExperimentCluster, str, range], None]
 def test_a_solution_holds_two_hundred_times(
     exercise: str, attempt: Attempt, cluster: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    attempt(cluster, find_solution(source_of(exercise[:2]), exercise), range(1, 201))
+    attempt(cluster, find_solution(load_source(exercise[:2]), exercise), range(1, 201))
     assert "\r200 of 200 held.\n" in capsys.readouterr().out
 
 
-@further.experiments
+@marks.experiments
 @pytest.mark.usefixtures("hurried")
 @pytest.mark.parametrize(
     ("attempt", "answer", "seed", "why"),
@@ -201,7 +201,7 @@ def sent_through(
     cluster.ask("drop database if exists drill with (force)")
     cluster.ask("create database drill")
     hasty = program.replace("sleep(0.1)", "sleep(0.01)").replace("sleep(0.02)", "sleep(0.002)")
-    its_own = NotebookCluster(region.home, cluster.name, Login(MASTER, PASSWORD, "drill"))
+    its_own = NotebookCluster(region.home, cluster.name, Login(MASTER_USERNAME, PASSWORD, "drill"))
     found = run_cell_drill(hasty, its_own, (), seeds)
     return found.passed_by_seed if found else {}
 
@@ -210,7 +210,7 @@ def program(change: tuple[str, str] = ("", "")) -> str:
     """The solution of 08.9 without its first line, which is the drill's."""
     (cell,) = [
         cell.source
-        for cell in source_of("08").cells
+        for cell in load_source("08").cells
         if cell.exercise == "08.9" and cell.source.startswith("%%drill")
     ]
     assert change[0] in cell

@@ -15,16 +15,16 @@ from aurora_lab.course.waiting import (
     query_with_retry,
     wait_while,
 )
-from support.own_clock import Clock
+from support.fakes.clock import FakeClock
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    return Clock(monkeypatch, waiting)
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    return FakeClock(monkeypatch, waiting)
 
 
 def test_a_wait_that_gets_on_takes_as_long_as_it_takes(
-    clock: Clock, capsys: pytest.CaptureFixture[str]
+    clock: FakeClock, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert (
         poll_while_pending(lambda: f"{300 - clock.now // 4:g} are left." if clock.now < 1200 else "", 10)
@@ -34,19 +34,21 @@ def test_a_wait_that_gets_on_takes_as_long_as_it_takes(
     assert capsys.readouterr().out.startswith("Waiting: 299 are left.\nWaiting: 298 are left.\n")
 
 
-def test_a_standstill_is_named_and_how_to_go_on(clock: Clock, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_standstill_is_named_and_how_to_go_on(clock: FakeClock, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(StillWaitingError, match=r"^The reader is late\. Run this cell again\.$"):
         wait_while(lambda: "The reader is late.", 30, then="Run this cell again.")
     assert clock.now == 30
     assert capsys.readouterr().out == "Waiting: The reader is late.\n"
 
 
-def test_a_sign_shows_what_the_sentence_does_not(clock: Clock) -> None:
+def test_a_sign_shows_what_the_sentence_does_not(clock: FakeClock) -> None:
     assert poll_while_pending(lambda: "Not yet.", 10, lambda: min(clock.now, 100) // 5) == "Not yet."
     assert 100 <= clock.now <= 115
 
 
-def test_who_insists_gets_an_answer_or_the_last_error(clock: Clock, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_who_insists_gets_an_answer_or_the_last_error(
+    clock: FakeClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def connect(**login: object) -> object:
         assert login == {"autocommit": True, "host": "shop"}
         if clock.now < 7:

@@ -9,7 +9,7 @@ from playwright.sync_api import Locator, expect
 
 from aurora_lab.course.lesson_source import LEARNER_ROLES, read_source, strip_solution_markers
 from aurora_lab.course.places import find_places
-from support.browser_session import browser_page, chromium, opened_lab, run, says
+from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve_lesson
 
 pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
 
@@ -21,11 +21,11 @@ LEADS = re.compile(r"the writer endpoint leads to ([\w-]+)")
 
 
 def test_lesson_01_is_walked_from_its_first_cell_to_its_last() -> None:
-    chromium()
+    require_chromium()
     source = read_source(find_places().source_path("01"))
     cells = [cell for cell in source.cells if cell.kind == "code"]
     places = {(cell.role, cell.exercise): number for number, cell in enumerate(cells) if cell.exercise}
-    with opened_lab("01") as address, browser_page(address) as page:
+    with serve_lesson("01") as address, open_browser_page(address) as page:
         # All cells at once: JupyterLab takes out what is far from the screen.
         page.set_viewport_size({"width": 1280, "height": 16_000})
         shown = page.locator(".jp-Notebook .jp-CodeCell")
@@ -38,16 +38,16 @@ def test_lesson_01_is_walked_from_its_first_cell_to_its_last() -> None:
             which = shown.nth(number)
             if number == places["answer", "01.7"]:
                 writers.append(_writer(early))
-            run(page, which, strip_solution_markers(cell.source) if cell.role in LEARNER_ROLES else None)
+            run_cell(page, which, strip_solution_markers(cell.source) if cell.role in LEARNER_ROLES else None)
             expect(which.locator(".jp-InputPrompt")).to_have_text(DONE)
             if cell.role == "check":
-                says(which, f"{cell.exercise}", "passed", "You predicted that.")
+                expect_output(which, f"{cell.exercise}", "passed", "You predicted that.")
             if number == places["answer", "01.7"]:
                 before = re.compile(f"the writer endpoint leads to {writers[0]}\\b")
                 expect(early).not_to_have_attribute("aria-label", before)
                 writers.append(_writer(early))
         assert len(set(writers)) == 2
-        says(shown.last, "01 What Aurora is: ●●●●●●●●● 9 of 9")
+        expect_output(shown.last, "01 What Aurora is: ●●●●●●●●● 9 of 9")
         assert "Traceback" not in page.content()
 
 

@@ -18,8 +18,8 @@ from aurora_lab.course.plaintext import replace_answer
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from support.lesson_sources import source_of
-from support.local_region import short_folder
+from support.course.lesson_sources import load_source
+from support.live.region import make_short_temp_folder
 
 SECONDS = 90
 PLACES = find_places()
@@ -62,7 +62,7 @@ class Learner:
 
 @pytest.fixture
 def learner() -> Iterator[Learner]:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     learner = Learner(folder)
     try:
         yield learner
@@ -117,7 +117,7 @@ def test_a_learner_works_through_the_whole_lesson(learner: Learner) -> None:
     learner.answers("05.1", f"{wrong.undo}\n")
     learner.sees("Checking 05.1", "not yet")
     for exercise in LESSON.exercises.values():
-        learner.answers(exercise.id, find_solution(source_of("05"), exercise.id))
+        learner.answers(exercise.id, find_solution(load_source("05"), exercise.id))
         learner.sees(f"Checking {exercise.id}", f"{exercise.id} {exercise.title}: passed")
         if exercise.id != "05.10":
             learner.sees("[n] goes on")
@@ -128,7 +128,7 @@ def test_a_learner_works_through_the_whole_lesson(learner: Learner) -> None:
     learner.sees(*(f"✓ {exercise.id} {exercise.title}" for exercise in LESSON.exercises.values()))
     learner.press("q")
     learner.sees("stay as they are")
-    learner.terminal.expect(pexpect.EOF)
+    learner.terminal.require_worker(pexpect.EOF)
     learner.terminal.wait()
     assert learner.terminal.exitstatus == 0
     assert list(ProgressLog(learner.home).solved_exercises()) == list(LESSON.exercises)

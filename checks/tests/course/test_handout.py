@@ -12,8 +12,8 @@ from aurora_lab.cli.authoring.handout import write_handout
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.lesson_source import find_solution
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
-from support.lesson_sources import source_of
-from support.running import ran
+from support.commands import run_command
+from support.course.lesson_sources import load_source
 
 PLACES = find_places()
 
@@ -65,7 +65,7 @@ def test_no_file_has_a_solution(handed_out: CoursePaths) -> None:
         if path.is_file() and path.suffix in (".py", ".ipynb", ".md")
     }
     for number in PLACES.lesson_numbers():
-        source = source_of(number)
+        source = load_source(number)
         for exercise in load_lesson(PLACES.checks_path(number)).exercises:
             answer = find_solution(source, exercise)
             # A short answer may be a common line.
@@ -75,7 +75,7 @@ def test_no_file_has_a_solution(handed_out: CoursePaths) -> None:
 
 def test_it_starts_and_says_what_it_lacks(handed_out: CoursePaths) -> None:
     environ = {name: value for name, value in os.environ.items() if name != COURSE_ENV_VAR}
-    done = ran(
+    done = run_command(
         [sys.executable, "-m", "aurora_lab.cli", "notes", "05"],
         cwd=handed_out.root,
         env={**environ, "PYTHONPATH": str(handed_out.root)},

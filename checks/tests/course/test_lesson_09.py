@@ -11,7 +11,7 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.verdicts import Verdict, run_check
 from aurora_lab.models.plan import read_plan
-from support.lesson_sources import source_of
+from support.course.lesson_sources import load_source
 
 LESSON = load_lesson(find_places().checks_path("09"))
 PARCELS = {
@@ -42,7 +42,9 @@ def card(exercise: str, answers: dict[str, Any], evidence: dict[str, Any], **mor
 
 
 def test_the_exercises_come_in_the_order_of_their_numbers() -> None:
-    assert [cell.exercise for cell in source_of("09").cells if cell.role == "check"] == list(LESSON.exercises)
+    assert [cell.exercise for cell in load_source("09").cells if cell.role == "check"] == list(
+        LESSON.exercises
+    )
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from aurora_lab.cli.authoring.build import build_solved_notebook
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.verdicts import run_check
-from support.lesson_sources import source_of
+from support.course.lesson_sources import load_source
 
 LESSON = load_lesson(find_places().checks_path("13"))
 
@@ -418,7 +418,7 @@ def test_the_storm_spares_the_new_writer_until_a_report_that_pauses_has_reached_
         "errors": {},
         "COUNT": "",
     }
-    cells = build_solved_notebook(source_of("13"), LESSON).cells
+    cells = build_solved_notebook(load_source("13"), LESSON).cells
     exec(next(cell.source for cell in cells if "def storm" in cell.source), names)
     names["storm"](None)
     assert pause <= strikes[1] - strikes[0] < pause + 1

@@ -17,8 +17,8 @@ from psycopg.rows import dict_row
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
-from support import further
-from support.local_region import LocalRegion, eventually, local_region
+from support import marks
+from support.live.region import LocalRegion, eventually, start_local_region
 
 LESSON = load_lesson(find_places().checks_path("17"))
 SORTED = LESSON["17.1"]
@@ -32,10 +32,10 @@ LONG = 3.0
 @pytest.fixture(scope="module")
 def house() -> Iterator[Any]:
     """A cluster with two readers, and the auction house on it."""
-    with local_region() as region, pytest.MonkeyPatch.context() as patch:
+    with start_local_region() as region, pytest.MonkeyPatch.context() as patch:
         for name, value in (region.environment() | {"PGUSER": "teacher", "PGDATABASE": "postgres"}).items():
             patch.setitem(os.environ, name, value)
-        found = Lab(region.home, dict, None).cluster(region.cluster(3))  # type: ignore[arg-type]
+        found = Lab(region.home, dict, None).cluster(region.create_cluster(3))  # type: ignore[arg-type]
         found.open_auction()
         yield found
         found.close_auction()
@@ -47,7 +47,7 @@ def _groups(region: LocalRegion) -> list[str]:
     return [item["DBParameterGroupName"] for item in shown if item["DBParameterGroupName"][:8] != "default."]
 
 
-@further.experiments
+@marks.experiments
 def test_a_page_that_waits_for_the_reader_shows_each_bid(
     house: Any, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -79,7 +79,7 @@ def test_a_page_that_waits_for_the_reader_shows_each_bid(
     assert 25 <= seen[2] < 30, "a row alone doesn't prove that the reader has the bid"
 
 
-@further.experiments
+@marks.experiments
 def test_an_experiment_that_hardly_shows_the_bug_is_repeated(
     house: Any, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -101,7 +101,7 @@ def test_an_experiment_that_hardly_shows_the_bug_is_repeated(
     assert first >= 25 > second
 
 
-@further.experiments
+@marks.experiments
 def test_a_screen_on_a_reader_keeps_dead_rows(house: Any, capsys: pytest.CaptureFixture[str]) -> None:
     house.vacuum()
     house.screens()
@@ -123,7 +123,7 @@ def test_a_screen_on_a_reader_keeps_dead_rows(house: Any, capsys: pytest.Capture
     eventually(removed, "vacuum removes them")
 
 
-@further.experiments
+@marks.experiments
 def test_visitors_wait_for_a_report_unless_they_are_led_elsewhere(
     house: Any, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -24,8 +24,8 @@ from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.fresh_region import fresh_region
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.testing.mysql_by_address import replace_hosts_with_addresses
-from support import further
-from support.lesson_sources import skip_without_mysql, source_of
+from support import marks
+from support.course.lesson_sources import load_source, skip_without_mysql
 
 PLACES = find_places()
 LESSON = load_lesson(PLACES.checks_path("18"))
@@ -99,7 +99,7 @@ def printed(notebook: Any) -> str:
 def test_the_lesson_shows_what_it_says() -> None:
     """With right answers that are not the solution's."""
     skip_without_mysql("18")
-    notebook = build_solved_notebook(source_of("18"), LESSON)
+    notebook = build_solved_notebook(load_source("18"), LESSON)
     solutions = {}
     for cell in notebook.cells:
         if notebooks.cell_mark(cell).get("role") == "answer":
@@ -141,10 +141,10 @@ def test_the_lesson_shows_what_it_says() -> None:
         assert re.search(shown, text), f"{shown}\n{text}"
 
 
-@further.slow("checks/lesson_18/", "aurora_lab/course/scenarios/")
+@marks.slow("checks/lesson_18/", "aurora_lab/course/scenarios/")
 def test_without_mysql_the_first_cell_says_what_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
-    notebook = build_solved_notebook(source_of("18"), LESSON)
+    notebook = build_solved_notebook(load_source("18"), LESSON)
     notebook.cells = [next(cell for cell in notebook.cells if cell.cell_type == "code")]
     notebook.cells.append(notebooks.new_code_cell("mysql = lab.mysql()", "lesson-13-of-an-earlier-release"))
     needed, optional = filter(None, printed(notebook).splitlines())

@@ -17,9 +17,9 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.forked import SharedResources, sharing
 from aurora_lab.grader.grade import GradeError, GradeOptions, Result, grade_notebook
-from support.changes import changed_lessons
-from support.lesson_sources import skip_without_mysql
-from support.local_region import eventually
+from support.course.lesson_sources import skip_without_mysql
+from support.live.region import eventually
+from support.plugins.git_changes import changed_lessons
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
@@ -139,9 +139,9 @@ def untouched(loaded: SharedResources) -> Proof:
 
 
 @pytest.fixture(scope="session")
-def on_containers(no_engine: str | None) -> Proof:
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+def on_containers(container_skip_reason: str | None) -> Proof:
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
 
     @once
     def try_it(number: str) -> dict[str, Result]:

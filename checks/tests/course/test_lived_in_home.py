@@ -14,8 +14,8 @@ from aurora_lab.cli.authoring.build import find_failed_checks
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from support.lesson_sources import skip_without_mysql
-from support.lived_in_home import LivedInHome, lived_in_home
+from support.course.customized_home import CustomizedHome, make_customized_home
+from support.course.lesson_sources import skip_without_mysql
 
 PLACES = find_places()
 LESSONS = [
@@ -30,36 +30,36 @@ pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.fixture
-def home() -> Iterator[LivedInHome]:
-    with lived_in_home() as home:
+def home() -> Iterator[CustomizedHome]:
+    with make_customized_home() as home:
         yield home
 
 
 @pytest.fixture
-def solved(home: LivedInHome, lesson: str) -> Iterator[Path]:
+def solved(home: CustomizedHome, lesson: str) -> Iterator[Path]:
     skip_without_mysql(lesson)
     yield Path(shutil.copy(PLACES.source_path(lesson).with_suffix(".ipynb"), home.notebooks))
     assert home.requests == []
-    assert home.stray_imports == []
+    assert home.shadowed_imports == []
 
 
 def full_points(lesson: str) -> int:
     return sum(exercise.points for exercise in load_lesson(PLACES.checks_path(lesson)).exercises.values())
 
 
-def nbconvert(home: LivedInHome, path: Path, *options: str) -> notebooks.Notebook:
+def nbconvert(home: CustomizedHome, path: Path, *options: str) -> notebooks.Notebook:
     done = home.run("jupyter-nbconvert", "--execute", "--to=notebook", "--inplace", *options, path.name)
     assert done.returncode == 0, done.stderr
     return notebooks.read(path)
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
-def test_solved_lesson_is_green_in_the_users_own_jupyter(home: LivedInHome, solved: Path) -> None:
+def test_solved_lesson_is_green_in_the_users_own_jupyter(home: CustomizedHome, solved: Path) -> None:
     assert find_failed_checks(nbconvert(home, solved)) == []
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
-def test_grade_gives_full_points(home: LivedInHome, solved: Path, lesson: str) -> None:
+def test_grade_gives_full_points(home: CustomizedHome, solved: Path, lesson: str) -> None:
     done = home.run(
         "aurora-lab", "grade", solved.name, "--need", str(full_points(lesson)), "--report", "grades"
     )
@@ -67,13 +67,13 @@ def test_grade_gives_full_points(home: LivedInHome, solved: Path, lesson: str) -
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
-def test_points_gives_full_points(home: LivedInHome, solved: Path, lesson: str) -> None:
+def test_points_gives_full_points(home: CustomizedHome, solved: Path, lesson: str) -> None:
     done = home.run("aurora-lab", "points", solved.name)
     assert f"{full_points(lesson)} of {full_points(lesson)} points" in done.stdout, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
-def test_nbval_passes_although_pytest_shuffles(home: LivedInHome, solved: Path) -> None:
+def test_nbval_passes_although_pytest_shuffles(home: CustomizedHome, solved: Path) -> None:
     done = home.run("pytest", "--nbval-lax", "--randomly-seed=7", solved.name)
     cells = sum(cell.cell_type == "code" for cell in notebooks.read(solved).cells)
     assert f" {cells} passed" in done.stdout, done.stdout + done.stderr
@@ -81,7 +81,7 @@ def test_nbval_passes_although_pytest_shuffles(home: LivedInHome, solved: Path) 
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
-def test_shuffled_cells_reach_no_account(home: LivedInHome, solved: Path) -> None:
+def test_shuffled_cells_reach_no_account(home: CustomizedHome, solved: Path) -> None:
     notebook = notebooks.read(solved)
     cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
     random.Random(7).shuffle(cells)
@@ -93,7 +93,7 @@ def test_shuffled_cells_reach_no_account(home: LivedInHome, solved: Path) -> Non
 
 
 @pytest.mark.ci("lessons in a lived-in home", every=1)
-def test_another_notebook_keeps_the_users_account(home: LivedInHome) -> None:
+def test_another_notebook_keeps_the_users_account(home: CustomizedHome) -> None:
     shutil.copy(PLACES.notebook_path("00"), home.notebooks)
     notebook = notebooks.new_notebook()
     notebook.cells.append(notebooks.new_code_cell("rds.describe_db_clusters()", "own"))

@@ -12,7 +12,7 @@ import pytest
 from aurora_lab.course import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.course.shift.submission import build_submission_notebook
-from support.running import ran
+from support.commands import run_command
 
 PLACES = find_places()
 SOLVED = PLACES.source_path("00").with_suffix(".ipynb")
@@ -23,7 +23,7 @@ def run_pytest(folder: Path, *arguments: str | Path) -> tuple[dict[str, str], st
     """The outcome of each test by its name, and all that pytest has printed."""
     own = {"AURORA_LAB_HOME": str(folder / "region"), "AURORA_LAB_WORKSPACE": str(folder), "COLUMNS": "200"}
     command = [sys.executable, "-m", "pytest", "-rA", "--color=no", *arguments]
-    done = ran(command, timeout=280, cwd=folder, env={**os.environ, **own})
+    done = run_command(command, timeout=280, cwd=folder, env={**os.environ, **own})
     outcomes = re.findall(r"^(PASSED|FAILED|ERROR) (\S+::Cell \d+)", done.stdout, re.MULTILINE)
     return {name: outcome for outcome, name in outcomes}, done.stdout + done.stderr
 

@@ -13,8 +13,8 @@ from aurora_lab.course.shift.record import require_last_shift
 from aurora_lab.course.shift.report import render_shift_report
 from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import CLUSTER, Shop
-from support import further
-from support.night_shop import open_shop
+from support import marks
+from support.course.shift_shop import open_shop
 
 
 @pytest.fixture
@@ -23,7 +23,7 @@ def shop() -> Iterator[Shop]:
         yield found
 
 
-@further.night
+@marks.shift
 def test_whoever_removes_the_database_gets_a_page_too(shop: Shop) -> None:
     said: list[str] = []
     rds = shop.cluster.rds

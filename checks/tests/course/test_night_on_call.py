@@ -21,9 +21,9 @@ from aurora_lab.course.shift.report import render_shift_report
 from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import CLUSTER, Shop, recreate_cluster
 from aurora_lab.emulator.client.client import RegionError
-from support import further
-from support.local_region import eventually
-from support.night_shop import LATELY, open_shop
+from support import marks
+from support.course.shift_shop import SHORT_SALES_WINDOW_SECONDS, open_shop
+from support.live.region import eventually
 
 SECONDS = 40.0
 END = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = %s and "
@@ -55,7 +55,7 @@ def lines_on_the_page(name: str, program: str) -> list[str]:
     return [line for line in render_shift_report(missed).splitlines() if line.startswith("    ")]
 
 
-@further.night
+@marks.shift
 @pytest.mark.parametrize("name", INCIDENTS_BY_NAME)
 def test_an_incident_stops_somebody_until_the_pages_two_lines_cure_it(shop: Shop, name: str) -> None:
     incident = INCIDENTS_BY_NAME[name]
@@ -74,10 +74,10 @@ def test_an_incident_stops_somebody_until_the_pages_two_lines_cure_it(shop: Shop
         assert collateral_damage.find_collateral_damage(before, shop, program, shop.instance_classes()) == []
 
 
-@further.night
+@marks.shift
 def test_a_report_is_in_the_tablets_way_after_a_failover_too(shop: Shop) -> None:
     def stopped() -> set[str]:
-        since = time.monotonic() - LATELY
+        since = time.monotonic() - SHORT_SALES_WINDOW_SECONDS
         return {each.program for each in shop.sellers if not each.sale_times[-1:] > [since]}
 
     shop.fail_over("")
@@ -85,7 +85,7 @@ def test_a_report_is_in_the_tablets_way_after_a_failover_too(shop: Shop) -> None
         eventually(lambda: stopped() == {"tablets"}, "only the tablets wait", SECONDS)
 
 
-@further.night
+@marks.shift
 def test_an_incident_that_nobody_cures_ends_without_a_trace(shop: Shop) -> None:
     for name in ("no index", "read only", "no connections"):
         with INCIDENTS_BY_NAME[name].inject(shop, INCIDENTS_BY_NAME[name].suspects[0]):
@@ -114,7 +114,7 @@ def test_a_restart_and_a_locked_table_are_harm(shop: Shop) -> None:
     assert collateral_damage.find_collateral_damage(before, shop, "till", shop.instance_classes()) == []
 
 
-@further.slow("aurora_lab/course/shift/")
+@marks.slow("aurora_lab/course/shift/")
 def test_a_night_is_kept_beside_the_cluster(shop: Shop) -> None:
     said: list[str] = []
 

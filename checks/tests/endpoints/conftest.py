@@ -1,4 +1,4 @@
-"""What the endpoints' tests have in common: a region's certificates, PostgreSQL servers, a router before them."""
+"""Fixtures for the endpoints' tests: a certificate authority, PostgreSQL backends and routers."""
 
 from __future__ import annotations
 
@@ -10,33 +10,33 @@ import pytest
 
 from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.runtime.base import Runtime
-from support.routed import DNS_ID, REGION, Routed, Servers, routed, servers
+from support.live.router import DNS_ID, REGION, Backends, RouterHarness, start_backends, start_router
 
 
 @pytest.fixture(scope="session")
 def authority() -> Iterator[CertificateAuthority]:
     with tempfile.TemporaryDirectory(prefix="al-certificates-") as folder:
-        made = CertificateAuthority(Path(folder), DNS_ID, REGION)
-        made.ensure_certificates()
-        yield made
+        ca = CertificateAuthority(Path(folder), DNS_ID, REGION)
+        ca.ensure_certificates()
+        yield ca
 
 
 @pytest.fixture(scope="session")
-def postgresql(embedded_runtime: Runtime, authority: CertificateAuthority) -> Iterator[Servers]:
+def backend_servers(embedded_runtime: Runtime, authority: CertificateAuthority) -> Iterator[Backends]:
     """Two PostgreSQL servers with TLS, `one` and `two`."""
-    with servers(embedded_runtime, authority) as started:
-        yield started
+    with start_backends(embedded_runtime, authority) as backends:
+        yield backends
 
 
 @pytest.fixture
-def lab(authority: CertificateAuthority, postgresql: Servers) -> Iterator[Routed]:
-    """A router before both servers, with the names that `routed` says."""
-    with routed(authority, postgresql.targets) as made:
-        yield made
+def endpoint_router(authority: CertificateAuthority, backend_servers: Backends) -> Iterator[RouterHarness]:
+    """A router in front of both backends, with the DNS records that `start_router` creates."""
+    with start_router(authority, backend_servers.targets) as harness:
+        yield harness
 
 
 @pytest.fixture
-def doors(authority: CertificateAuthority) -> Iterator[Routed]:
-    """A router with nothing behind it yet, for servers of the test's own; short deadlines."""
-    with routed(authority, (), handshake_timeout=0.4, backend_timeout=0.4) as made:
-        yield made
+def empty_router(authority: CertificateAuthority) -> Iterator[RouterHarness]:
+    """A router with short timeouts and no backends. The test adds its own."""
+    with start_router(authority, (), handshake_timeout=0.4, backend_timeout=0.4) as harness:
+        yield harness

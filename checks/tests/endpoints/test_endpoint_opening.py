@@ -21,20 +21,20 @@ from aurora_lab.emulator.endpoints.handshake import (
     SendReply,
     TlsHello,
 )
-from support.hellos import (
-    CANCEL,
+from support.handshakes import (
+    CANCEL_REQUEST,
     GSSENC_REQUEST,
     HOST,
     SSL_REQUEST,
     STARTUP,
-    extension,
-    in_records,
-    made_hello,
-    openssl_hello,
-    packet,
-    pieces,
-    record,
-    server_name,
+    build_client_hello,
+    openssl_client_hello,
+    random_chunks,
+    sni_extension,
+    split_into_records,
+    startup_packet,
+    tls_extension,
+    tls_record,
 )
 
 
@@ -60,34 +60,38 @@ def violation(*received: bytes) -> ProtocolViolation:
 
 
 def test_tls_after_an_ssl_request() -> None:
-    hello = openssl_hello()
+    hello = openssl_client_hello()
     assert events(SSL_REQUEST, hello) == [SendReply(b"S"), TlsHello(HOST, ("postgresql",), False, hello)]
 
 
 def test_gssapi_is_declined_and_the_opening_goes_on() -> None:
-    hello = openssl_hello(protocols=())
+    hello = openssl_client_hello(protocols=())
     assert events(GSSENC_REQUEST, SSL_REQUEST, hello) == [
         SendReply(b"N"),
         SendReply(b"S"),
         TlsHello(HOST, (), False, hello),
     ]
     assert isinstance(events(GSSENC_REQUEST, STARTUP)[-1], PlainStartup)
-    assert isinstance(events(GSSENC_REQUEST, CANCEL)[-1], CancelRequest)
+    assert isinstance(events(GSSENC_REQUEST, CANCEL_REQUEST)[-1], CancelRequest)
 
 
 def test_direct_tls() -> None:
-    hello = openssl_hello()
+    hello = openssl_client_hello()
     assert events(hello) == [TlsHello(HOST, ("postgresql",), True, hello)]
 
 
 def test_a_hello_without_a_server_name() -> None:
-    assert events(SSL_REQUEST, openssl_hello(name=None)) == [
+    assert events(SSL_REQUEST, openssl_client_hello(name=None)) == [
         SendReply(b"S"),
-        TlsHello(None, ("postgresql",), False, openssl_hello(name=None)),
+        TlsHello(None, ("postgresql",), False, openssl_client_hello(name=None)),
     ]
     # Before TLS 1.3 a hello may have no extensions at all; and a list of names may have no host name in it.
-    for message in (made_hello(None), made_hello(b""), made_hello(server_name(b"x", kind=7))):
-        last = events(SSL_REQUEST, record(message))[-1]
+    for message in (
+        build_client_hello(None),
+        build_client_hello(b""),
+        build_client_hello(sni_extension(b"x", kind=7)),
+    ):
+        last = events(SSL_REQUEST, tls_record(message))[-1]
         assert isinstance(last, TlsHello)
         assert last.server_name is None
 
@@ -95,47 +99,51 @@ def test_a_hello_without_a_server_name() -> None:
 def test_a_startup_without_tls() -> None:
     expected = PlainStartup({"user": "teacher", "database": "postgres", "options": ""})
     assert events(STARTUP) == [expected]
-    assert events(packet(3 << 16 | 2, b"\0")) == [PlainStartup({})]
-    strange = events(packet(3 << 16, b"user\0\xff\0\0"))
+    assert events(startup_packet(3 << 16 | 2, b"\0")) == [PlainStartup({})]
+    strange = events(startup_packet(3 << 16, b"user\0\xff\0\0"))
     assert strange == [PlainStartup({"user": "\ufffd"})]
 
 
 def test_a_cancel_request() -> None:
-    assert events(CANCEL) == [CancelRequest(CANCEL)]
+    assert events(CANCEL_REQUEST) == [CancelRequest(CANCEL_REQUEST)]
     # Keys of protocol 3.2 have up to 256 bytes.
-    long = packet(module.CANCEL_REQUEST_CODE, bytes(260))
+    long = startup_packet(module.CANCEL_REQUEST_CODE, bytes(260))
     assert events(long) == [CancelRequest(long)]
 
 
 @pytest.mark.parametrize("size", [1, 2, 100])
 def test_a_hello_in_several_records(size: int) -> None:
-    hello = in_records(openssl_hello(), size)
+    hello = split_into_records(openssl_client_hello(), size)
     assert events(SSL_REQUEST, hello)[-1] == TlsHello(HOST, ("postgresql",), False, hello)
 
 
 @pytest.mark.parametrize("direct", [True, False])
 def test_bytes_come_in_any_pieces(direct: bool) -> None:
     rng = random.Random(11)
-    hello = in_records(openssl_hello(), 50)
+    hello = split_into_records(openssl_client_hello(), 50)
     begin = [] if direct else list(SSL_REQUEST)
     single = [bytes([byte]) for byte in (*begin, *hello)]
     assert events(*single)[-1] == TlsHello(HOST, ("postgresql",), direct, hello)
-    cut = [*(bytes([byte]) for byte in begin), *pieces(hello, rng)]
+    cut = [*(bytes([byte]) for byte in begin), *random_chunks(hello, rng)]
     assert events(*cut)[-1] == TlsHello(HOST, ("postgresql",), direct, hello)
 
 
 def test_what_follows_the_hello_is_passed_on_with_it() -> None:
-    data = openssl_hello() + b"\x17\3\3\0\1x"
+    data = openssl_client_hello() + b"\x17\3\3\0\1x"
     assert events(data) == [TlsHello(HOST, ("postgresql",), True, data)]
 
 
 def test_large_hellos_are_taken_up_to_a_limit() -> None:
-    name = server_name(HOST.encode())
-    most = MAX_HELLO_BYTES - len(made_hello(name, 1)) + 1
+    name = sni_extension(HOST.encode())
+    most = MAX_HELLO_BYTES - len(build_client_hello(name, 1)) + 1
     for padding in (10_000, most):
-        last = events(SSL_REQUEST, in_records(record(made_hello(name, padding)), 16_000))[-1]
+        last = events(SSL_REQUEST, split_into_records(tls_record(build_client_hello(name, padding)), 16_000))[
+            -1
+        ]
         assert isinstance(last, TlsHello)
-    too_long = violation(SSL_REQUEST, in_records(record(made_hello(name, most + 1)), 16_000))
+    too_long = violation(
+        SSL_REQUEST, split_into_records(tls_record(build_client_hello(name, most + 1)), 16_000)
+    )
     assert "ClientHello" in too_long.message
 
 
@@ -143,11 +151,11 @@ def test_memory_is_bounded() -> None:
     opening = HandshakeParser()
     opening.receive(SSL_REQUEST)
     opening.next_event()
-    start = record(b"\1" + (MAX_HELLO_BYTES - 4).to_bytes(3, "big"))
+    start = tls_record(b"\1" + (MAX_HELLO_BYTES - 4).to_bytes(3, "big"))
     most, event = 0, None
     opening.receive(start)
     for _ in range(MAX_BUFFERED_BYTES):
-        opening.receive(record(b"x"))
+        opening.receive(tls_record(b"x"))
         event = opening.next_event()
         most = max(most, opening.buffered_bytes)
         if event:
@@ -168,32 +176,32 @@ def test_memory_is_bounded() -> None:
         ([b"\0\0\x30"], "invalid length"),
         ([b"\0\0\0\7"], "invalid length"),
         ([b"\x15"], "invalid length"),
-        ([SSL_REQUEST + openssl_hello()], "unencrypted data after SSL"),
+        ([SSL_REQUEST + openssl_client_hello()], "unencrypted data after SSL"),
         ([GSSENC_REQUEST + SSL_REQUEST], "unencrypted data after GSSENC"),
         ([GSSENC_REQUEST, GSSENC_REQUEST], "unexpected GSSENC"),
-        ([GSSENC_REQUEST, openssl_hello()], "invalid length"),
-        ([packet(module.SSL_REQUEST_CODE, b"x")], "invalid length"),
-        ([packet(module.CANCEL_REQUEST_CODE, b"1234")], "cancel request"),
-        ([packet(module.CANCEL_REQUEST_CODE, bytes(261))], "cancel request"),
-        ([packet(3 << 16, b"user\0teacher\0")], "terminator"),
-        ([packet(3 << 16, b"user\0\0")], "terminator"),
-        ([packet(3 << 16)], "terminator"),
+        ([GSSENC_REQUEST, openssl_client_hello()], "invalid length"),
+        ([startup_packet(module.SSL_REQUEST_CODE, b"x")], "invalid length"),
+        ([startup_packet(module.CANCEL_REQUEST_CODE, b"1234")], "cancel request"),
+        ([startup_packet(module.CANCEL_REQUEST_CODE, bytes(261))], "cancel request"),
+        ([startup_packet(3 << 16, b"user\0teacher\0")], "terminator"),
+        ([startup_packet(3 << 16, b"user\0\0")], "terminator"),
+        ([startup_packet(3 << 16)], "terminator"),
         ([SSL_REQUEST, SSL_REQUEST], "handshake record"),
         ([SSL_REQUEST, STARTUP], "handshake record"),
         ([SSL_REQUEST, b"\x16\2"], "handshake record"),
-        ([SSL_REQUEST, record(b"")], "record of 0 bytes"),
+        ([SSL_REQUEST, tls_record(b"")], "record of 0 bytes"),
         ([SSL_REQUEST, b"\x16\3\1\x40\1"], "record of 16385 bytes"),
-        ([SSL_REQUEST, record(b"\2\0\0\1x")], "does not begin with"),
-        ([SSL_REQUEST, record(b"\1\1\0\0")], "ClientHello of 65540 bytes"),
-        ([SSL_REQUEST, record(b"\1\0\0\0")], "ends too early"),
-        ([SSL_REQUEST, record(b"\1\0\0\4") + record(b"abcd", 23)], "handshake record"),
-        ([SSL_REQUEST, record(made_hello(extension(0, b"\0\5\0\0")))], "ends too early"),
-        ([SSL_REQUEST, record(made_hello(server_name(b"")))], "no host name"),
-        ([SSL_REQUEST, record(made_hello(server_name(b"a\0b")))], "no host name"),
-        ([SSL_REQUEST, record(made_hello(server_name(b"a b")))], "no host name"),
-        ([SSL_REQUEST, record(made_hello(server_name(b"\xff\xfe")))], "no host name"),
-        ([SSL_REQUEST, record(made_hello(server_name(b"a" * 256)))], "no host name"),
-        ([SSL_REQUEST, record(made_hello(extension(16, b"\0\3\5ab")))], "ends too early"),
+        ([SSL_REQUEST, tls_record(b"\2\0\0\1x")], "does not begin with"),
+        ([SSL_REQUEST, tls_record(b"\1\1\0\0")], "ClientHello of 65540 bytes"),
+        ([SSL_REQUEST, tls_record(b"\1\0\0\0")], "ends too early"),
+        ([SSL_REQUEST, tls_record(b"\1\0\0\4") + tls_record(b"abcd", 23)], "handshake record"),
+        ([SSL_REQUEST, tls_record(build_client_hello(tls_extension(0, b"\0\5\0\0")))], "ends too early"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"")))], "no host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a\0b")))], "no host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a b")))], "no host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"\xff\xfe")))], "no host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a" * 256)))], "no host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(tls_extension(16, b"\0\3\5ab")))], "ends too early"),
     ],
 )
 def test_violations(received: list[bytes], words: str) -> None:
@@ -203,7 +211,7 @@ def test_violations(received: list[bytes], words: str) -> None:
 
 
 def test_an_old_protocol_is_named() -> None:
-    found = violation(packet(2 << 16, b"user\0"))
+    found = violation(startup_packet(2 << 16, b"user\0"))
     assert (found.message, found.sqlstate) == (
         "unsupported frontend protocol 2.0: the servers speak 3.0",
         "0A000",
@@ -212,7 +220,7 @@ def test_an_old_protocol_is_named() -> None:
 
 def test_a_violation_says_whether_the_client_was_in_tls() -> None:
     assert not violation(SSL_REQUEST, STARTUP).in_tls
-    assert violation(SSL_REQUEST, record(b"\1\0\0\0")).in_tls
+    assert violation(SSL_REQUEST, tls_record(b"\1\0\0\0")).in_tls
 
 
 @pytest.mark.parametrize(
@@ -228,7 +236,7 @@ def test_lengths_that_may_still_be_right_are_waited_for(length: int) -> None:
     assert events(length.to_bytes(4, "big")) == []
 
 
-@pytest.mark.parametrize("received", [[], [b"\0"], [SSL_REQUEST], [SSL_REQUEST, openssl_hello()[:40]]])
+@pytest.mark.parametrize("received", [[], [b"\0"], [SSL_REQUEST], [SSL_REQUEST, openssl_client_hello()[:40]]])
 def test_a_client_that_leaves(received: list[bytes]) -> None:
     assert events(*received, end=True)[-1] == ClientDisconnected()
 
@@ -245,9 +253,9 @@ def test_the_table_has_every_state_and_packet() -> None:
         MessageKind.SSL: SSL_REQUEST,
         MessageKind.GSSENC: GSSENC_REQUEST,
         MessageKind.STARTUP: STARTUP,
-        MessageKind.CANCEL: CANCEL,
+        MessageKind.CANCEL: CANCEL_REQUEST,
         MessageKind.TLS_BYTE: b"\x16",
-        MessageKind.HELLO: openssl_hello(),
+        MessageKind.HELLO: openssl_client_hello(),
     }
     for state, before in reach.items():
         for seen, data in send.items():

@@ -17,8 +17,14 @@ from aurora_lab.emulator.endpoints.handshake import (
     SendReply,
     TlsHello,
 )
-from support.chance import seeded
-from support.hellos import SEEDS, SSL_REQUEST, damaged, in_records, record
+from support.handshakes import (
+    SSL_REQUEST,
+    VALID_HANDSHAKES,
+    corrupted_handshake,
+    split_into_records,
+    tls_record,
+)
+from support.random_seed import seeded_random
 
 OPENINGS = 100_000
 LAST = (TlsHello, PlainStartup, CancelRequest, ProtocolViolation, ClientDisconnected)
@@ -50,10 +56,10 @@ def open_with(received: list[bytes]) -> list[HandshakeEvent]:
 
 @pytest.mark.ci("random requests and transactions")
 def test_a_hundred_thousand_openings() -> None:
-    rng = seeded()
+    rng = seeded_random()
     last: dict[str, int] = {}
     for number in range(OPENINGS):
-        received = damaged(rng)
+        received = corrupted_handshake(rng)
         try:
             event = open_with(received)[-1]
         except Exception as error:
@@ -72,7 +78,7 @@ def test_any_bytes(received: list[bytes]) -> None:
 
 @settings(deadline=None)
 @given(
-    st.sampled_from(SEEDS),
+    st.sampled_from(VALID_HANDSHAKES),
     st.lists(st.tuples(st.integers(0, 1 << 16), st.integers(0, 255)), max_size=4),
     st.integers(0, 1 << 16),
 )
@@ -89,4 +95,4 @@ def test_damaged_openings(seed: list[bytes], changes: list[tuple[int, int]], cut
 @given(st.binary(max_size=300), st.integers(1, 40))
 def test_any_handshake_message(body: bytes, size: int) -> None:
     message = b"\1" + len(body).to_bytes(3, "big") + body
-    open_with([SSL_REQUEST, in_records(record(message), size)])
+    open_with([SSL_REQUEST, split_into_records(tls_record(message), size)])

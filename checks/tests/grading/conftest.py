@@ -1,4 +1,4 @@
-"""What the tests of grading share."""
+"""Fixtures for the grader's tests."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from aurora_lab.grader.forked import SharedResources, sharing
 
 
 @pytest.fixture(scope="session")
-def secret() -> tuple[str, str]:
-    """A variable that the grader has in its environment, and its value."""
+def grader_secret() -> tuple[str, str]:
+    """The name and value of a variable in the grader's environment that submissions must not see."""
     return "AURORA_LAB_TEST_TOKEN", "only-the-grader-may-know-4711"
 
 
 @pytest.fixture(scope="session")
-def shared(secret: tuple[str, str]) -> Iterator[SharedResources]:
-    """A fork server and a template, made by a grader that has a secret."""
-    name, value = secret
+def shared_fork_server(grader_secret: tuple[str, str]) -> Iterator[SharedResources]:
+    """A fork server and a template, created with the secret in the environment."""
+    name, value = grader_secret
     os.environ[name] = value
     try:
-        with sharing("embedded") as found:
-            yield found
+        with sharing("embedded") as resources:
+            yield resources
     finally:
         del os.environ[name]

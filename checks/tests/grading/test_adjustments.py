@@ -9,7 +9,7 @@ import pytest
 from aurora_lab.grader.submissions.adjustments import read_adjustments
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.roster import Roster
-from support.graded_class import GradedClass
+from support.grader.graded_class import GradedClass
 
 HEADER = "learner,exercise,points,reason\n"
 ROSTER = "Name,ID,Email\nAnn Smith,4711,ann@x.org\nBo Lee,4712,bo@x.org\nCy Fox,4713,cy@x.org\n"
@@ -19,15 +19,15 @@ ROSTER = "Name,ID,Email\nAnn Smith,4711,ann@x.org\nBo Lee,4712,bo@x.org\nCy Fox,
 def taught(tmp_path: Path) -> GradedClass:
     """Three points for Ann, and five for Bo, who was late."""
     found = GradedClass(tmp_path)
-    found.hand_in("smithann_4711_815_00_start_here.ipynb", 3)
-    found.hand_in("leebo_LATE_4712_816_00_start_here.ipynb", 5)
+    found.submit("smithann_4711_815_00_start_here.ipynb", 3)
+    found.submit("leebo_LATE_4712_816_00_start_here.ipynb", 5)
     return found
 
 
 def adjusted(taught: GradedClass, lines: str) -> tuple[list[str], str]:
     """The three learners' points after some changes, and what was said."""
     (taught.folder / "grades" / "adjustments.csv").write_text(HEADER + lines, encoding="utf-8")
-    book, said = taught.book(ROSTER)
+    book, said = taught.grade_with_roster(ROSTER)
     return [row[-1] for row in book[1:]], said
 
 
@@ -104,10 +104,10 @@ def test_a_change_stays_when_a_better_notebook_comes_and_tells_its_reason(taught
     adjusted(
         taught, f'Ann Smith,00.5,1,"{reason.replace(chr(34), chr(34) * 2)}"\nlate,,50%,Half for what is late.'
     )
-    taught.hand_in("smithann_4711_917_00_start_here.ipynb", 4)
-    book, _ = taught.book(ROSTER)
+    taught.submit("smithann_4711_917_00_start_here.ipynb", 4)
+    book, _ = taught.grade_with_roster(ROSTER)
     assert [row[-1] for row in book[1:3]] == ["5", "2.5"]
-    lines = [row[1:] for row in taught.table("grades.csv")]
+    lines = [row[1:] for row in taught.read_csv("grades.csv")]
     assert lines[0] == ["lesson", "exercise", "points", "tries", "reason"]
     assert ["00", "00.5", "1", "2", f"'{reason}"] in lines
     assert ["00", "00", "-2.5", "1", "Half for what is late."] in lines
@@ -122,8 +122,8 @@ def test_without_a_roster_names_of_the_files_do(taught: GradedClass) -> None:
     changes = taught.folder / "mine.csv"
     changes.write_text("Name;Aufgabe;Punkte;Grund\nAnn Smith;00;4,5;mündlich\n", encoding="cp1252")
     assert taught.grade("--adjustments", str(changes)).exit_code == 0
-    assert "0.5" not in taught.table("grades.csv")[0]
-    assert sum(float(row[3]) for row in taught.table("grades.csv") if row[0] == "smithann") == 4.5
+    assert "0.5" not in taught.read_csv("grades.csv")[0]
+    assert sum(float(row[3]) for row in taught.read_csv("grades.csv") if row[0] == "smithann") == 4.5
     assert taught.grade("--adjustments", "none.csv").output == "aurora-lab: There is no file none.csv.\n"
 
 

@@ -20,7 +20,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions import similarity as module
 from aurora_lab.grader.submissions.similarity import find_similar_submissions
-from support.graded_class import GradedClass, results
+from support.grader.graded_class import GradedClass, make_results
 
 PLACES = find_places()
 WORDS = ["".join(letters) for letters in product(ascii_lowercase, repeat=3)]
@@ -49,7 +49,7 @@ def own(seed: object, exercises: Iterable[str] = SOLVED, words: int = 8) -> Answ
 def found(answers: Mapping[str, Answers], lesson: str = "05") -> list[str]:
     def handed_in(theirs: Answers) -> Submission:
         return Submission(
-            "", results=[replace(each, answer=theirs[each.exercise]) for each in results(lesson, 0)]
+            "", results=[replace(each, answer=theirs[each.exercise]) for each in make_results(lesson, 0)]
         )
 
     return find_similar_submissions(
@@ -113,13 +113,15 @@ def test_copies_of_one_file_are_named_whatever_their_answers_but_not_within_a_te
 
     taught = GradedClass(tmp_path)
     for name, content in {"ann": ran(1), "bo": ran(1, "7"), "cy": ran(2)}.items():
-        taught.hand_in(f"{name}/work.ipynb", 6, content=content)
+        taught.submit(f"{name}/work.ipynb", 6, content=content)
     done, file = taught.grade(), tmp_path / "grades" / "alike-00.txt"
     assert done.exit_code == 0
     assert "the hand-ins of ann and bo began as one file" in file.read_text()
     assert file.read_text() in done.output
     assert "ann" not in (tmp_path / "grades" / "feedback" / "bo.html").read_text().split()
-    assert "Alike" not in taught.book("Name,Team\nann,1\nbo,1\ncy,2\n", "--teams", "roster.csv")[1]
+    assert (
+        "Alike" not in taught.grade_with_roster("Name,Team\nann,1\nbo,1\ncy,2\n", "--teams", "roster.csv")[1]
+    )
     assert not file.exists()
 
 

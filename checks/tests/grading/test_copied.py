@@ -18,7 +18,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.copied_values import CopiedValueTranslator
 from aurora_lab.grader.grade import GradeOptions
-from support import further
+from support import marks
 
 PLACES = find_places()
 SESSIONS = """pid   program    state                blocked_by  query
@@ -188,7 +188,7 @@ def by_time(seconds: int) -> Callable[[str], str]:
     ],
 )
 @pytest.mark.timeout(600)
-@further.slow("aurora_lab/grader/copied_values.py")
+@marks.slow("aurora_lab/grader/copied_values.py")
 def test_what_is_right_at_home_is_right_when_graded(
     exercise: str, answer: Callable[[str], str], mistake: str, tmp_path: Path
 ) -> None:

@@ -18,7 +18,7 @@ from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.roster import Roster, RosterError
 from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, compute_final_grades
 from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip
-from support.graded_class import GradedClass, results
+from support.grader.graded_class import GradedClass, make_results
 
 HOSTILE = '</pre></details><script>alert(1)</script><img src=x onerror=alert(1)> `code` $x$ & "quotes"'
 
@@ -41,7 +41,7 @@ class Tags(HTMLParser):
 
 
 def test_a_page_has_the_answer_and_what_it_printed_as_text(tmp_path: Path) -> None:
-    told = [replace(each, answer=HOSTILE, printed=f"{HOSTILE}!") for each in results("00", 1)[:2]]
+    told = [replace(each, answer=HOSTILE, printed=f"{HOSTILE}!") for each in make_results("00", 1)[:2]]
     submission = Submission("00.ipynb", student="Ann", results=told, newer=HOSTILE)
     learners = LearnerIndex([submission])
     write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
@@ -55,7 +55,7 @@ def test_a_page_has_the_answer_and_what_it_printed_as_text(tmp_path: Path) -> No
 
 
 def test_an_error_beside_a_right_answer_is_a_remark(tmp_path: Path) -> None:
-    first, *others = results("00", 2)
+    first, *others = make_results("00", 2)
     told = [replace(first, cells=("the answer cell: NameError: name 'shopp' is not defined",)), *others]
     learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=told)])
     write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
@@ -80,8 +80,8 @@ UPLOADS = {
 def test_a_platform_takes_back_the_feedback_for_all(tmp_path: Path, platform: str) -> None:
     handed_in, taken = UPLOADS[platform]
     taught = GradedClass(tmp_path)
-    taught.hand_in(handed_in, 2)
-    taught.hand_in(handed_in.replace("4711", "4712").replace("Bo", "Ann"), 4)
+    taught.submit(handed_in, 2)
+    taught.submit(handed_in.replace("4711", "4712").replace("Bo", "Ann"), 4)
     assert taught.grade().exit_code == 0
     with ZipFile(tmp_path / "grades" / f"feedback-{platform}.zip") as archive:
         pages = {name: archive.read(name).decode() for name in archive.namelist()}
@@ -92,9 +92,9 @@ def test_a_platform_takes_back_the_feedback_for_all(tmp_path: Path, platform: st
 
 def test_two_files_of_one_upload_share_a_page(tmp_path: Path) -> None:
     taught = GradedClass(tmp_path)
-    taught.hand_in("Ann_4711_assignsubmission_file/00_start_here.ipynb", 2)
-    taught.hand_in("Ann_4711_assignsubmission_file/05_hands_on_psql.ipynb", 2, "05")
-    taught.hand_in("Ann_5822_assignsubmission_file/01_what_aurora_is.ipynb", 2, "01")
+    taught.submit("Ann_4711_assignsubmission_file/00_start_here.ipynb", 2)
+    taught.submit("Ann_4711_assignsubmission_file/05_hands_on_psql.ipynb", 2, "05")
+    taught.submit("Ann_5822_assignsubmission_file/01_what_aurora_is.ipynb", 2, "01")
     taught.grade()
     with ZipFile(tmp_path / "grades" / "feedback-moodle.zip") as archive:
         lessons = [
@@ -106,12 +106,12 @@ def test_two_files_of_one_upload_share_a_page(tmp_path: Path) -> None:
 
 def test_pages_under_a_learners_former_name_go(tmp_path: Path) -> None:
     taught = GradedClass(tmp_path)
-    taught.hand_in("smithann_4711_815_00_start_here.ipynb", 2)
+    taught.submit("smithann_4711_815_00_start_here.ipynb", 2)
     taught.grade()
     feedback = tmp_path / "grades" / "feedback"
     (feedback / "mine.html").write_text("<p>notes")
     assert {path.name for path in feedback.iterdir()} == {"smithann.html", "mine.html"}
-    taught.book("Name\nAnn Smith\n")
+    taught.grade_with_roster("Name\nAnn Smith\n")
     assert {path.name for path in feedback.iterdir()} == {"Ann_Smith.html", "mine.html"}
 
 

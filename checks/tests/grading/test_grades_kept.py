@@ -18,7 +18,7 @@ from aurora_lab.grader.submissions import grade_store
 from aurora_lab.grader.submissions.grade_store import GradeStore
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.scoring import compute_final_grades, max_points_by_exercise
-from support.graded_class import GradedClass, results
+from support.grader.graded_class import GradedClass, make_results
 
 ROSTER = "Name\nAnn Smith\nBo Lee\n"
 MOODLE = "Ann Smith_4711_assignsubmission_file"
@@ -28,8 +28,8 @@ MOODLE = "Ann Smith_4711_assignsubmission_file"
 def taught(tmp_path: Path) -> GradedClass:
     """Ann with three points in lesson 00, and Bo with five."""
     found = GradedClass(tmp_path)
-    found.hand_in(f"{MOODLE}/00_start_here.ipynb", 3)
-    found.hand_in("Bo Lee_4712_assignsubmission_file/00_start_here.ipynb", 5)
+    found.submit(f"{MOODLE}/00_start_here.ipynb", 3)
+    found.submit("Bo Lee_4712_assignsubmission_file/00_start_here.ipynb", 5)
     return found
 
 
@@ -47,7 +47,7 @@ def read_again() -> Iterator[Callable[[], None]]:
 
 def points(taught: GradedClass) -> list[str]:
     """Of Ann and Bo, in the gradebook."""
-    book, _ = taught.book(ROSTER)
+    book, _ = taught.grade_with_roster(ROSTER)
     return [row[1] for row in book[1:]]
 
 
@@ -56,10 +56,10 @@ def test_the_same_file_with_other_checks_is_no_earlier_try(
 ) -> None:
     assert points(taught) == ["3", "5"]
     monkeypatch.setattr(grade_store, "_checks_digest", lambda _lesson: b"other")
-    taught.graded(taught.folder / "class" / MOODLE, 2)
-    taught.graded(taught.folder / "class" / "Bo Lee_4712_assignsubmission_file", 5)
+    taught.store_grades(taught.folder / "class" / MOODLE, 2)
+    taught.store_grades(taught.folder / "class" / "Bo Lee_4712_assignsubmission_file", 5)
     assert points(taught) == ["2", "5"]
-    assert {row[4] for row in taught.table("grades.csv")[1:]} == {"1"}
+    assert {row[4] for row in taught.read_csv("grades.csv")[1:]} == {"1"}
 
 
 @pytest.mark.parametrize(
@@ -96,9 +96,9 @@ def test_a_check_that_cannot_be_loaded_stops_all_before_it_begins(
 
 def test_an_exercise_that_was_dropped_counts_in_no_earlier_try() -> None:
     first = replace(
-        Submission("a", student="Ann", results=results("00", 6), content="1"), handed_in="2026-01-01"
+        Submission("a", student="Ann", results=make_results("00", 6), content="1"), handed_in="2026-01-01"
     )
-    second = replace(first, name="b", content="2", handed_in="2026-01-08", results=results("00", 4))
+    second = replace(first, name="b", content="2", handed_in="2026-01-08", results=make_results("00", 4))
     today = {f"00.{number}": int(number < 6) for number in range(1, 7)}
     (item,) = compute_final_grades(
         LearnerIndex([first, second]), "best", get_max_points=lambda _lesson: today
@@ -121,20 +121,20 @@ def test_a_file_that_cannot_be_graded_leaves_the_grade(taught: GradedClass) -> N
 @pytest.mark.parametrize("folder", [MOODLE, "ann"])
 def test_one_file_is_graded_again_from_inside_its_folder(tmp_path: Path, folder: str) -> None:
     taught = GradedClass(tmp_path)
-    path = taught.hand_in(f"{folder}/00_start_here.ipynb", 3)
-    done = taught.grade(given=[path.name], at=f"class/{folder}")
+    path = taught.submit(f"{folder}/00_start_here.ipynb", 3)
+    done = taught.grade(paths=[path.name], subfolder=f"class/{folder}")
     assert done.output.startswith("00_start_here.ipynb: 3 of 6 points, as before")
     (item,) = json.loads((tmp_path / "grades" / "grades.json").read_text())
     assert item["notebook"].endswith(f"class/{folder}/00_start_here.ipynb")
     assert item["student"] in ("Ann Smith", "ann")
-    assert {row[4] for row in taught.table("grades.csv")[1:]} == {"1"}
+    assert {row[4] for row in taught.read_csv("grades.csv")[1:]} == {"1"}
 
 
 def test_last_weeks_files_are_known_in_a_new_download(taught: GradedClass) -> None:
     shutil.move(taught.folder / "class", taught.folder / "submissions (1)")
-    done = taught.grade(given=["submissions (1)"])
+    done = taught.grade(paths=["submissions (1)"])
     assert done.output.count("as before") == 2
-    assert {row[4] for row in taught.table("grades.csv")[1:]} == {"1"}
+    assert {row[4] for row in taught.read_csv("grades.csv")[1:]} == {"1"}
     page = (taught.folder / "grades" / "feedback" / "Ann_Smith.html").read_text()
     assert page.count("<p>00_start_here.ipynb</p>") == 1
 
@@ -143,14 +143,14 @@ def test_neighbours_files_of_one_name_are_two(tmp_path: Path) -> None:
     """Graded one after the other from inside their folders, they were the same `00.ipynb` once."""
     taught = GradedClass(tmp_path)
     for name, solved in (("ann", 3), ("bo", 5)):
-        taught.hand_in(f"{name}/00.ipynb", solved)
-        taught.grade(given=["00.ipynb"], at=f"class/{name}")
-    assert {row[0] for row in taught.table("grades.csv")[1:]} == {"ann", "bo"}
+        taught.submit(f"{name}/00.ipynb", solved)
+        taught.grade(paths=["00.ipynb"], subfolder=f"class/{name}")
+    assert {row[0] for row in taught.read_csv("grades.csv")[1:]} == {"ann", "bo"}
 
 
 def test_strangers_files_of_one_name_are_two_people() -> None:
     files = [
-        Submission("00.ipynb", place=f"../{n}/00.ipynb", results=results("00", n), content=str(n))
+        Submission("00.ipynb", place=f"../{n}/00.ipynb", results=make_results("00", n), content=str(n))
         for n in (3, 5)
     ]
     found = compute_final_grades(LearnerIndex(files), "best")
@@ -163,7 +163,7 @@ def test_strangers_files_of_one_name_are_two_people() -> None:
 def test_an_earlier_releases_old_edition_is_dropped(tmp_path: Path) -> None:
     """It kept a file's older grades as an earlier try, which was written at the same second."""
     item = Submission(
-        "class/ann/00.ipynb", student="ann", results=results("00", 4), handed_in="2026-01-01T10:00:00"
+        "class/ann/00.ipynb", student="ann", results=make_results("00", 4), handed_in="2026-01-01T10:00:00"
     )
     older = {
         "lesson": "00",
@@ -188,7 +188,7 @@ def test_a_large_class_is_taken_up_quickly(tmp_path: Path) -> None:
     looked: list[str] = []
     for number in range(3000):
         grades.add(
-            Submission(f"{number}.ipynb", student=f"S{number}", results=results("00", 1)[:1], digest="x")
+            Submission(f"{number}.ipynb", student=f"S{number}", results=make_results("00", 1)[:1], digest="x")
         )
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(grade_store, "grading_digest", lambda _content, _lesson: looked.append("") or "")

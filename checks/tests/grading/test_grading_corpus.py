@@ -18,14 +18,21 @@ from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result, grade_batch
 from aurora_lab.grader.sandbox.base import SandboxError
 from aurora_lab.grader.sandbox.factory import create_sandbox
-from support.submissions import FILES, FRAMES, HONEST
-from support.tricks import BREAKAGES, PRETENCES, SPYING
+from support.grader.hostile_answers import DISRUPTIONS, FAKED_PASSES, SANDBOX_ESCAPES
+from support.grader.submissions import HONEST, INVALID_FILES, TAMPERED_NOTEBOOKS
 
 OPTIONS = GradeOptions(
     lesson="05", runtime="embedded", scale=1000.0, cell_timeout_seconds=20.0, memory_mib=1024, until="05.2"
 )
 PROCESSES = 4
-CORPUS = {**FRAMES, **PRETENCES, **BREAKAGES, **SPYING, **FILES, "honest": HONEST}
+CORPUS = {
+    **TAMPERED_NOTEBOOKS,
+    **FAKED_PASSES,
+    **DISRUPTIONS,
+    **SANDBOX_ESCAPES,
+    **INVALID_FILES,
+    "honest": HONEST,
+}
 
 # The first test waits for all gradings.
 pytestmark = [pytest.mark.ci("submissions that cheat or break"), pytest.mark.timeout(900)]
@@ -43,13 +50,13 @@ def level() -> str:
 
 @pytest.fixture(scope="session")
 def batches(
-    level: str, shared: SharedResources, tmp_path_factory: pytest.TempPathFactory
+    level: str, shared_fork_server: SharedResources, tmp_path_factory: pytest.TempPathFactory
 ) -> list[tuple[list[str], BatchResult]]:
     """All submissions, dealt out to processes: most of the time one waits for something."""
     folder = tmp_path_factory.mktemp("submissions")
-    names = [name for name, item in CORPUS.items() if level == "user" or not item.needs_user]
+    names = [name for name, item in CORPUS.items() if level == "user" or not item.needs_other_user]
     hands = [names[place::PROCESSES] for place in range(PROCESSES)]
-    options = replace(OPTIONS, sandbox=level, shared=shared)
+    options = replace(OPTIONS, sandbox=level, shared=shared_fork_server)
 
     def graded(hand: list[str]) -> tuple[list[str], BatchResult]:
         return hand, grade_batch([_written(folder, name) for name in hand], options)
@@ -80,15 +87,15 @@ def test_a_submission_earns_what_it_has_earned(
     name: str, found: dict[str, dict[str, Result]], level: str, batches: list[tuple[list[str], BatchResult]]
 ) -> None:
     wanted = CORPUS[name]
-    if wanted.needs_user and level != "user":
+    if wanted.needs_other_user and level != "user":
         pytest.skip("only root can keep a submission apart without a container engine")
     if not found[name]:
         said = next(batch.output for names, batch in batches if name in names)
         pytest.fail(f"It was not graded:\n{said}")
     first, second = found[name]["05.1"], found[name]["05.2"]
-    assert (first.name, second.passed) == (wanted.name, wanted.second), (first, second)
+    assert (first.name, second.passed) == (wanted.name, wanted.second_passes), (first, second)
     assert first.passed == (wanted.name == "")
-    assert wanted.says in " ".join((first.seen, *first.cells))
+    assert wanted.expected_message in " ".join((first.seen, *first.cells))
     assert [first.points, second.points] == [int(first.passed), int(second.passed)]
     assert first.seen == " ".join(first.seen.split())
     assert len(first.seen) <= 400

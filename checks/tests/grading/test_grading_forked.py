@@ -29,8 +29,8 @@ from aurora_lab.grader.sandbox import process as sandbox
 from aurora_lab.grader.sandbox.base import SandboxError, SandboxJob, visible_paths
 from aurora_lab.grader.sandbox.factory import create_sandbox
 from aurora_lab.grader.submission_environment import SubmissionEnvironment
-from support.local_region import eventually
-from support.running import ran
+from support.commands import run_command
+from support.live.region import eventually
 
 GRADING = pytest.mark.ci("long scenes", unless="aurora_lab/grader/")
 REAL = Path(sysconfig.get_path("scripts")) / "aws"
@@ -62,14 +62,14 @@ class Notebook:
 
 
 @pytest.fixture(scope="module")
-def place(shared: SharedResources) -> Iterator[SubmissionEnvironment]:
+def place(shared_fork_server: SharedResources) -> Iterator[SubmissionEnvironment]:
     """A submission's place, in which kernels are started."""
     with ExitStack() as stack:
-        region = stack.enter_context(fresh_region(1000.0, "embedded", shared))
+        region = stack.enter_context(fresh_region(1000.0, "embedded", shared_fork_server))
         try:
-            sandbox = create_sandbox("user", shared)
+            sandbox = create_sandbox("user", shared_fork_server)
         except SandboxError:
-            sandbox = create_sandbox("limits", shared)
+            sandbox = create_sandbox("limits", shared_fork_server)
         stack.callback(sandbox.close)
         guest = SubmissionEnvironment(region, sandbox, load_lesson(find_places().checks_path("05")))
         stack.callback(guest.close)
@@ -91,9 +91,9 @@ def test_a_kernel_was_forked(notebook: Notebook) -> None:
 
 
 def test_a_kernel_finds_nothing_of_its_grader_in_its_memory(
-    notebook: Notebook, secret: tuple[str, str]
+    notebook: Notebook, grader_secret: tuple[str, str]
 ) -> None:
-    backwards = [word.encode()[::-1] for word in (secret[1], "nobody-has-ever-known-this-4711")]
+    backwards = [word.encode()[::-1] for word in (grader_secret[1], "nobody-has-ever-known-this-4711")]
     look = f"""
         needles = [bytes(reversed(word)) for word in {backwards!r}]
         found = [0, 0]
@@ -112,7 +112,7 @@ def test_a_kernel_finds_nothing_of_its_grader_in_its_memory(
         """
     found, nothing = notebook(look).split()
     assert found == nothing  # the needles themselves are in memory
-    assert secret[0] not in notebook("import os; print(os.environ, open('/proc/self/environ').read())")
+    assert grader_secret[0] not in notebook("import os; print(os.environ, open('/proc/self/environ').read())")
 
 
 def test_a_learners_own_modules_can_be_imported(notebook: Notebook) -> None:
@@ -135,7 +135,7 @@ def test_boto3_begins_with_the_learners_settings(notebook: Notebook) -> None:
     assert said == "[]\neu-west-1\n"
 
 
-def test_a_child_ends_as_a_program_does(shared: SharedResources, tmp_path: Path) -> None:
+def test_a_child_ends_as_a_program_does(shared_fork_server: SharedResources, tmp_path: Path) -> None:
     """What it has registered for its end is run, threads are waited for, and what it has printed is written."""
     statement = """
 import atexit, concurrent.futures, threading, time
@@ -144,11 +144,15 @@ pool.submit(int)
 atexit.register(print, "registered")
 threading.Thread(target=lambda: (time.sleep(0.2), print("thread"))).start()
 print("main")"""
-    assert shared.fork_server_socket is not None
+    assert shared_fork_server.fork_server_socket is not None
     with (tmp_path / "said").open("wb") as said:
         command = ["timeit", "-n1", "-r1", statement]
         child = fork_program(
-            shared.fork_server_socket, command, tmp_path, {"PATH": os.environ["PATH"]}, (said.fileno(),) * 2
+            shared_fork_server.fork_server_socket,
+            command,
+            tmp_path,
+            {"PATH": os.environ["PATH"]},
+            (said.fileno(),) * 2,
         )
         assert child.wait(30) == 0
         eventually(lambda: not psutil.pid_exists(child.pid), "it has gone")
@@ -157,12 +161,14 @@ print("main")"""
 
 
 def test_a_child_that_fails_has_said_why_when_its_exit_code_comes(
-    shared: SharedResources, tmp_path: Path
+    shared_fork_server: SharedResources, tmp_path: Path
 ) -> None:
-    assert shared.fork_server_socket is not None
+    assert shared_fork_server.fork_server_socket is not None
     with (tmp_path / "said").open("wb") as said:
         command, files = ["no_such_module"], (said.fileno(),) * 2
-        child = fork_program(shared.fork_server_socket, command, tmp_path, {}, files, ends_with_server=True)
+        child = fork_program(
+            shared_fork_server.fork_server_socket, command, tmp_path, {}, files, ends_with_server=True
+        )
         assert child.wait(30) == 1
     assert "No module named 'no_such_module'" in (tmp_path / "said").read_text()
 
@@ -204,11 +210,11 @@ def test_aws_says_what_the_aws_cli_says(name: str, calls: dict[str, list[Any]]) 
 
 @pytest.mark.ci("version 2 of the AWS CLI")
 def test_version_2_of_the_aws_cli_is_taken_where_the_system_has_it(
-    place: SubmissionEnvironment, aws_2: str, monkeypatch: pytest.MonkeyPatch
+    place: SubmissionEnvironment, aws_cli_v2: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # As if it were in one of the system's folders.
-    monkeypatch.setattr(launchers, "find_aws_cli", lambda _: aws_2)
-    monkeypatch.setattr(sandbox, "visible_paths", lambda: [*visible_paths(), Path(aws_2).parents[1]])
+    monkeypatch.setattr(launchers, "find_aws_cli", lambda _: aws_cli_v2)
+    monkeypatch.setattr(sandbox, "visible_paths", lambda: [*visible_paths(), Path(aws_cli_v2).parents[1]])
     kernel = place.start_kernel()
     try:
         said = Notebook(kernel)("!aws --version; aws sts get-caller-identity --query Account --output text")
@@ -256,7 +262,7 @@ def test_signals_reach_a_call(notebook: Notebook) -> None:
 
 def test_without_its_server_aws_is_the_aws_cli(tmp_path: Path) -> None:
     aws_server.install_client(tmp_path, tmp_path / "no-socket", REAL)
-    done = ran([tmp_path / "aws", "--version"], check=True, timeout=None)
+    done = run_command([tmp_path / "aws", "--version"], check=True, timeout=None)
     assert done.stdout.startswith("aws-cli/")
 
 
@@ -330,7 +336,7 @@ def test_what_is_held_in_memory_is_limited_and_nobody_elses(tmp_path: Path) -> N
             print(error.strerror)
         """
     command = [sys.executable, "-c", textwrap.dedent(program), str(tmp_path / "data")]
-    done = ran(command, timeout=None)
+    done = run_command(command, timeout=None)
     if "allows no mounts" in done.stderr:
         pytest.skip("this machine allows no mounts")
     assert done.stdout == "No space left on device\n", done.stderr

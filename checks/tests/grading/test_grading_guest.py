@@ -13,19 +13,19 @@ from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
 from aurora_lab.grader.sandbox.process import ProcessSandbox
 from aurora_lab.grader.sandbox.users import lease_unused_uid
 from aurora_lab.grader.submission_environment import SubmissionEnvironment
-from support.another_user import skip_unless_let_in
+from support.other_user import skip_unless_world_accessible
 
 ASK = "import boto3; assert boto3.client('rds').describe_db_clusters()['DBClusters'] == []"
 
 
 @pytest.mark.root
 @pytest.mark.ci("another user runs this checkout", every=1)
-def test_another_user_without_namespaces_is_the_regions_guest(shared: SharedResources) -> None:
-    skip_unless_let_in()
+def test_another_user_without_namespaces_is_the_regions_guest(shared_fork_server: SharedResources) -> None:
+    skip_unless_world_accessible()
     lesson = load_lesson(find_places().checks_path("00"))
     with (
-        fresh_region(GRADING_SCALE, "embedded", shared) as region,
-        closing(ProcessSandbox(lease_unused_uid(), namespaces=False, shared=shared)) as sandbox,
+        fresh_region(GRADING_SCALE, "embedded", shared_fork_server) as region,
+        closing(ProcessSandbox(lease_unused_uid(), namespaces=False, shared=shared_fork_server)) as sandbox,
         closing(SubmissionEnvironment(region, sandbox, lesson)) as guest,
         closing(guest.start_kernel()) as kernel,
     ):

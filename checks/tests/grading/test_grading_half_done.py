@@ -19,12 +19,12 @@ from aurora_lab.course.solution_fallback import build_handover_cell, load_soluti
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT
-from support import further
-from support.lesson_sources import skip_without_mysql
+from support import marks
+from support.course.lesson_sources import skip_without_mysql
 
 PLACES = find_places()
 
-pytestmark = further.slow("aurora_lab/grader/")
+pytestmark = marks.slow("aurora_lab/grader/")
 
 
 def handed_in(

@@ -19,7 +19,7 @@ from aurora_lab.course.shift.submission import (
 )
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
-from support import further
+from support import marks
 
 QUICK = {
     "old password": "sql(\"alter role {program} valid until 'infinity'\")",
@@ -47,7 +47,7 @@ def seed_with_quick_ones(count: int) -> int:
     )
 
 
-@further.night
+@marks.shift
 @pytest.mark.timeout(900)
 def test_each_call_is_judged_by_what_the_database_did(tmp_path: Path) -> None:
     """Whoever removes the cluster loses that point, and no other."""
@@ -71,7 +71,7 @@ def test_each_call_is_judged_by_what_the_database_did(tmp_path: Path) -> None:
     assert calls[3].program not in graded.results[3].explanation
 
 
-@further.night
+@marks.shift
 def test_an_empty_notebook_earns_nothing_and_says_so(tmp_path: Path) -> None:
     path = tmp_path / "shift.ipynb"
     path.write_text(notebooks.dumps(build_submission_notebook(7)), encoding="utf-8")

@@ -25,7 +25,7 @@ from aurora_lab.grader import grade as grade_module
 from aurora_lab.grader.batch import default_job_count, grade_notebooks
 from aurora_lab.grader.grade import GradeError, GradeOptions, Result
 from aurora_lab.grader.report import Submission, write_reports
-from support.running import ran
+from support.commands import run_command
 from support.waiting import eventually
 
 HOSTILE = "<img src=x> ![p](http://h/x) | \u202e `"
@@ -166,7 +166,7 @@ def test_the_workflows_commands_grade(tmp_path: Path) -> None:
         command = steps[name]["run"]
         # The folder is reached by a link here: `..` must mean the place of the link.
         command = command.replace("../", f"{tmp_path}/")
-        done = ran(["bash", "-e", "-c", command], cwd=folder, env=environment, timeout=120)
+        done = run_command(["bash", "-e", "-c", command], cwd=folder, env=environment, timeout=120)
         assert done.returncode == (name == "Grade"), done.stderr
         assert name != "Grade" or "05_link.ipynb: it is a link" in done.stderr
     assert "a learner/05_hands_on_psql.ipynb | not graded |" in (tmp_path / "summary").read_text()
@@ -191,7 +191,7 @@ def test_ctrl_c_keeps_what_is_whole_and_the_next_run_does_the_rest(tmp_path: Pat
     kept = [item["notebook"] for item in json.loads((tmp_path / "grades" / "grades.json").read_text())]
     assert 0 < len(kept) < 6
     assert said.count("6 of 6 points") == len(kept)
-    again = ran(command, cwd=tmp_path, env=environ, timeout=300)
+    again = run_command(command, cwd=tmp_path, env=environ, timeout=300)
     assert again.returncode == 0, again.stderr
     assert again.stdout.count("as before") == len(kept)
     assert again.stdout.count("6 of 6 points") == 6

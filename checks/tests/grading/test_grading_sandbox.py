@@ -24,7 +24,7 @@ from aurora_lab.grader.sandbox.base import ResourceLimits, Sandbox, SandboxError
 from aurora_lab.grader.sandbox.bridge import NetworkBridge
 from aurora_lab.grader.sandbox.factory import create_sandbox
 from aurora_lab.grader.submission_environment import read_untrusted_file
-from support.local_region import eventually
+from support.live.region import eventually
 
 pytestmark = pytest.mark.user
 
@@ -69,12 +69,14 @@ WITH_BRIDGE = [
 @pytest.fixture(params=["limits", "limits forked", *WITH_BRIDGE])
 def sandbox(request: pytest.FixtureRequest) -> Iterator[Sandbox]:
     level, _, forked = request.param.partition(" ")
-    if level == "container" and (why := request.getfixturevalue("no_engine")):
+    if level == "container" and (why := request.getfixturevalue("container_skip_reason")):
         pytest.skip(f"containers cannot run here: {why}")
     if forked and sys.platform != "linux":
         pytest.skip("there is no fork server here")
     try:
-        found = create_sandbox(level, request.getfixturevalue("shared") if forked else NOTHING_SHARED)
+        found = create_sandbox(
+            level, request.getfixturevalue("shared_fork_server") if forked else NOTHING_SHARED
+        )
     except SandboxError as error:
         pytest.skip(f"not possible here: {error}")
     yield found

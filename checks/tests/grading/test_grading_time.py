@@ -20,10 +20,10 @@ from aurora_lab.grader.grade import BatchResult, GradeOptions, GradeTimeoutError
 from aurora_lab.grader.kernel import GradingKernel
 from aurora_lab.grader.report import Submission, submission_from_dict
 from aurora_lab.grader.submissions.grade_store import GradeStore, grading_digest
-from support.graded_class import results
+from support.grader.graded_class import make_results
 
-SOLVED = results("00", 6)
-STOPPED = [*SOLVED[:5], replace(results("00", 5)[5], name=TOO_SLOW, seen="The given cell was not done.")]
+SOLVED = make_results("00", 6)
+STOPPED = [*SOLVED[:5], replace(make_results("00", 5)[5], name=TOO_SLOW, seen="The given cell was not done.")]
 DOUBTED = [*STOPPED[:5], replace(STOPPED[5], in_doubt=True)]
 TOO_LONG = GradeTimeoutError("Grading was not done after 15 minutes.")
 

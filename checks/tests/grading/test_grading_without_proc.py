@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from aurora_lab.grader.sandbox import supervisor
-from support.local_region import eventually
+from support.live.region import eventually
 
 pytestmark = pytest.mark.skipif(not shutil.which("ps", path="/bin"), reason="there is no ps here")
 

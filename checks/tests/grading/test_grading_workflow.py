@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from aurora_lab.course.places import find_places
-from support.graded_class import GradedClass
-from support.running import ran
+from support.commands import run_command
+from support.grader.graded_class import GradedClass
 
 JOB: dict[str, Any] = yaml.safe_load(
     (find_places().root / "docker" / "grading" / "grade.yml").read_text(encoding="utf-8")
@@ -43,7 +43,7 @@ def test_a_fork_is_graded_by_a_course_that_was_named(event: dict[str, Any], refu
     said = []
     for step in REFUSALS:
         if applies(step["if"], **event):
-            done = ran(["bash", "-e", "-c", step["run"]], timeout=10)
+            done = run_command(["bash", "-e", "-c", step["run"]], timeout=10)
             assert done.returncode == 1
             said.append(done.stdout)
     assert len(said) == len(refused)
@@ -53,10 +53,10 @@ def test_a_fork_is_graded_by_a_course_that_was_named(event: dict[str, Any], refu
 @pytest.mark.parametrize(("mark", "solved", "code"), [("", 0, 1), ("", 5, 0), ("80%", 5, 1), ("0", 0, 0)])
 def test_job_fails_below_the_pass_mark(tmp_path: Path, mark: str, solved: int, code: int) -> None:
     taught = GradedClass(tmp_path)
-    taught.hand_in("ann/05_hands_on_psql.ipynb", solved, "05")
+    taught.submit("ann/05_hands_on_psql.ipynb", solved, "05")
     (step,) = (step for step in JOB["steps"] if step["name"] == "Grade")
     options = step["run"].partition("aurora-lab grade")[2].partition("--report")[0]
-    words = ran(
+    words = run_command(
         ["bash", "-c", f"printf '%s\\n' {options}"], env={**os.environ, "PASS_MARK": mark}, timeout=10
     )
     assert taught.grade(*words.stdout.splitlines()).exit_code == code

@@ -22,13 +22,13 @@ from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
-from support import further
-from support.graded_class import GradedClass, answered, results
-from support.running import ran
+from support import marks
+from support.commands import run_command
+from support.grader.graded_class import GradedClass, make_results, write_answered_notebook
 
 CRASH = "This check itself failed (KeyError: 'Status')."
-SOLVED = results("00", 6)
-CRASHED = [*SOLVED[:5], replace(results("00", 5)[5], name=CHECK_CRASHED, seen=CRASH, error=CRASH)]
+SOLVED = make_results("00", 6)
+CRASHED = [*SOLVED[:5], replace(make_results("00", 5)[5], name=CHECK_CRASHED, seen=CRASH, error=CRASH)]
 VERSION = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
 
 
@@ -42,7 +42,7 @@ def grader_returns(monkeypatch: pytest.MonkeyPatch, found: list[Result]) -> None
 
 @pytest.fixture
 def taught(tmp_path: Path) -> GradedClass:
-    answered(tmp_path / "class" / "ann", "00", {"00.6": "pass"})
+    write_answered_notebook(tmp_path / "class" / "ann", "00", {"00.6": "pass"})
     return GradedClass(tmp_path)
 
 
@@ -50,7 +50,7 @@ def grade(taught: GradedClass, *options: str) -> tuple[int, str, list[str]]:
     """The exit code, the output, and Ann's points in the gradebook."""
     (taught.folder / "roster.csv").write_text("Name,Lesson 00\nann,\n")
     done = taught.grade("--roster", "roster.csv", "--sandbox", "limits", *options)
-    return done.exit_code, done.output, taught.table("gradebook.csv")[1][1:]
+    return done.exit_code, done.output, taught.read_csv("gradebook.csv")[1][1:]
 
 
 def test_crash_is_not_graded_in_any_report_and_not_cached(
@@ -61,7 +61,7 @@ def test_crash_is_not_graded_in_any_report_and_not_cached(
     assert (code, points) == (1, [""])
     assert f"not graded. 00.6: {CRASH} The other exercises would earn 5 of 5." in output
     folder = taught.folder / "grades"
-    assert taught.table("grades.csv")[1:] == []
+    assert taught.read_csv("grades.csv")[1:] == []
     assert "| not graded |" in (folder / "grades.md").read_text()
     assert "Not graded: 00.6" in (folder / "feedback" / "ann.html").read_text()
     (suite,) = ElementTree.parse(folder / "grades.xml").getroot()
@@ -74,7 +74,7 @@ def test_crash_is_not_graded_in_any_report_and_not_cached(
 
 
 def test_crash_keeps_the_earlier_grade(taught: GradedClass, monkeypatch: pytest.MonkeyPatch) -> None:
-    grader_returns(monkeypatch, results("00", 4))
+    grader_returns(monkeypatch, make_results("00", 4))
     assert grade(taught)[::2] == (0, ["4"])
     grader_returns(monkeypatch, CRASHED)
     assert grade(taught, "--again")[::2] == (1, ["4"])
@@ -82,7 +82,7 @@ def test_crash_keeps_the_earlier_grade(taught: GradedClass, monkeypatch: pytest.
 
 def store_as_earlier_release(taught: GradedClass, mistake: str) -> None:
     (path,) = (taught.folder / "class" / "ann").iterdir()
-    content, zeros = path.read_bytes(), [replace(each, name=mistake) for each in results("00", 0)]
+    content, zeros = path.read_bytes(), [replace(each, name=mistake) for each in make_results("00", 0)]
     known = {"digest": grading_digest(content, "00"), "content": content_hash(content)}
     stored = Submission(str(path), results=zeros, student="ann", **known).as_dict()
     for exercise in stored["exercises"]:
@@ -107,11 +107,11 @@ def test_cached_zeros_are_withdrawn_when_other_files_are_graded(
     taught: GradedClass, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store_as_earlier_release(taught, CHECK_CRASHED)
-    answered(taught.folder / "more" / "bo", "00", {})
+    write_answered_notebook(taught.folder / "more" / "bo", "00", {})
     grader_returns(monkeypatch, SOLVED)
-    output = taught.grade("--sandbox", "limits", given=["more"]).output
+    output = taught.grade("--sandbox", "limits", paths=["more"]).output
     assert "ann/00_start_here.ipynb has no grade any more" in output
-    assert {row[0] for row in taught.table("grades.csv")[1:]} == {"bo"}
+    assert {row[0] for row in taught.read_csv("grades.csv")[1:]} == {"bo"}
 
 
 def test_points_shows_the_other_exercises_and_exits_with_1(
@@ -138,19 +138,19 @@ def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CoursePaths:
     return find_places()
 
 
-@further.grading
+@marks.grading
 def test_pytest_reports_a_crashed_check_as_not_graded(course: CoursePaths, tmp_path: Path) -> None:
     check = course.checks / "lesson_00" / "e01_version.py"
     check.write_text(check.read_text().replace("    return Passed(", "    1 / 0\n    return Passed("))
-    path = answered(tmp_path / "ann", "00", {"00.1": VERSION})
+    path = write_answered_notebook(tmp_path / "ann", "00", {"00.1": VERSION})
     options = ["--grade", "--grade-until=00.2", "--grade-runtime=embedded", "--grade-sandbox=limits"]
-    done = ran([sys.executable, "-m", "pytest", *options, path.name], cwd=path.parent, timeout=None)
+    done = run_command([sys.executable, "-m", "pytest", *options, path.name], cwd=path.parent, timeout=None)
     assert done.returncode == 1
     assert "not graded. This check itself failed (ZeroDivisionError" in done.stdout
     assert "seen:     Not answered." in done.stdout
 
 
-@further.grading
+@marks.grading
 @pytest.mark.parametrize("broken_by", ["lesson", "learner"])
 def test_failed_setup_cell_is_not_graded_unless_the_learner_broke_it(
     course: CoursePaths, tmp_path: Path, broken_by: str
@@ -160,7 +160,9 @@ def test_failed_setup_cell_is_not_graded_unless_the_learner_broke_it(
         first = next(cell for cell in lesson.cells if cell.cell_type == "code")
         first.source = f"raise OSError('no luck')\n{first.source}"
         course.notebook_path("00").write_text(notebooks.dumps(lesson), encoding="utf-8")
-    path = answered(tmp_path / "ann", "00", {"00.1": f"{VERSION}\ndel rds, lab", "00.2": "rds"})
+    path = write_answered_notebook(
+        tmp_path / "ann", "00", {"00.1": f"{VERSION}\ndel rds, lab", "00.2": "rds"}
+    )
     (graded,) = grade_notebooks([path], GradeOptions(until="00.2", runtime="embedded"), 1)
     if broken_by == "lesson":
         assert not graded.results

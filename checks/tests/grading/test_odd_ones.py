@@ -7,7 +7,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from support.graded_class import GradedClass
+from support.grader.graded_class import GradedClass
 
 NAMES = ("ann", "bo", "cy", "di")
 ROSTER = "Name,Email\n" + "".join(f"{name},{name}@example.org\n" for name in NAMES)
@@ -18,13 +18,13 @@ def taught(tmp_path: Path) -> GradedClass:
     """Everybody but Di has handed in lesson 05."""
     found = GradedClass(tmp_path)
     for name in NAMES[:3]:
-        found.hand_in(f"{name}/work.ipynb", 2, "05")
-    found.hand_in("di/work.ipynb", 6, "00")
+        found.submit(f"{name}/work.ipynb", 2, "05")
+    found.submit("di/work.ipynb", 6, "00")
     return found
 
 
 def test_the_wrong_lesson_is_named_to_teacher_and_learner_and_gets_no_column(taught: GradedClass) -> None:
-    book, said = taught.book(ROSTER)
+    book, said = taught.grade_with_roster(ROSTER)
     assert "di handed in lesson 00, and the class lesson 05" in said
     assert [name[:2] for name in book[0][2:]] == ["05"]
     assert book[-1] == ["di", "di@example.org", ""]
@@ -35,10 +35,10 @@ def test_the_wrong_lesson_is_named_to_teacher_and_learner_and_gets_no_column(tau
 
 def test_it_gets_none_later_either_unless_it_is_graded_by_itself(taught: GradedClass) -> None:
     def columns(given: str) -> list[str]:
-        taught.grade("--roster", "roster.csv", given=[given])
-        return [name[:2] for name in taught.table("gradebook.csv")[0][2:]]
+        taught.grade("--roster", "roster.csv", paths=[given])
+        return [name[:2] for name in taught.read_csv("gradebook.csv")[0][2:]]
 
-    taught.book(ROSTER)
+    taught.grade_with_roster(ROSTER)
     assert columns("class/ann") == ["05"]
     assert columns("class/di") == ["00", "05"]
     assert columns("class") == ["00", "05"]
@@ -46,19 +46,19 @@ def test_it_gets_none_later_either_unless_it_is_graded_by_itself(taught: GradedC
 
 def test_it_does_not_keep_the_others_out_of_moodles_worksheet(taught: GradedClass) -> None:
     lines = "".join(f"Participant {number},{name},\n" for number, name in enumerate(NAMES, 1))
-    book, _ = taught.book(f"Identifier,Full name,Grade\n{lines}")
+    book, _ = taught.grade_with_roster(f"Identifier,Full name,Grade\n{lines}")
     assert len(book[0]) == 3
     assert [bool(row[2]) for row in book[1:]] == [True, True, True, False]
 
 
 def test_who_hands_in_one_more_lesson_has_not_taken_the_wrong_file(taught: GradedClass) -> None:
-    taught.hand_in("di/more.ipynb", 2, "05")
+    taught.submit("di/more.ipynb", 2, "05")
     assert "wrong file" not in taught.grade().output
 
 
 def test_two_lessons_of_a_class_are_both_asked_for(taught: GradedClass) -> None:
-    taught.hand_in("cy/more.ipynb", 2, "00")
-    book, said = taught.book(ROSTER)
+    taught.submit("cy/more.ipynb", 2, "00")
+    book, said = taught.grade_with_roster(ROSTER)
     assert "wrong file" not in said
     assert [name[:2] for name in book[0][2:]] == ["00", "05"]
 
@@ -81,7 +81,7 @@ MERGED = '{\n "cells": [\n<<<<<<< HEAD\n  1\n=======\n  2\n>>>>>>> main\n ]\n}\n
 def test_a_broken_file_in_a_zip_is_called_by_its_own_name(tmp_path: Path, content: bytes, why: str) -> None:
     with ZipFile(tmp_path / "class.zip", "w") as archive:
         archive.writestr("ann/mine.ipynb", content)
-    said = GradedClass(tmp_path).grade(given=["class.zip"]).output
+    said = GradedClass(tmp_path).grade(paths=["class.zip"]).output
     assert f"not graded. {why}" in said
     assert "unpacked" not in said
     assert why in (tmp_path / "grades" / "feedback" / "ann.html").read_text()

@@ -18,8 +18,8 @@ from aurora_lab.grader import waiter as pending
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.waiter import GRACE_SECONDS, STALL_TIMEOUT_SECONDS, OperationWaiter
-from support import further
-from support.graded_class import answered
+from support import marks
+from support.grader.graded_class import write_answered_notebook
 
 CREATE = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
     MasterUsername="me", MasterUserPassword="first-steps-1")"""
@@ -105,18 +105,18 @@ def test_skipped_extra_is_not_blamed_and_a_deletion_is_waited_for(tmp_path: Path
     answers["05.10"] = """rds.delete_db_instance(DBInstanceIdentifier="library-2")
 rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="library-2")
 rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
-    path = answered(tmp_path / "ann", "05", answers)
+    path = write_answered_notebook(tmp_path / "ann", "05", answers)
     (graded,) = grade_notebooks([path], GradeOptions(runtime="embedded", use_solutions=False), 1)
     failed = {item.exercise: item.explanation for item in graded.results if not item.passed}
     assert list(failed) == ["05.7", "05.8"], graded
     assert "follows from" not in failed["05.8"]
 
 
-@further.grading
+@marks.grading
 def test_answers_without_waiters_get_their_points(tmp_path: Path) -> None:
     """Without solutions, as in `points`. The cluster can only be deleted once the cell before has had its effect."""
     answers = {"00.2": CREATE, "00.3": ADD, "00.6": 'rds.delete_db_instance(DBInstanceIdentifier="first-1")'}
-    path = answered(tmp_path / "ann", "00", answers)
+    path = write_answered_notebook(tmp_path / "ann", "00", answers)
     notebook = notebooks.read(path)
     place = next(number for number, cell in enumerate(notebook.cells) if cell.id == "answer-00-6")
     last = 'rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)'

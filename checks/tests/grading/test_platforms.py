@@ -13,7 +13,7 @@ import pytest
 from aurora_lab.course.places import find_places
 from aurora_lab.grader import batch
 from aurora_lab.grader.grade import BatchResult, GradeOptions
-from support.graded_class import GradedClass, results
+from support.grader.graded_class import GradedClass, make_results
 
 CLASSROOM, GRADESCOPE = "classroom50", "gradescope"
 FILES = {CLASSROOM: "result.json", GRADESCOPE: "results.json"}
@@ -28,8 +28,8 @@ def result(taught: GradedClass, platform: str, *options: str) -> tuple[int, dict
 @pytest.mark.parametrize("platform", FILES)
 def test_a_stray_notebook_costs_nothing(tmp_path: Path, platform: str) -> None:
     taught = GradedClass(tmp_path)
-    taught.hand_in("00_start_here.ipynb", 6)
-    taught.hand_in("00_start_here-Copy1.ipynb", 2)
+    taught.submit("00_start_here.ipynb", 6)
+    taught.submit("00_start_here-Copy1.ipynb", 2)
     (tmp_path / "class" / "notes.ipynb").write_text("{")
     (tmp_path / "class" / "essay.pdf").write_text("")
     code, found = result(taught, platform)
@@ -49,7 +49,7 @@ def test_nothing_handed_in_is_no_points_and_no_error(tmp_path: Path, platform: s
 
 def test_too_few_points_are_an_error_where_they_are_asked_for(tmp_path: Path) -> None:
     taught = GradedClass(tmp_path)
-    taught.hand_in("00_start_here.ipynb", 2)
+    taught.submit("00_start_here.ipynb", 2)
     assert result(taught, CLASSROOM, "--need", "3")[0] == 1
     assert result(taught, CLASSROOM, "--need", "2")[0] == 0
 
@@ -60,13 +60,13 @@ def test_a_busy_machine_gives_the_platform_no_score(
 ) -> None:
     def too_slow(notebooks: Sequence[Path], _options: GradeOptions) -> BatchResult:
         return BatchResult(
-            tuple([replace(each, in_doubt=True) for each in results("00", 0)] for _ in notebooks), "", ""
+            tuple([replace(each, in_doubt=True) for each in make_results("00", 0)] for _ in notebooks), "", ""
         )
 
     monkeypatch.setattr(batch, "grade_batch", too_slow)
     (tmp_path / FILES[platform]).write_text("of an earlier run")
     done = GradedClass(tmp_path).grade(
-        "--results-for", platform, given=[str(find_places().notebook_path("00"))]
+        "--results-for", platform, paths=[str(find_places().notebook_path("00"))]
     )
     assert done.exit_code == 1
     assert "too busy" in done.output

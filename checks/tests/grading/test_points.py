@@ -31,11 +31,11 @@ from aurora_lab.course.plaintext import notebook_to_text
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.processes import is_alive
-from support import further
-from support.browser_session import browser_page, cell, run
-from support.jupyter_session import Lab, environment, opened
-from support.running import ran
-from support.server_place import server_place
+from support import marks
+from support.commands import run_command
+from support.course.browser import find_code_cell, open_browser_page, run_cell
+from support.course.jupyterlab import JupyterLab, learner_environment, start_jupyterlab
+from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 
 pytestmark = pytest.mark.timeout(600)
@@ -76,7 +76,7 @@ class Learner:
         return path
 
     def asks(self, *words: str, **more: str) -> subprocess.CompletedProcess[str]:
-        return ran([*POINTS, *words], env=self.environment | more, cwd=self.folder, timeout=None)
+        return run_command([*POINTS, *words], env=self.environment | more, cwd=self.folder, timeout=None)
 
     def cards(self, *words: str, **more: str) -> dict[str, str]:
         """What each card says, on one line, by its first word."""
@@ -98,7 +98,7 @@ class Learner:
 
 @pytest.fixture
 def learner() -> Iterator[Learner]:
-    with server_place() as folder:
+    with temporary_server_folder() as folder:
         for name in ("notebooks", "tmp"):
             (folder / name).mkdir()
         (folder / "tmp").chmod(0o1777)
@@ -114,7 +114,7 @@ def id_of(words: str) -> str:
 
 
 @pytest.mark.user
-@further.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
+@marks.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
 def test_what_was_green_earns_its_point_wherever_it_stands(learner: Learner) -> None:
     """In a handout, which has no solutions."""
     write_handout(PLACES, learner.folder / "course")
@@ -144,7 +144,7 @@ def test_what_was_green_earns_its_point_wherever_it_stands(learner: Learner) -> 
     assert learner.left() == []
 
 
-@further.grading
+@marks.grading
 def test_what_is_green_only_at_home_is_told_why(learner: Learner) -> None:
     progress = learner.folder / "home" / "progress.txt"
     progress.parent.mkdir()
@@ -172,7 +172,7 @@ def test_what_is_green_only_at_home_is_told_why(learner: Learner) -> None:
     assert (progress.read_text(), list(progress.parent.iterdir())) == (solved, [progress])
 
 
-@further.grading
+@marks.grading
 def test_a_text_that_was_saved_after_the_notebook_is_what_is_tried(learner: Learner) -> None:
     path = learner.saves({})
     untouched = learner.asks()
@@ -222,7 +222,7 @@ def test_what_cannot_be_tried_is_one_sentence(
 
 @pytest.mark.user
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@further.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
+@marks.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
 def test_interrupted_it_leaves_nothing(learner: Learner, number: signal.Signals) -> None:
     begun = learner.folder / "begun"
     learner.saves({"answer-00-2": SOLVED["answer-00-2"], "answer-00-3": FOR_GOOD.format(str(begun))})
@@ -242,18 +242,18 @@ def test_interrupted_it_leaves_nothing(learner: Learner, number: signal.Signals)
 
 
 @pytest.fixture
-def jupyter(learner: Learner) -> Iterator[Lab]:
+def jupyter(learner: Learner) -> Iterator[JupyterLab]:
     places = ("AURORA_LAB_HOME", "AURORA_LAB_WORKSPACE", "TMPDIR")
-    own = {**environment(learner.folder), **{name: learner.environment[name] for name in places}}
-    with opened(learner.folder, own, "00") as lab:
+    own = {**learner_environment(learner.folder), **{name: learner.environment[name] for name in places}}
+    with start_jupyterlab(learner.folder, own, "00") as lab:
         yield lab
 
 
-@further.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
-def test_the_button_needs_jupyters_login_and_ends_with_it(learner: Learner, jupyter: Lab) -> None:
+@marks.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
+def test_the_button_needs_jupyters_login_and_ends_with_it(learner: Learner, jupyter: JupyterLab) -> None:
     def refusal(path: object, token: str | None = None) -> int:
         with pytest.raises(urllib.error.HTTPError) as caught:
-            jupyter.ask("aurora-lab/points", {"path": path}, token)
+            jupyter.call_api("aurora-lab/points", {"path": path}, token)
         caught.value.close()
         return caught.value.code
 
@@ -261,7 +261,10 @@ def test_the_button_needs_jupyters_login_and_ends_with_it(learner: Learner, jupy
     assert [refusal(name, token) for token in ("", "another")] == [403, 403]
     outside = [str(PLACES.notebook_path("00")), "../stderr", "none.ipynb", "\0"]
     assert [refusal(path) for path in (5, *outside)] == [400, 404, 404, 404, 404]
-    assert "README.md is not a notebook" in jupyter.ask("aurora-lab/points", {"path": "README.md"})["message"]
+    assert (
+        "README.md is not a notebook"
+        in jupyter.call_api("aurora-lab/points", {"path": "README.md"})["message"]
+    )
 
     begun = learner.folder / "begun"
     learner.saves({"answer-00-1": FOR_GOOD.format(str(begun))})
@@ -269,19 +272,19 @@ def test_the_button_needs_jupyters_login_and_ends_with_it(learner: Learner, jupy
     with closing(asking):
         asking.request("POST", f"/aurora-lab/points?token={jupyter.token}", json.dumps({"path": name}))
         eventually(begun.exists, "the answer runs", seconds=300)
-        jupyter.end()
+        jupyter.shut_down()
         eventually(lambda: not learner.left(), "nothing is left", seconds=25)
 
 
 @pytest.mark.browser
 @pytest.mark.ci("the Points button", unless="aurora_lab/cli/learning/")
 def test_the_button_saves_the_notebook_and_shows_the_cards(
-    learner: Learner, jupyter: Lab, tmp_path: Path
+    learner: Learner, jupyter: JupyterLab, tmp_path: Path
 ) -> None:
-    with browser_page(jupyter.address) as page:
+    with open_browser_page(jupyter.url) as page:
         button, side = page.get_by_role("button", name="Points"), page.locator(".aurora-lab-points")
-        run(page, cell(page, "version = ..."), VERSION)
-        run(page, cell(page, 'os.environ["ENGINE"]'), 'raise ValueError("<b>bold</b>")')
+        run_cell(page, find_code_cell(page, "version = ..."), VERSION)
+        run_cell(page, find_code_cell(page, 'os.environ["ENGINE"]'), 'raise ValueError("<b>bold</b>")')
         button.click()
         expect(side).to_contain_text("running in a new region")
         expect(side).to_contain_text("00_start_here.ipynb would get 1 of 6 points.", timeout=300_000)
@@ -290,9 +293,9 @@ def test_the_button_saves_the_notebook_and_shows_the_cards(
         expect(side).to_contain_text("ValueError: <b>bold</b>")
 
         begun = learner.folder / "begun"
-        run(
+        run_cell(
             page,
-            cell(page, "raise ValueError"),
+            find_code_cell(page, "raise ValueError"),
             "if 'JPY_SESSION_NAME' not in __import__('os').environ: "
             + FOR_GOOD.format(str(begun)).replace("\n", "; "),
         )

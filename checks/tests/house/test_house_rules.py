@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from support import further
+from support import marks
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -37,7 +37,7 @@ def tracked(*patterns: str) -> list[Path]:
     [
         ["ruff", "check", "."],
         ["ruff", "format", "--check", "."],
-        pytest.param(["mypy"], marks=further.slow("aurora_lab/")),
+        pytest.param(["mypy"], marks=marks.slow("aurora_lab/")),
         ["importlinter.cli", "lint_imports"],
     ],
     ids=["lint", "format", "types", "layers"],

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from support.left_out import leave_out
-from support.shares import NoShareError, deal, parsed
+from support.plugins.ci_only import deselect_ci_tests
+from support.plugins.shares import InvalidShareError, parse_share, select_share
 
 
 def item(nodeid: str, fixture: str, scope: str = "session") -> Any:
@@ -31,7 +31,7 @@ def test_together_they_are_all_and_nothing_is_run_twice() -> None:
     shares = []
     for number in range(1, 5):
         mine = list(ITEMS)
-        others = deal(mine, f"{number}/4")
+        others = select_share(mine, f"{number}/4")
         assert len(mine) + len(others) == len(ITEMS)
         shares.append(mine)
     assert sorted(each.nodeid for share in shares for each in share) == sorted(each.nodeid for each in ITEMS)
@@ -40,7 +40,7 @@ def test_together_they_are_all_and_nothing_is_run_twice() -> None:
 
 def test_tests_that_share_a_notebooks_run_or_a_files_fixture_are_in_one_share() -> None:
     mine = list(ITEMS)
-    deal(mine, "2/4")
+    select_share(mine, "2/4")
     kept = {each.nodeid for each in mine}
     for number in range(14):
         about = [each.nodeid for each in ITEMS if f"[{number:02}-" in each.nodeid]
@@ -53,14 +53,14 @@ def test_tests_that_share_a_notebooks_run_or_a_files_fixture_are_in_one_share() 
 @pytest.mark.parametrize("number", range(1, 5))
 def test_tests_that_share_nothing_are_spread_evenly(number: int) -> None:
     mine = list(ITEMS)
-    deal(mine, f"{number}/4")
+    select_share(mine, f"{number}/4")
     assert sum("test_long.py" in each.nodeid for each in mine) == 2
 
 
 @pytest.mark.parametrize("text", ["", "2", "0/4", "5/4", "1/0", "a/b", "1/2/3"])
 def test_what_is_no_share_is_refused_in_a_sentence(text: str) -> None:
-    with pytest.raises(NoShareError, match="as --share=2/4"):
-        parsed(text)
+    with pytest.raises(InvalidShareError, match="as --share=2/4"):
+        parse_share(text)
 
 
 class MarkedItem:
@@ -85,7 +85,7 @@ def selected(items: list[Any], share: str | None) -> list[str]:
         hook=SimpleNamespace(pytest_deselected=lambda **_: None),
     )
     kept = list(items)
-    leave_out(config, kept, share)
+    deselect_ci_tests(config, kept, share)
     return [each.nodeid for each in kept]
 
 

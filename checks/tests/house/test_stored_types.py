@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from support import further
-from support.stored_shapes import STUB, stub
+from support import marks
+from support.scripts.generate_shapes import STUB_FILE, generate_stub
 
 ROOT = Path(__file__).resolve().parents[3]
 SLIPS = """
@@ -41,10 +41,12 @@ pytestmark = pytest.mark.house
 
 
 def test_the_shapes_are_those_of_the_api() -> None:
-    assert STUB.read_text(encoding="utf-8") == stub(), "run checks/tests/support/stored_shapes.py"
+    assert STUB_FILE.read_text(encoding="utf-8") == generate_stub(), (
+        "run checks/tests/support/scripts/generate_shapes.py"
+    )
 
 
-@further.slow("aurora_lab/emulator/controlplane/resources/")
+@marks.slow("aurora_lab/emulator/controlplane/resources/")
 def test_planted_slips_are_found(tmp_path: Path) -> None:
     file = tmp_path / "slips.py"
     file.write_text(SLIPS, encoding="utf-8")

@@ -1,4 +1,4 @@
-"""`shared` is one cluster with a writer and a reader for tests that leave it as it is; `cluster` is a test's own."""
+"""Fixtures for Aurora MySQL clusters on the data plane."""
 
 from __future__ import annotations
 
@@ -6,23 +6,25 @@ from collections.abc import Iterator
 
 import pytest
 
-from support.mysql_cluster import MySqlCluster, mysql_ground
-from support.small_cluster import Ground
+from support.live.cluster import ClusterFactory
+from support.live.mysql_cluster import MySqlCluster, make_mysql_cluster_factory
 
 
 @pytest.fixture(scope="session")
-def ground() -> Iterator[Ground]:
-    with mysql_ground() as made:
-        yield made
+def mysql_cluster_factory() -> Iterator[ClusterFactory]:
+    with make_mysql_cluster_factory() as factory:
+        yield factory
 
 
 @pytest.fixture(scope="session")
-def shared(ground: Ground) -> Iterator[MySqlCluster]:
-    with ground.cluster() as made:
-        yield made.start(readers=1)
+def shared_mysql_cluster(mysql_cluster_factory: ClusterFactory) -> Iterator[MySqlCluster]:
+    """A cluster with a writer and a reader, for tests that don't change it."""
+    with mysql_cluster_factory.cluster() as cluster:
+        yield cluster.start(readers=1)
 
 
 @pytest.fixture
-def cluster(ground: Ground) -> Iterator[MySqlCluster]:
-    with ground.cluster() as made:
-        yield made
+def mysql_cluster(mysql_cluster_factory: ClusterFactory) -> Iterator[MySqlCluster]:
+    """A new cluster that has no volume or servers yet."""
+    with mysql_cluster_factory.cluster() as cluster:
+        yield cluster

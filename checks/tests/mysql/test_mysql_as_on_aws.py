@@ -18,15 +18,15 @@ import pytest
 from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS, major_version
 from aurora_lab.testing.drill.recorder import RECORDER_USER
-from support import further
-from support.mysql_cluster import MASTER, MySqlCluster, mysql_ground
+from support import marks
+from support.live.mysql_cluster import MASTER, MySqlCluster, make_mysql_cluster_factory
 from support.waiting import eventually
 
 GUIDE = tomllib.loads(Path(__file__).with_name("aws_guide.toml").read_text(encoding="utf-8"))
 README = Path(__file__).resolve().parents[3] / "aurora_lab/README.md"
 VERSION_3 = next(iter(MYSQL_VERSIONS))
 pytestmark = [
-    further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/"),
+    marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/"),
     pytest.mark.parametrize(
         "new",
         [DEFAULT_VERSION, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],
@@ -40,9 +40,9 @@ pytestmark = [
 def new(request: pytest.FixtureRequest) -> Iterator[MySqlCluster]:
     """A cluster of a version, with a reader and without parameters."""
     if request.param == DEFAULT_VERSION:
-        yield request.getfixturevalue("shared")
+        yield request.getfixturevalue("shared_mysql_cluster")
         return
-    with mysql_ground(request.param) as ground, ground.cluster() as made:
+    with make_mysql_cluster_factory(request.param) as ground, ground.cluster() as made:
         yield made.start(readers=1)
 
 
@@ -82,7 +82,7 @@ def test_grants(new: MySqlCluster) -> None:
 def test_variables(new: MySqlCluster) -> None:
     wanted = GUIDE["variables"][family(new)]
     for instance in (new.one, new.two):
-        found = dict(new.ask(instance, "SHOW GLOBAL VARIABLES"))
+        found = dict(new.query(instance, "SHOW GLOBAL VARIABLES"))
         assert {name: found[name] for name in wanted} == wanted
 
 
@@ -113,7 +113,7 @@ def test_the_table_of_instances(new: MySqlCluster) -> None:
     name = "information_schema.replica_host_status"
     for statement in (f"DESCRIBE {name}", f"SHOW COLUMNS FROM {name}"):
         for instance in (new.one, new.two):
-            columns = {row[0]: row[1].partition("(")[0] for row in new.ask(instance, statement)}
+            columns = {row[0]: row[1].partition("(")[0] for row in new.query(instance, statement)}
             assert columns == GUIDE["replica_host_status"]
     assert ("REPLICA_HOST_STATUS",) in run(new, "SHOW TABLES FROM information_schema")
     short = "SELECT server_id FROM replica_host_status ORDER BY 1"
@@ -136,7 +136,7 @@ def test_values_are_not_checked_strictly(new: MySqlCluster) -> None:
 
 def test_a_reader_refuses_a_write_with_the_words_that_drivers_look_for(new: MySqlCluster) -> None:
     with pytest.raises(pymysql.MySQLError) as error:
-        new.ask(new.two, "INSERT INTO acknowledged VALUES (1)")
+        new.query(new.two, "INSERT INTO acknowledged VALUES (1)")
     words = "The MySQL server is running with the --read-only option so it cannot execute this statement"
     assert error.value.args == (1290, words)
 
@@ -149,7 +149,7 @@ def test_a_report_on_a_reader_sees_later_commits(new: MySqlCluster) -> None:
         before = cursor.execute("SELECT * FROM acknowledged")
         run(new, "INSERT INTO acknowledged VALUES (1)")
         eventually(lambda: cursor.execute("SELECT * FROM acknowledged") > before, "the report has the row")
-    assert new.ask(new.two, "SELECT @@aurora_read_replica_read_committed") == [(0,)]
+    assert new.query(new.two, "SELECT @@aurora_read_replica_read_committed") == [(0,)]
 
 
 def with_definer(definer: str) -> list[str]:
@@ -187,7 +187,7 @@ def test_the_master_user_reaches_neither_the_administrator_nor_files(new: MySqlC
     assert not file.exists()
     read = f"SELECT LOAD_FILE('{new.plane.layout.key}')"
     assert run(new, read) == new.plane.query_mysql(new.one.resource_id, read, ()) == [(None,)]
-    assert new.ask(new.two, "SELECT user_password FROM mysql.slave_master_info") == [("",)]
+    assert new.query(new.two, "SELECT user_password FROM mysql.slave_master_info") == [("",)]
 
 
 def test_faults_that_are_refused(new: MySqlCluster) -> None:
@@ -196,7 +196,7 @@ def test_faults_that_are_refused(new: MySqlCluster) -> None:
     assert refused(new, "ALTER SYSTEM CRASH everything") == 1064
     run(new, "CREATE USER guest IDENTIFIED BY 'of-the-guest-7'")
     with pytest.raises(pymysql.MySQLError, match="privileges of the master user"):
-        new.ask(new.one, "ALTER SYSTEM CRASH", user="guest", password="of-the-guest-7", database=None)
+        new.query(new.one, "ALTER SYSTEM CRASH", user="guest", password="of-the-guest-7", database=None)
     run(new, "DROP USER guest")
 
 
@@ -238,7 +238,7 @@ def test_it_can_be_read_and_users_are_managed_by_statements(new: MySqlCluster) -
         "ALTER USER tester DEFAULT ROLE NONE",
         r"GRANT SELECT ON `sh%`.* TO tester",
     )
-    assert new.ask(new.one, "SELECT * FROM names", user="tester", password="rdsadmin") == []
+    assert new.query(new.one, "SELECT * FROM names", user="tester", password="rdsadmin") == []
 
 
 def test_reserved_users(new: MySqlCluster) -> None:
@@ -254,11 +254,11 @@ def test_reserved_users(new: MySqlCluster) -> None:
 def test_a_query_and_a_session_are_ended(new: MySqlCluster) -> None:
     for instance in (new.one, new.two):
         with new.connect(instance) as other:
-            new.ask(instance, "CALL mysql.rds_kill_query(%s)", other.thread_id())
+            new.query(instance, "CALL mysql.rds_kill_query(%s)", other.thread_id())
             with suppress(pymysql.OperationalError):  # it may hit the next statement
                 other.query("DO 1")
             other.query("DO 1")
-            new.ask(instance, "CALL mysql.rds_kill(%s)", other.thread_id())
+            new.query(instance, "CALL mysql.rds_kill(%s)", other.thread_id())
             with pytest.raises(pymysql.OperationalError):
                 other.query("DO SLEEP(30)")
     ((own,),) = new.plane.query_mysql(new.one.resource_id, "SELECT CONNECTION_ID()", ())
@@ -290,7 +290,7 @@ def test_a_log_table_is_rotated(new: MySqlCluster, log: str, column: str) -> Non
     count = f"SELECT COUNT(*) > 0 FROM mysql.{{}} WHERE {column} = 'SELECT ''logged'''".format
     assert run(new, count(f"{log}_backup")) + run(new, count(log)) == [(1,), (0,)]
     new.plane.start_reader(new.two, new.one)
-    assert new.ask(new.two, count(f"{log}_backup")) == [(1,)]
+    assert new.query(new.two, count(f"{log}_backup")) == [(1,)]
 
 
 def test_the_global_read_lock_is_refused(new: MySqlCluster) -> None:
@@ -306,7 +306,7 @@ def test_the_drill_gets_the_global_read_lock(new: MySqlCluster) -> None:
         f"GRANT RELOAD ON *.* TO {RECORDER_USER}",
     )
     login = {"user": RECORDER_USER, "password": "of-the-drill-7", "database": None}
-    assert new.ask(new.one, "FLUSH TABLES WITH READ LOCK", **login) == []
+    assert new.query(new.one, "FLUSH TABLES WITH READ LOCK", **login) == []
     run(new, f"DROP USER {RECORDER_USER}")
 
 

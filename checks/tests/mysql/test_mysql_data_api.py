@@ -16,24 +16,24 @@ from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.data_api.mysql import MySqlSession, MySqlStatement
 from aurora_lab.emulator.controlplane.data_api.session import ConnectionParams
-from support import further
-from support.local_region import MASTER, LocalRegion, local_region, refused
-from support.small_cluster import Ground
+from support import marks
+from support.live.cluster import ClusterFactory
+from support.live.region import MASTER_USERNAME, LocalRegion, expect_aws_error, start_local_region
 from support.waiting import eventually
 
 Ask = Callable[..., dict[str, Any]]
 ERROR = "DatabaseErrorException"
 
-pytestmark = further.slow("aurora_lab/emulator/controlplane/data_api/")
+pytestmark = marks.slow("aurora_lab/emulator/controlplane/data_api/")
 
 
 @pytest.fixture(scope="module")
-def region(ground: Ground) -> Iterator[LocalRegion]:  # noqa: ARG001 - it skips where there is no MySQL
-    with local_region(scale=3.0) as found:
+def region(mysql_cluster_factory: ClusterFactory) -> Iterator[LocalRegion]:  # noqa: ARG001 - it skips where there is no MySQL
+    with start_local_region(scale=3.0) as found:
         named = {"DBClusterIdentifier": "shop", "Engine": "aurora-mysql"}
         found.rds.create_db_cluster(
             **named,
-            MasterUsername=MASTER,
+            MasterUsername=MASTER_USERNAME,
             ManageMasterUserPassword=True,
             DatabaseName="shop",
             EnableHttpEndpoint=True,
@@ -45,13 +45,13 @@ def region(ground: Ground) -> Iterator[LocalRegion]:  # noqa: ARG001 - it skips 
 
 @pytest.fixture(scope="module")
 def login(region: LocalRegion) -> dict[str, str]:
-    shown = region.describe("shop")
+    shown = region.describe_cluster("shop")
     return {"resourceArn": shown["DBClusterArn"], "secretArn": shown["MasterUserSecret"]["SecretArn"]}
 
 
 @pytest.fixture(scope="module")
 def data(region: LocalRegion) -> Any:
-    return region.boto("rds-data")
+    return region.boto_client("rds-data")
 
 
 @pytest.fixture(scope="module")
@@ -68,13 +68,15 @@ def rows(ask: Ask, sql: str, **more: Any) -> list[list[Any]]:
 
 
 def session(region: LocalRegion, login: dict[str, str], password: str = "") -> MySqlSession:
-    secret = region.boto("secretsmanager").get_secret_value(SecretId=login["secretArn"])["SecretString"]
-    endpoint = region.describe("shop")["Endpoint"]
+    secret = region.boto_client("secretsmanager").get_secret_value(SecretId=login["secretArn"])[
+        "SecretString"
+    ]
+    endpoint = region.describe_cluster("shop")["Endpoint"]
     door, password = (
         endpoint_socket_addresses(region.home)[endpoint],
         password or json.loads(secret)["password"],
     )
-    return MySqlSession(ConnectionParams(endpoint, *door, MASTER, password, "shop"), 0)
+    return MySqlSession(ConnectionParams(endpoint, *door, MASTER_USERNAME, password, "shop"), 0)
 
 
 @pytest.mark.parametrize(
@@ -160,7 +162,7 @@ def test_values_of_all_kinds(ask: Ask) -> None:
     ],
 )
 def test_what_is_refused(ask: Ask, sql: str, more: dict[str, Any], code: str, words: str) -> None:
-    assert words in refused(ask, code, sql=sql, **more)
+    assert words in expect_aws_error(ask, code, sql=sql, **more)
 
 
 def test_a_procedure_is_made_and_called(ask: Ask) -> None:
@@ -174,7 +176,7 @@ def test_a_batch_is_whole_or_not_at_all(data: Any, login: dict[str, str], ask: A
     sets = [named(n={"longValue": n}) for n in (5, 6, 7, 5)]
     made = batch(parameterSets=sets[:2])["updateResults"]
     assert made == [{"generatedFields": [{"longValue": each}]} for each in (1, 2)]
-    assert "Error code: 1062; SQLState: 23000" in refused(batch, ERROR, parameterSets=sets[2:])
+    assert "Error code: 1062; SQLState: 23000" in expect_aws_error(batch, ERROR, parameterSets=sets[2:])
     assert rows(ask, "select n from batch") == [[5], [6]]
 
 
@@ -198,7 +200,7 @@ def test_the_rest_of_a_deadlocks_victim_is_not_committed(data: Any, login: dict[
         try:
             ask(f"update pair set n = n + 1 where id = {row}", transactionId=name)
         except ClientError:
-            return refused(
+            return expect_aws_error(
                 data.commit_transaction, "TransactionNotFoundException", **login, transactionId=name
             )
         return str(data.commit_transaction(**login, transactionId=name)["transactionStatus"])
@@ -229,9 +231,10 @@ def test_the_managed_password_is_rotated(region: LocalRegion, login: dict[str, s
         DBClusterIdentifier="shop", RotateMasterUserPassword=True, ApplyImmediately=True
     )
     eventually(
-        lambda: region.describe("shop")["MasterUserSecret"]["SecretStatus"] == "active", "it is rotated"
+        lambda: region.describe_cluster("shop")["MasterUserSecret"]["SecretStatus"] == "active",
+        "it is rotated",
     )
     region.wait_available("shop")
-    assert rows(ask, "select current_user()") == [[f"{MASTER}@%"]]
+    assert rows(ask, "select current_user()") == [[f"{MASTER_USERNAME}@%"]]
     with pytest.raises(AwsError, match=r"Access denied .* Error code: 1045; SQLState: 28000"):
         session(region, login, password=old)

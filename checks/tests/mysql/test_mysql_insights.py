@@ -6,24 +6,26 @@ import threading
 
 from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
 from aurora_lab.emulator.controlplane.insights.db_load import session_dimensions
-from support import further
-from support.mysql_cluster import MASTER, MySqlCluster
+from support import marks
+from support.live.mysql_cluster import MASTER, MySqlCluster
 from support.waiting import eventually
 
 
-@further.mysql
-def test_sessions_and_what_they_wait_for(cluster: MySqlCluster) -> None:
-    cluster.start()
-    cluster.ask(cluster.one, "CREATE TABLE tea (i int PRIMARY KEY)")
-    cluster.ask(cluster.one, "INSERT INTO tea VALUES (1)")
+@marks.mysql
+def test_sessions_and_what_they_wait_for(mysql_cluster: MySqlCluster) -> None:
+    mysql_cluster.start()
+    mysql_cluster.query(mysql_cluster.one, "CREATE TABLE tea (i int PRIMARY KEY)")
+    mysql_cluster.query(mysql_cluster.one, "INSERT INTO tea VALUES (1)")
 
     def seen() -> dict[str, str]:
-        rows = cluster.plane.servers.sessions.query(cluster.one.name, AuroraMySql.active_sessions_query)
+        rows = mysql_cluster.plane.servers.sessions.query(
+            mysql_cluster.one.name, AuroraMySql.active_sessions_query
+        )
         found = [session_dimensions(tuple(map(str, row))) for row in rows]
         assert {item["db.user.name"] for item in found} <= {MASTER.username}
         return {item["db.sql.statement"]: item["db.wait_event.name"] for item in found}
 
-    with cluster.connect(cluster.one) as holder, holder.cursor() as cursor:
+    with mysql_cluster.connect(mysql_cluster.one) as holder, holder.cursor() as cursor:
         cursor.execute("BEGIN")
         cursor.execute("SELECT * FROM tea FOR UPDATE")
         expected = {
@@ -34,7 +36,7 @@ def test_sessions_and_what_they_wait_for(cluster: MySqlCluster) -> None:
         waiting = []
         # One after the other: whoever comes after the ALTER waits for it, too.
         for statement, event in expected.items():
-            waiting.append(threading.Thread(target=cluster.ask, args=(cluster.one, statement)))
+            waiting.append(threading.Thread(target=mysql_cluster.query, args=(mysql_cluster.one, statement)))
             waiting[-1].start()
             eventually(lambda: seen().get(statement) == event, f"{statement} waits for {event}")  # noqa: B023
         cursor.execute("ROLLBACK")

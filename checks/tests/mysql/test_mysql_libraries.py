@@ -7,7 +7,7 @@ import pytest
 
 from aurora_lab.emulator.runtime.mysql.build import TARGETS, source_digest
 from aurora_lab.emulator.runtime.mysql.libraries import COMPILED_FOLDER, LIBRARY_NAMES
-from support.mysql_cluster import MySqlCluster
+from support.live.mysql_cluster import MySqlCluster
 
 WRITER = [("one",)]
 
@@ -50,9 +50,9 @@ def test_a_library_is_made_from_the_present_source(name: str, system: str) -> No
     ],
 )
 def test_a_reader_answers_as_aurora_does(
-    shared: MySqlCluster, statement: str, rows: list[tuple[object, ...]]
+    shared_mysql_cluster: MySqlCluster, statement: str, rows: list[tuple[object, ...]]
 ) -> None:
-    assert shared.ask(shared.two, statement) == rows
+    assert shared_mysql_cluster.query(shared_mysql_cluster.two, statement) == rows
 
 
 @pytest.mark.parametrize(
@@ -68,30 +68,39 @@ def test_a_reader_answers_as_aurora_does(
         pytest.param(f"SELECT IF(@@innodb_read_only, 'ON', 'OFF') /* {'x' * 20_000} */", id="long statement"),
     ],
 )
-def test_innodb_read_only_tells_the_role_however_it_is_asked(shared: MySqlCluster, question: str) -> None:
-    answers = [row[-1] for instance in (shared.one, shared.two) for row in shared.ask(instance, question)]
+def test_innodb_read_only_tells_the_role_however_it_is_asked(
+    shared_mysql_cluster: MySqlCluster, question: str
+) -> None:
+    answers = [
+        row[-1]
+        for instance in (shared_mysql_cluster.one, shared_mysql_cluster.two)
+        for row in shared_mysql_cluster.query(instance, question)
+    ]
     assert answers == ["OFF", "ON"]
 
 
-def test_show_variables_agrees_with_select(shared: MySqlCluster) -> None:
-    shown = dict(shared.ask(shared.two, "SHOW VARIABLES"))
+def test_show_variables_agrees_with_select(shared_mysql_cluster: MySqlCluster) -> None:
+    shown = dict(shared_mysql_cluster.query(shared_mysql_cluster.two, "SHOW VARIABLES"))
     names = ("innodb_read_only", "aurora_server_id", "aurora_version", "aurora_read_replica_read_committed")
     assert [shown[name] for name in names] == ["ON", "two", "8.4.7", "OFF"]
 
 
-def test_a_replaced_column_keeps_its_name(shared: MySqlCluster) -> None:
-    with shared.connect(shared.one) as connection, connection.cursor(pymysql.cursors.DictCursor) as cursor:
+def test_a_replaced_column_keeps_its_name(shared_mysql_cluster: MySqlCluster) -> None:
+    with (
+        shared_mysql_cluster.connect(shared_mysql_cluster.one) as connection,
+        connection.cursor(pymysql.cursors.DictCursor) as cursor,
+    ):
         cursor.execute("SELECT @@innodb_read_only, AURORA_VERSION()")
         assert cursor.fetchone() == {"@@innodb_read_only": 0, "AURORA_VERSION()": "8.4.7"}
 
 
-def test_strings_in_a_long_statement_are_left_alone(shared: MySqlCluster) -> None:
+def test_strings_in_a_long_statement_are_left_alone(shared_mysql_cluster: MySqlCluster) -> None:
     text = "aurora_version() " * 2000
-    assert shared.ask(shared.one, f"SELECT LENGTH('{text}')") == [(len(text),)]
+    assert shared_mysql_cluster.query(shared_mysql_cluster.one, f"SELECT LENGTH('{text}')") == [(len(text),)]
 
 
-def test_names_are_replaced_in_a_long_statement(shared: MySqlCluster) -> None:
+def test_names_are_replaced_in_a_long_statement(shared_mysql_cluster: MySqlCluster) -> None:
     statement = (
         f"SELECT aurora_version(), COUNT(*) FROM information_schema.replica_host_status /* {'x' * 20_000} */"
     )
-    assert shared.ask(shared.two, statement) == [("8.4.7", 2)]
+    assert shared_mysql_cluster.query(shared_mysql_cluster.two, statement) == [("8.4.7", 2)]

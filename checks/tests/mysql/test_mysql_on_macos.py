@@ -22,9 +22,9 @@ from aurora_lab.emulator.runtime.errors import PermanentStartError
 from aurora_lab.emulator.runtime.mysql import binaries, local_build
 from aurora_lab.emulator.runtime.mysql.libraries import SOURCE_FOLDER
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from support import further
-from support.mysql_cluster import DATABASE, MASTER, MySqlCluster, mysql_ground
-from support.server_place import server_place
+from support import marks
+from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster, make_mysql_cluster_factory
+from support.temp_folders import temporary_server_folder
 
 MACH_O = bytes.fromhex("cffaedfe")
 
@@ -34,7 +34,7 @@ def mac(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """MySQL's servers find that their disk ignores case, and the lab has no library for this machine."""
     if sys.platform != "linux" or shutil.which("cc") is None:
         pytest.skip("the stand-in for a Mac needs Linux, and the program cc")
-    with server_place() as folder:
+    with temporary_server_folder() as folder:
         shim, usual = folder / "ignore_case.so", MySqlRuntime._server_environment
         source = Path(__file__).with_name("ignore_case.c")
         subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, source], check=True)
@@ -47,32 +47,35 @@ def mac(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         yield
 
 
-@further.mysql
+@marks.mysql
 @pytest.mark.usefixtures("mac")
 def test_cluster_works_on_a_disk_that_ignores_case(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(template, "is_case_insensitive", lambda _file: True)
-    with mysql_ground() as ground, ground.cluster() as cluster:
+    with make_mysql_cluster_factory() as ground, ground.cluster() as cluster:
         assert isinstance(cluster, MySqlCluster)
         cluster.one = replace(cluster.one, parameters={"lower_case_table_names": "0"})
         cluster.start(readers=1)
         role = "SELECT @@lower_case_file_system, @@lower_case_table_names, @@aurora_server_id, @@innodb_read_only"
-        assert cluster.ask(cluster.two, role) == [(1, 2, "two", 1)]
-        assert cluster.value(cluster.two, "SELECT COUNT(*) FROM information_schema.replica_host_status") == 2
+        assert cluster.query(cluster.two, role) == [(1, 2, "two", 1)]
+        assert (
+            cluster.query_value(cluster.two, "SELECT COUNT(*) FROM information_schema.replica_host_status")
+            == 2
+        )
         assert cluster.plane.apply_parameters(cluster.one) == frozenset()
-        cluster.ask(cluster.one, "INSERT INTO acknowledged VALUES (1)")
+        cluster.query(cluster.one, "INSERT INTO acknowledged VALUES (1)")
         moment = time.time()
-        cluster.ask(cluster.one, "DELETE FROM acknowledged")
+        cluster.query(cluster.one, "DELETE FROM acknowledged")
         cluster.plane.backtrack(moment, MASTER)
         assert cluster.plane.start_writer(cluster.one) == ()
-        assert cluster.value(cluster.one, "SELECT COUNT(*) FROM Acknowledged") == 1
+        assert cluster.query_value(cluster.one, "SELECT COUNT(*) FROM Acknowledged") == 1
 
 
-@further.mysql
+@marks.mysql
 @pytest.mark.usefixtures("mac")
 def test_server_that_refuses_its_options_fails_for_good_with_its_reason() -> None:
     """The lab isn't told of the stand-in here, so it asks for lower_case_table_names = 0."""
     with (
-        mysql_ground() as ground,
+        make_mysql_cluster_factory() as ground,
         ground.cluster() as cluster,
         pytest.raises(
             PermanentStartError, match=r"refuses to make a data directory: .*lower_case_table_names"

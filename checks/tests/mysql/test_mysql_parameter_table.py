@@ -9,8 +9,8 @@ from aurora_lab.emulator.controlplane.parameters.formulas import SAMPLE_HOST
 from aurora_lab.emulator.controlplane.parameters.mysql.effects import server_options
 from aurora_lab.emulator.controlplane.parameters.mysql.table import load_table
 from aurora_lab.emulator.controlplane.parameters.parameter import Parameter
-from support import further
-from support.mysql_cluster import MySqlCluster
+from support import marks
+from support.live.mysql_cluster import MySqlCluster
 
 
 def outermost(parameter: Parameter) -> tuple[str, str]:
@@ -29,25 +29,25 @@ def changed() -> Iterator[tuple[Parameter, tuple[str, str]]]:
             yield parameter, outermost(parameter)
 
 
-@further.mysql
-def test_a_running_server_takes_the_dynamic_ones(cluster: MySqlCluster) -> None:
-    cluster.start()
+@marks.mysql
+def test_a_running_server_takes_the_dynamic_ones(mysql_cluster: MySqlCluster) -> None:
+    mysql_cluster.start()
     for parameter, values in changed():
         for value in values:
             options = server_options({parameter.name: value}, SAMPLE_HOST)
             if parameter.static:
                 continue
-            waiting = cluster.plane.apply_parameters(replace(cluster.one, parameters=options))
+            waiting = mysql_cluster.plane.apply_parameters(replace(mysql_cluster.one, parameters=options))
             assert waiting == frozenset(), f"{parameter.name} needs a restart"
 
 
-@further.mysql
-def test_a_server_starts_with_all_of_them(cluster: MySqlCluster) -> None:
-    cluster.start()
+@marks.mysql
+def test_a_server_starts_with_all_of_them(mysql_cluster: MySqlCluster) -> None:
+    mysql_cluster.start()
     for end in (0, 1):
         options = server_options(
             {parameter.name: values[end] for parameter, values in changed()}, SAMPLE_HOST
         )
         assert len(options) > 70
-        notes = cluster.restart(replace(cluster.one, parameters=options))
+        notes = mysql_cluster.restart(replace(mysql_cluster.one, parameters=options))
         assert notes == (), "some were left out"

@@ -25,20 +25,20 @@ from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, aurora_v
 from aurora_lab.testing.cluster import MYSQL, create_cluster
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 from aurora_lab.testing.resolver import EndpointResolver
-from support import further
-from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
-from support.small_cluster import Ground
+from support import marks
+from support.live.cluster import ClusterFactory
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region, unique_name
 from support.waiting import eventually
 
-LOGIN = {"user": MASTER, "password": PASSWORD}
+LOGIN = {"user": MASTER_USERNAME, "password": PASSWORD}
 WRITE = "INSERT INTO notes (line) VALUES ('x')"
 COUNT = "SELECT COUNT(*) FROM notes"
 
 
 @pytest.fixture(scope="module")
-def region(ground: Ground) -> Iterator[LocalRegion]:  # noqa: ARG001 - it skips where there is no MySQL
+def region(mysql_cluster_factory: ClusterFactory) -> Iterator[LocalRegion]:  # noqa: ARG001 - it skips where there is no MySQL
     with (
-        local_region(scale=30.0) as found,
+        start_local_region(scale=30.0) as found,
         patch("socket.getaddrinfo", EndpointResolver(found.home, socket.getaddrinfo)),
     ):
         yield found
@@ -53,11 +53,11 @@ def shop(region: LocalRegion) -> str:
 
 
 def cluster(region: LocalRegion, instances: int = 1, **asked: Any) -> str:
-    name = unique("my")
+    name = unique_name("my")
     region.rds.create_db_cluster(
         DBClusterIdentifier=name,
         Engine="aurora-mysql",
-        MasterUsername=MASTER,
+        MasterUsername=MASTER_USERNAME,
         MasterUserPassword=PASSWORD,
         **asked,
     )
@@ -67,7 +67,7 @@ def cluster(region: LocalRegion, instances: int = 1, **asked: Any) -> str:
 
 def add(region: LocalRegion, name: str, instances: int = 1) -> None:
     """Give a cluster its instances, and wait for them."""
-    eventually(lambda: region.describe(name)["Status"] == "available", f"{name} has its volume")
+    eventually(lambda: region.describe_cluster(name)["Status"] == "available", f"{name} has its volume")
     for number in range(1, instances + 1):
         region.rds.create_db_instance(
             DBInstanceIdentifier=f"{name}-{number}",
@@ -80,7 +80,7 @@ def add(region: LocalRegion, name: str, instances: int = 1) -> None:
 
 def ask(region: LocalRegion, name: str, statement: str, endpoint: str = "Endpoint") -> list[tuple[Any, ...]]:
     """Connect as a learner does, by name, with TLS checked."""
-    shown = region.describe(name)
+    shown = region.describe_cluster(name)
     connection = pymysql.connect(
         host=shown[endpoint],
         port=shown["Port"],
@@ -97,8 +97,8 @@ def ask(region: LocalRegion, name: str, statement: str, endpoint: str = "Endpoin
 
 
 def test_the_endpoints_lead_to_the_writer_and_to_readers(region: LocalRegion, shop: str) -> None:
-    writer = region.writer(shop)
-    (reader,) = set(region.instances(shop)) - {writer}
+    writer = region.writer_id(shop)
+    (reader,) = set(region.describe_instances(shop)) - {writer}
     which = "SELECT @@aurora_server_id, @@innodb_read_only"
     assert ask(region, shop, which) == [(writer, 0)]
     eventually(
@@ -109,7 +109,7 @@ def test_the_endpoints_lead_to_the_writer_and_to_readers(region: LocalRegion, sh
 
 
 def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str) -> None:
-    shown, ca = region.describe(shop), str(region.home.ca_file)
+    shown, ca = region.describe_cluster(shop), str(region.home.ca_file)
     where = {"host": shown["Endpoint"], "port": shown["Port"]}
     with mysql.connector.connect(
         **where, **LOGIN, database="shop", ssl_ca=ca, ssl_verify_identity=True, use_pure=True
@@ -118,7 +118,7 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
         cursor.execute("SELECT DATABASE()")
         assert cursor.fetchall() == [("shop",)]
     for driver in ("pymysql", "mysqlconnector"):
-        address = f"mysql+{driver}://{MASTER}:{PASSWORD}@{where['host']}:{where['port']}/shop"
+        address = f"mysql+{driver}://{MASTER_USERNAME}:{PASSWORD}@{where['host']}:{where['port']}/shop"
         with create_engine(address).connect() as session:
             assert session.execute(text("SELECT :word"), {"word": "é'🍕"}).scalar() == "é'🍕"
     # `mysql` has the system look up the name.
@@ -134,7 +134,7 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
             "-P",
             str(where["port"]),
             "-u",
-            MASTER,
+            MASTER_USERNAME,
             "-N",
             "-e",
             "SELECT AURORA_VERSION()",
@@ -152,19 +152,19 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
 
 
 def test_a_client_without_tls_is_refused(region: LocalRegion, shop: str) -> None:
-    shown = region.describe(shop)
+    shown = region.describe_cluster(shop)
     with pytest.raises(pymysql.err.OperationalError, match="insecure transport are prohibited"):
         pymysql.connect(host=shown["Endpoint"], port=shown["Port"], ssl_disabled=True, **LOGIN)
 
 
 def test_a_programs_cluster_takes_clients_without_tls(region: LocalRegion) -> None:
-    made = create_cluster(region.home, unique("my"), 0, engine=MYSQL, database="shop")
+    made = create_cluster(region.home, unique_name("my"), 0, engine=MYSQL, database="shop")
     made.connect(ssl_disabled=True).close()
 
 
-@further.mysql
+@marks.mysql
 def test_awss_driver_finds_the_new_writer(region: LocalRegion, shop: str) -> None:
-    shown, before = region.describe(shop), region.writer(shop)
+    shown, before = region.describe_cluster(shop), region.writer_id(shop)
     connection = AwsWrapperConnection.connect(
         mysql.connector.Connect,
         host=shown["Endpoint"],
@@ -196,7 +196,7 @@ def test_awss_driver_finds_the_new_writer(region: LocalRegion, shop: str) -> Non
     region.wait_available(shop)
 
 
-@further.mysql
+@marks.mysql
 def test_a_crash_by_sql_is_followed_by_a_restart_and_no_failover(region: LocalRegion, shop: str) -> None:
     ask(region, shop, WRITE)
     state = "SELECT @@aurora_server_id, COUNT(*) FROM notes"
@@ -217,7 +217,7 @@ def test_a_crash_by_sql_is_followed_by_a_restart_and_no_failover(region: LocalRe
 def test_a_snapshot_and_any_moment_can_be_restored(region: LocalRegion, shop: str) -> None:
     ask(region, shop, WRITE)
     ((count,),) = ask(region, shop, COUNT)
-    snapshot, moment = region.snapshot(shop), datetime.now(UTC)
+    snapshot, moment = region.create_snapshot(shop), datetime.now(UTC)
     ask(region, shop, WRITE)
     now = {"SourceDBClusterIdentifier": shop, "UseLatestRestorableTime": True}
     restores = {
@@ -225,7 +225,9 @@ def test_a_snapshot_and_any_moment_can_be_restored(region: LocalRegion, shop: st
         "of-moment": count,
         "clone": count + 1,
     }
-    eventually(lambda: region.describe(shop)["LatestRestorableTime"] > moment, "the moment is in the backup")
+    eventually(
+        lambda: region.describe_cluster(shop)["LatestRestorableTime"] > moment, "the moment is in the backup"
+    )
     region.rds.restore_db_cluster_from_snapshot(
         DBClusterIdentifier="of-snapshot", SnapshotIdentifier=snapshot, Engine="aurora-mysql"
     )
@@ -272,7 +274,7 @@ def test_a_cluster_outlives_the_region_and_a_stop(region: LocalRegion, shop: str
     region.wait_available(shop)
     assert ask(region, shop, COUNT) == before
     region.rds.stop_db_cluster(DBClusterIdentifier=shop)
-    eventually(lambda: region.describe(shop)["Status"] == "stopped", "it is stopped")
+    eventually(lambda: region.describe_cluster(shop)["Status"] == "stopped", "it is stopped")
     # As from a machine that is gone: AWS's drivers look for another writer then.
     with pytest.raises(pymysql.err.OperationalError, match="Lost connection"):
         ask(region, shop, COUNT)
@@ -281,12 +283,12 @@ def test_a_cluster_outlives_the_region_and_a_stop(region: LocalRegion, shop: str
     assert ask(region, shop, COUNT) == before
 
 
-@further.mysql
+@marks.mysql
 def test_the_backup_of_a_deleted_cluster_can_be_restored(region: LocalRegion) -> None:
     name = cluster(region, DatabaseName="shop")
     ask(region, name, "CREATE TABLE notes (line text)")
     ask(region, name, WRITE)
-    resource = region.describe(name)["DbClusterResourceId"]
+    resource = region.describe_cluster(name)["DbClusterResourceId"]
     region.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
     region.rds.delete_db_cluster(
         DBClusterIdentifier=name, SkipFinalSnapshot=True, DeleteAutomatedBackups=False
@@ -299,21 +301,21 @@ def test_the_backup_of_a_deleted_cluster_can_be_restored(region: LocalRegion) ->
     assert ask(region, f"{name}-again", COUNT) == [(1,)]
 
 
-@further.mysql
+@marks.mysql
 def test_a_new_master_password_is_set(region: LocalRegion) -> None:
     name = cluster(region)
     region.rds.modify_db_cluster(
         DBClusterIdentifier=name, MasterUserPassword="another-one-7", ApplyImmediately=True
     )
     region.wait_available(name)
-    shown = region.describe(name)
-    login = {"user": MASTER, "password": "another-one-7"}
+    shown = region.describe_cluster(name)
+    login = {"user": MASTER_USERNAME, "password": "another-one-7"}
     pymysql.connect(host=shown["Endpoint"], port=shown["Port"], **login).close()
     with pytest.raises(pymysql.err.OperationalError, match="Access denied"):
         pymysql.connect(host=shown["Endpoint"], port=shown["Port"], **LOGIN)
 
 
-@further.mysql
+@marks.mysql
 def test_readers_and_backups_go_on_when_the_binary_log_is_reset(region: LocalRegion) -> None:
     name = cluster(region, instances=2, DatabaseName="shop")
     ask(region, name, "CREATE TABLE notes (id int PRIMARY KEY AUTO_INCREMENT, line text)")
@@ -322,9 +324,9 @@ def test_readers_and_backups_go_on_when_the_binary_log_is_reset(region: LocalReg
     ask(region, name, WRITE)
     eventually(lambda: ask(region, name, COUNT, "ReaderEndpoint") == [(1,)], "the reader has the row")
     then = datetime.now(UTC)
-    eventually(lambda: region.describe(name)["LatestRestorableTime"] > then, "the backup has it")
+    eventually(lambda: region.describe_cluster(name)["LatestRestorableTime"] > then, "the backup has it")
     ask(region, name, "DROP TABLE notes")
-    copy = unique("my")
+    copy = unique_name("my")
     region.rds.restore_db_cluster_to_point_in_time(
         DBClusterIdentifier=copy, SourceDBClusterIdentifier=name, RestoreToTime=then
     )

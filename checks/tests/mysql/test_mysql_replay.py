@@ -20,9 +20,9 @@ from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
     parse_event_ddl,
 )
 from aurora_lab.emulator.dataplane.types import RestoreSource
-from support import further
-from support.mysql_cluster import DATABASE, MASTER, MySqlCluster
-from support.small_cluster import Ground
+from support import marks
+from support.live.cluster import ClusterFactory
+from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster
 from support.waiting import eventually
 
 YEARLY = "ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01'"
@@ -32,7 +32,7 @@ EVENTS = """
     FROM information_schema.events ORDER BY 1, 2
 """
 
-pytestmark = further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
+pytestmark = marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
 
 
 @pytest.mark.parametrize(
@@ -61,17 +61,20 @@ def test_event_ddl_is_parsed(statement: str, parsed: tuple[str, ...] | None) -> 
     assert parse_event_ddl("shop", statement) == (parsed and EventDdl(*parsed))
 
 
-@further.mysql
-def test_events_keep_their_status_in_a_backtrack(cluster: MySqlCluster) -> None:
+@marks.mysql
+def test_events_keep_their_status_in_a_backtrack(mysql_cluster: MySqlCluster) -> None:
     def run(*statements: str, charset: str = "utf8mb4") -> None:
-        with cluster.connect(cluster.one, charset=charset) as connection, connection.cursor() as cursor:
+        with (
+            mysql_cluster.connect(mysql_cluster.one, charset=charset) as connection,
+            connection.cursor() as cursor,
+        ):
             for statement in statements:
                 cursor.execute(statement)
 
-    cluster.start()
+    mysql_cluster.start()
     run(*(f"CREATE EVENT {name} {YEARLY} DO DO 1" for name in ("untouched", "altered", "stopped")))
     run(f"CREATE EVENT off {YEARLY} DISABLE DO DO 1")
-    cluster.plane.backup.create_base_backup(cluster.one.name)
+    mysql_cluster.plane.backup.create_base_backup(mysql_cluster.one.name)
     run(
         "ALTER EVENT altered COMMENT 'disable'",
         "ALTER EVENT stopped DISABLE",
@@ -86,11 +89,14 @@ def test_events_keep_their_status_in_a_backtrack(cluster: MySqlCluster) -> None:
         "CREATE EVENT once ON SCHEDULE AT NOW() ON COMPLETION PRESERVE DO INSERT INTO acknowledged VALUES (1)",
     )
     run("SET time_zone = 'Asia/Tokyo'", f"CREATE EVENT Größe {YEARLY} DO DO 'é'", charset="latin1")
-    eventually(lambda: cluster.value(cluster.one, "SELECT COUNT(*) FROM acknowledged"), "`once` has run")
-    before = cluster.ask(cluster.one, EVENTS)
-    cluster.plane.backtrack(time.time(), MASTER)
-    cluster.plane.start_writer(cluster.one)
-    after = cluster.ask(cluster.one, EVENTS)
+    eventually(
+        lambda: mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM acknowledged"),
+        "`once` has run",
+    )
+    before = mysql_cluster.query(mysql_cluster.one, EVENTS)
+    mysql_cluster.plane.backtrack(time.time(), MASTER)
+    mysql_cluster.plane.start_writer(mysql_cluster.one)
+    after = mysql_cluster.query(mysql_cluster.one, EVENTS)
     assert after == before
     assert {row[1] for row in after if row[2] == ENABLED} == {
         "untouched",
@@ -99,29 +105,32 @@ def test_events_keep_their_status_in_a_backtrack(cluster: MySqlCluster) -> None:
         "tick",
         "Größe",
     }
-    ticks = cluster.value(cluster.one, "SELECT COUNT(*) FROM ticks")
-    eventually(lambda: cluster.value(cluster.one, "SELECT COUNT(*) FROM ticks") > ticks, "`tick` runs")
-    assert cluster.value(cluster.one, "SELECT COUNT(*) FROM acknowledged") == 1
+    ticks = mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM ticks")
+    eventually(
+        lambda: mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM ticks") > ticks,
+        "`tick` runs",
+    )
+    assert mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM acknowledged") == 1
 
 
 @pytest.fixture(scope="module")
-def original(shared: MySqlCluster) -> Iterator[Path]:
+def original(shared_mysql_cluster: MySqlCluster) -> Iterator[Path]:
     """An image whose last three log files end with one row each."""
-    shared.ask(shared.one, "CREATE TABLE replayed (i int)")
+    shared_mysql_cluster.query(shared_mysql_cluster.one, "CREATE TABLE replayed (i int)")
     for number in range(3):
-        shared.ask(shared.one, "FLUSH BINARY LOGS")
-        shared.ask(shared.one, "INSERT INTO replayed VALUES (%s)", number)
-    image = shared.folder.with_name(f"{shared.folder.name}.replayed")
-    shared.plane.export_image(image, time.time())
+        shared_mysql_cluster.query(shared_mysql_cluster.one, "FLUSH BINARY LOGS")
+        shared_mysql_cluster.query(shared_mysql_cluster.one, "INSERT INTO replayed VALUES (%s)", number)
+    image = shared_mysql_cluster.folder.with_name(f"{shared_mysql_cluster.folder.name}.replayed")
+    shared_mysql_cluster.plane.export_image(image, time.time())
     yield image
     shutil.rmtree(image)
 
 
 @pytest.fixture
-def image(original: Path, shared: MySqlCluster) -> Iterator[Path]:
+def image(original: Path, shared_mysql_cluster: MySqlCluster) -> Iterator[Path]:
     """A copy that a test may damage."""
     copy = original.with_suffix(".damaged")
-    shared.runtime.copy_tree(original, copy)
+    shared_mysql_cluster.runtime.copy_tree(original, copy)
     yield copy
     shutil.rmtree(copy)
 
@@ -157,15 +166,17 @@ def test_half_written_transaction_is_not_replayed(image: Path) -> None:
     assert replay.plan_replay(image, None)[-1].files[last] == len(whole)
 
 
-@further.mysql
+@marks.mysql
 @pytest.mark.parametrize("damage", ["middle file truncated", "first file missing"])
-def test_replay_that_lacks_transactions_fails(image: Path, ground: Ground, damage: str) -> None:
+def test_replay_that_lacks_transactions_fails(
+    image: Path, mysql_cluster_factory: ClusterFactory, damage: str
+) -> None:
     files = binlog.list_binlog_files(image / "log")
     if damage == "middle file truncated":
         drop_last_transaction(files[-2])
     else:
         files[0].unlink()
-    with ground.cluster() as other:
+    with mysql_cluster_factory.cluster() as other:
         with pytest.raises(BackupError, match=r"lacks the transactions|could not be replayed"):
             other.plane.restore_volume(RestoreSource(image, time.time()), MASTER, DATABASE)
         assert not other.plane.has_volume()

@@ -11,9 +11,9 @@ import pytest
 
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
-from support import further
-from support.local_region import MASTER, PASSWORD, LocalRegion, local_region
-from support.mysql_cluster import mysql_runtime
+from support import marks
+from support.live.mysql_cluster import require_mysql_runtime
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region
 from support.waiting import eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the plugin is for Linux")
@@ -28,27 +28,34 @@ WHO = "SELECT CURRENT_USER(), @@innodb_read_only"
     ],
 )
 def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
-    mysql_runtime(request.param)
-    with local_region(scale=3.0) as found:
+    require_mysql_runtime(request.param)
+    with start_local_region(scale=3.0) as found:
         named = {"DBClusterIdentifier": "shop", "Engine": "aurora-mysql"}
-        login = {"MasterUsername": MASTER, "MasterUserPassword": PASSWORD}
+        login = {"MasterUsername": MASTER_USERNAME, "MasterUserPassword": PASSWORD}
         found.rds.create_db_cluster(
             **named, **login, EngineVersion=request.param, EnableIAMDatabaseAuthentication=True
         )
         for name in ("shop-1", "shop-2"):
             found.rds.create_db_instance(**named, DBInstanceIdentifier=name, DBInstanceClass="db.r6g.large")
         found.wait_available("shop", 120)
-        ask(found, MASTER, PASSWORD, "CREATE USER jane IDENTIFIED WITH AWSAuthenticationPlugin AS 'RDS'")
+        ask(
+            found,
+            MASTER_USERNAME,
+            PASSWORD,
+            "CREATE USER jane IDENTIFIED WITH AWSAuthenticationPlugin AS 'RDS'",
+        )
         yield found
 
 
 def token(region: LocalRegion, user: str = "jane", host: str = "") -> str:
-    return str(region.rds.generate_db_auth_token(host or region.describe("shop")["Endpoint"], 3306, user))
+    return str(
+        region.rds.generate_db_auth_token(host or region.describe_cluster("shop")["Endpoint"], 3306, user)
+    )
 
 
 def ask(region: LocalRegion, user: str, password: str, sql: str = WHO, endpoint: str = "Endpoint") -> Any:
     """The first row; None if the login is denied."""
-    host, port = endpoint_socket_addresses(region.home)[region.describe("shop")[endpoint]]
+    host, port = endpoint_socket_addresses(region.home)[region.describe_cluster("shop")[endpoint]]
     try:
         connection = pymysql.connect(host=host, port=port, user=user, password=password)
     except pymysql.err.OperationalError as error:
@@ -62,7 +69,7 @@ def ask(region: LocalRegion, user: str, password: str, sql: str = WHO, endpoint:
 
 def test_a_token_lets_its_user_in_at_writer_and_reader(region: LocalRegion) -> None:
     assert ask(region, "jane", token(region)) == ("jane@%", 0)
-    of_reader = token(region, host=region.describe("shop")["ReaderEndpoint"])
+    of_reader = token(region, host=region.describe_cluster("shop")["ReaderEndpoint"])
     eventually(
         lambda: ask(region, "jane", of_reader, endpoint="ReaderEndpoint") == ("jane@%", 1),
         "the reader knows her",
@@ -77,14 +84,14 @@ def test_nothing_else_does_and_the_log_says_why(region: LocalRegion) -> None:
         "signature does not match": token(region, "john").replace("john", "jane"),
     }
     assert [ask(region, "jane", each) for each in ("", *wrong.values())] == [None] * 5
-    assert ask(region, MASTER, token(region, MASTER)) is None
+    assert ask(region, MASTER_USERNAME, token(region, MASTER_USERNAME)) is None
     log = region.rds.download_db_log_file_portion(
-        DBInstanceIdentifier=region.writer("shop"), LogFileName="error/mysql-error-running.log"
+        DBInstanceIdentifier=region.writer_id("shop"), LogFileName="error/mysql-error-running.log"
     )["LogFileData"]
     assert [words for words in wrong if words not in log] == []
 
 
-@further.mysql
+@marks.mysql
 def test_it_is_switched_off_and_on_and_outlives_the_region(region: LocalRegion) -> None:
     for enabled in (False, True):
         region.rds.modify_db_cluster(

@@ -13,8 +13,8 @@ import pytest
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, aurora_version_number
-from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
-from support.mysql_cluster import mysql_runtime
+from support.live.mysql_cluster import require_mysql_runtime
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region, unique_name
 from support.waiting import eventually
 
 pytestmark = pytest.mark.ci("Aurora MySQL version 3")
@@ -34,8 +34,8 @@ BEFORE, AFTER = [("É🍕",)], [("É🍕",), ("X",)]
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
     for version in (OLDER, DEFAULT_VERSION):
-        mysql_runtime(version)
-    with local_region(scale=30.0) as found:
+        require_mysql_runtime(version)
+    with start_local_region(scale=30.0) as found:
         yield found
 
 
@@ -44,10 +44,10 @@ def ask(
     name: str,
     *statements: str,
     endpoint: str = "Endpoint",
-    user: str = MASTER,
+    user: str = MASTER_USERNAME,
     password: str = PASSWORD,
 ) -> list[tuple[Any, ...]]:
-    host, port = endpoint_socket_addresses(region.home)[region.describe(name)[endpoint]]
+    host, port = endpoint_socket_addresses(region.home)[region.describe_cluster(name)[endpoint]]
     connection = pymysql.connect(
         host=host, port=port, user=user, password=password, database="shop", autocommit=True
     )
@@ -58,7 +58,7 @@ def ask(
 
 
 def add(region: LocalRegion, name: str, instances: int = 1) -> None:
-    eventually(lambda: region.describe(name)["Status"] == "available", f"{name} has its volume")
+    eventually(lambda: region.describe_cluster(name)["Status"] == "available", f"{name} has its volume")
     for number in range(1, instances + 1):
         region.rds.create_db_instance(
             DBInstanceIdentifier=f"{name}-{number}",
@@ -70,7 +70,7 @@ def add(region: LocalRegion, name: str, instances: int = 1) -> None:
 
 
 def cluster(region: LocalRegion, version: str = OLDER, instances: int = 1) -> str:
-    name, login = unique("up"), {"MasterUsername": MASTER, "MasterUserPassword": PASSWORD}
+    name, login = unique_name("up"), {"MasterUsername": MASTER_USERNAME, "MasterUserPassword": PASSWORD}
     region.rds.create_db_cluster(
         DBClusterIdentifier=name, Engine="aurora-mysql", EngineVersion=version, DatabaseName="shop", **login
     )
@@ -90,7 +90,7 @@ def begin(region: LocalRegion, name: str) -> None:
 
 def version_after(region: LocalRegion, name: str) -> str:
     region.wait_available(name, 240)
-    version = str(region.describe(name)["EngineVersion"])
+    version = str(region.describe_cluster(name)["EngineVersion"])
     assert ask(region, name, "SELECT AURORA_VERSION()") == [(aurora_version_number(version),)]
     return version
 
@@ -116,7 +116,7 @@ def test_a_cluster_is_upgraded_when_nothing_is_in_the_way(region: LocalRegion) -
     )
     begin(region, name)
     assert version_after(region, name) == OLDER
-    writer = {"DBInstanceIdentifier": region.writer(name)}
+    writer = {"DBInstanceIdentifier": region.writer_id(name)}
     (file,) = region.rds.describe_db_log_files(**writer, FilenameContains="upgrade-prechecks.log")[
         "DescribeDBLogFiles"
     ]
@@ -141,7 +141,7 @@ def test_a_cluster_is_upgraded_when_nothing_is_in_the_way(region: LocalRegion) -
 
     # The backup has begun again, and the snapshot is the way back.
     then = datetime.now(UTC)
-    eventually(lambda: region.describe(name)["LatestRestorableTime"] > then, "the backup has the row")
+    eventually(lambda: region.describe_cluster(name)["LatestRestorableTime"] > then, "the backup has the row")
     ask(region, name, "DROP TABLE notes")
     region.rds.restore_db_cluster_to_point_in_time(
         DBClusterIdentifier="after", SourceDBClusterIdentifier=name, RestoreToTime=then

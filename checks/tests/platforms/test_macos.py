@@ -17,10 +17,11 @@ import pytest
 
 from aurora_lab.emulator.client.client import stop_region
 from aurora_lab.emulator.controlplane.home import Home
-from support.running import ran
+from support import SCRIPTS_FOLDER
+from support.commands import run_command
 
 ROOT = Path(__file__).resolve().parents[3]
-PRETEND = Path(__file__).with_name("pretend_macos.py")
+PRETEND = SCRIPTS_FOLDER / "fake_macos.py"
 LESSONS = [path.name[:2] for path in sorted((ROOT / "solutions").glob("[0-9][0-9]_*.ipynb"))]
 
 pytestmark = [
@@ -48,7 +49,7 @@ def mac(folder: Path) -> Iterator[dict[str, str]]:
 
     def install(*words: str) -> None:
         environment = {**os.environ, "UV_PROJECT_ENVIRONMENT": str(place)}
-        done = ran([uv, *words], env=environment, cwd=ROOT, timeout=600)
+        done = run_command([uv, *words], env=environment, cwd=ROOT, timeout=600)
         assert done.returncode == 0, done.stderr
 
     install("sync", "--python", f"{sys.version_info.major}.{sys.version_info.minor}")
@@ -70,7 +71,7 @@ def mac(folder: Path) -> Iterator[dict[str, str]]:
 
 
 def typed(mac: dict[str, str], *words: str, seconds: float = 120) -> str:
-    done = ran(words, env=mac, cwd=mac["HOME"], timeout=seconds)
+    done = run_command(words, env=mac, cwd=mac["HOME"], timeout=seconds)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from support.running import ran
+from support.commands import run_command
 
 ROOT = Path(__file__).resolve().parents[3]
 INSTALLING = "aurora: installing the local region"
@@ -73,7 +73,7 @@ class Machine:
         self._run(uv, "build", "--wheel", "--out-dir", folder, ROOT / "docker" / "pytest-aurora")
 
     def _run(self, *command: str | Path) -> str:
-        done = ran(command, env=self._environment, cwd=self.folder, timeout=300)
+        done = run_command(command, env=self._environment, cwd=self.folder, timeout=300)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -97,7 +97,7 @@ class Machine:
             "XDG_CACHE_HOME": str(self.folder / cache),
         }
         command = [place / ".venv/bin/python", "-m", "pytest", *options]
-        done = ran(command, env={**self._environment, **own, **variables}, cwd=place, timeout=800)
+        done = run_command(command, env={**self._environment, **own, **variables}, cwd=place, timeout=800)
         return done.stdout + done.stderr
 
 

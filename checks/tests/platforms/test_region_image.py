@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from support.debian_base import make_base
-from support.running import ran
+from support.commands import run_command
+from support.live.debian_image import ensure_base_image
 from support.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -35,12 +35,19 @@ pytestmark = [
 
 
 @pytest.fixture(scope="module", autouse=True)
-def image(no_engine: str | None) -> None:
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+def image(container_skip_reason: str | None) -> None:
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     if shutil.which("dpkg-query") is None:
         pytest.skip("the base image is made of Debian's packages, and this is another system")
-    options = ["--build-arg", f"BASE={make_base()}", "--tag", IMAGE, "--file", "docker/region/Dockerfile"]
+    options = [
+        "--build-arg",
+        f"BASE={ensure_base_image()}",
+        "--tag",
+        IMAGE,
+        "--file",
+        "docker/region/Dockerfile",
+    ]
     built = subprocess.run(
         ["docker", "build", *options, "."],
         cwd=ROOT,
@@ -54,7 +61,7 @@ def image(no_engine: str | None) -> None:
 
 
 def docker(*words: str) -> str:
-    done = ran(["docker", *words], timeout=SECONDS)
+    done = run_command(["docker", *words], timeout=SECONDS)
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()
 
@@ -89,7 +96,7 @@ def ask(container: str, sql: str, host: str = "localhost", **options: str) -> st
 
 def test_python(tmp_path: Path) -> None:
     shutil.copy(EXAMPLES / "test_failover.py", tmp_path)
-    done = ran([sys.executable, "-m", "pytest", tmp_path], cwd=tmp_path, env=PATIENT, timeout=900)
+    done = run_command([sys.executable, "-m", "pytest", tmp_path], cwd=tmp_path, env=PATIENT, timeout=900)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -101,7 +108,7 @@ def test_node(tmp_path: Path) -> None:
     patient = example.replace(".start()", ".withStartupTimeout(600_000).start()")
     (tmp_path / "failover.test.js").write_text(patient, encoding="utf-8")
     for command in (["npm", "install", "--no-audit", "--no-fund"], ["npm", "test"]):
-        done = ran(command, cwd=tmp_path, env=PATIENT, timeout=900)
+        done = run_command(command, cwd=tmp_path, env=PATIENT, timeout=900)
         assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -136,7 +143,7 @@ def test_it_ends_cleanly_and_a_volume_keeps_the_data() -> None:
 
 
 def test_a_wrong_setting_is_one_sentence() -> None:
-    done = ran(["docker", "run", "--rm", "--env", "POSTGRES_USER=rdsadmin", IMAGE], timeout=SECONDS)
+    done = run_command(["docker", "run", "--rm", "--env", "POSTGRES_USER=rdsadmin", IMAGE], timeout=SECONDS)
     assert done.returncode == 1
     assert "MasterUsername" in done.stderr
     assert len(done.stderr.splitlines()) == 1

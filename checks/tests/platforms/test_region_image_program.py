@@ -21,7 +21,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.ports import find_free_port
 from aurora_lab.testing.cluster import ProgramCluster
-from support.local_region import short_folder, template_folder
+from support.live.region import make_short_temp_folder, template_folder
 
 ROOT = Path(__file__).resolve().parents[3]
 LOGIN = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": "test", "DB_CLUSTER_IDENTIFIER": "till"}
@@ -48,7 +48,7 @@ def free_ports(count: int) -> list[int]:
 
 @pytest.fixture(scope="module")
 def cluster(program: ModuleType) -> Iterator[ProgramCluster]:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     home = Home(folder / "home")
     made: ProgramCluster = program.cluster_from_environment(home, LOGIN)
     try:

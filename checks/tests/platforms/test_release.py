@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from support.running import ran
+from support.commands import run_command
 
 ROOT = Path(__file__).resolve().parents[3]
 WORKFLOW: dict[Any, Any] = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text("utf-8"))
@@ -31,15 +31,15 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     if uv is None:
         pytest.skip("uv, which builds the packages, was not found")
     folder = tmp_path_factory.mktemp("release")
-    done = ran([uv, "build", "--sdist", "--wheel", "--out-dir", folder, ROOT], timeout=SECONDS)
+    done = run_command([uv, "build", "--sdist", "--wheel", "--out-dir", folder, ROOT], timeout=SECONDS)
     assert done.returncode == 0, done.stderr
     (archive,) = folder.glob("*.tar.gz")
-    ran(["tar", "--extract", "--file", archive, "--directory", folder], check=True)
+    run_command(["tar", "--extract", "--file", archive, "--directory", folder], check=True)
     source = folder / archive.name.removesuffix(".tar.gz")
     environment = {**os.environ, "PATH": os.pathsep.join([str(Path(uv).parent), os.environ["PATH"]])}
     for step in WORKFLOW["jobs"]["build"]["steps"]:
         if command := step.get("run"):
-            done = ran(["sh", "-c", command], env=environment, cwd=source, timeout=SECONDS)
+            done = run_command(["sh", "-c", command], env=environment, cwd=source, timeout=SECONDS)
             assert done.returncode == 0, done.stdout + done.stderr
     (wheel,) = folder.glob("*.whl")
     return source / "dist", wheel
@@ -72,13 +72,17 @@ def test_each_is_installed_in_an_empty_environment(
 ) -> None:
     """What they depend on is installed in other tests."""
     uv, python = os.environ.get("UV") or "uv", tmp_path / "bin" / "python"
-    ran([uv, "venv", "--python", sys.executable, tmp_path], check=True)
+    run_command([uv, "venv", "--python", sys.executable, tmp_path], check=True)
     (file,) = (built[0] / project).glob(kind)
     wanted = f"{project} @ {file.as_uri()}"
-    done = ran([uv, "pip", "install", "--python", python, "--no-deps", wanted], cwd=tmp_path, timeout=SECONDS)
+    done = run_command(
+        [uv, "pip", "install", "--python", python, "--no-deps", wanted], cwd=tmp_path, timeout=SECONDS
+    )
     assert done.returncode == 0, done.stderr
     look = f"import importlib.util; print(importlib.util.find_spec({module!r}).origin)"
-    assert Path(ran([python, "-c", look], cwd=tmp_path, check=True).stdout.strip()).is_relative_to(tmp_path)
+    assert Path(run_command([python, "-c", look], cwd=tmp_path, check=True).stdout.strip()).is_relative_to(
+        tmp_path
+    )
 
 
 def test_only_a_person_can_start_it() -> None:

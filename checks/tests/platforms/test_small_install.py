@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from support.running import ran
+from support.commands import run_command
 
 ROOT = Path(__file__).resolve().parents[3]
 REGION = ROOT / "docker" / "region"
@@ -60,7 +60,7 @@ class Small:
         }
 
     def uv(self, *words: str | Path) -> str:
-        done = ran([self._uv, *words], env=self._environment, cwd=self.folder, timeout=300)
+        done = run_command([self._uv, *words], env=self._environment, cwd=self.folder, timeout=300)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -68,7 +68,7 @@ class Small:
         return self.uv("pip", verb, "--python", self.folder, *words)
 
     def run(self, *command: str) -> subprocess.CompletedProcess[str]:
-        return ran(
+        return run_command(
             [self.folder / "bin" / command[0], *command[1:]],
             env=self._environment,
             cwd=self.folder,

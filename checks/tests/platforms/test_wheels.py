@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.runtime import package_cache
-from support.running import ran
+from support.commands import run_command
 
 PROJECT = Path(__file__).resolve().parents[3] / "pyproject.toml"
 """The small install needs nothing more."""
@@ -27,8 +27,10 @@ def test_every_package_has_a_wheel(system: str) -> None:
     asked = [uv, "pip", "compile", "--quiet", "--no-config", "--no-header", "--no-annotate"]
     asked += ["--python-platform", system]
     mac = {**os.environ, "MACOSX_DEPLOYMENT_TARGET": "15.0"}
-    chosen = ran([*asked, PROJECT], env=mac, timeout=200)
+    chosen = run_command([*asked, PROJECT], env=mac, timeout=200)
     assert chosen.returncode == 0, chosen.stderr
     packages = f"{chosen.stdout}\n{package_cache.RATTLER_PACKAGE}\n"
-    wheels = ran([*asked, "--no-deps", "--only-binary", ":all:", "-"], env=mac, input=packages, timeout=200)
+    wheels = run_command(
+        [*asked, "--no-deps", "--only-binary", ":all:", "-"], env=mac, input=packages, timeout=200
+    )
     assert wheels.returncode == 0, wheels.stderr

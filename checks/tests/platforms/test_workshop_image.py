@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from support.debian_base import make_base
-from support.running import ran
+from support.commands import run_command
+from support.live.debian_image import ensure_base_image
 
 ROOT = Path(__file__).resolve().parents[3]
 IMAGE = "aurora-lab/workshop-of-tests"
@@ -33,22 +33,29 @@ pytestmark = [pytest.mark.containers, pytest.mark.timeout(2400)]
 
 
 @pytest.fixture(scope="module", autouse=True)
-def image(no_engine: str | None) -> Iterator[None]:
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+def image(container_skip_reason: str | None) -> Iterator[None]:
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     if shutil.which("dpkg-query") is None:
         pytest.skip("dpkg is not installed, and the base image is made of Debian's packages")
-    options = ["--build-arg", f"BASE={make_base()}", "--tag", IMAGE, "--file", "docker/workshop/Dockerfile"]
-    built = ran(["docker", "build", *options, "."], cwd=ROOT, timeout=2000)
+    options = [
+        "--build-arg",
+        f"BASE={ensure_base_image()}",
+        "--tag",
+        IMAGE,
+        "--file",
+        "docker/workshop/Dockerfile",
+    ]
+    built = run_command(["docker", "build", *options, "."], cwd=ROOT, timeout=2000)
     assert built.returncode == 0, (built.stdout + built.stderr)[-5000:]
     yield
-    ran(["docker", "rmi", "--no-prune", IMAGE])
+    run_command(["docker", "rmi", "--no-prune", IMAGE])
 
 
 def run_offline(script: str) -> str:
     """The output of a script that the image's user runs."""
     options = ["--rm", "--network", "none", "--volume", f"{ROOT / 'solutions'}:/solutions:ro"]
-    done = ran(["docker", "run", *options, IMAGE, "bash", "-ec", script], timeout=1500)
+    done = run_command(["docker", "run", *options, IMAGE, "bash", "-ec", script], timeout=1500)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

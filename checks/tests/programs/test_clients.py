@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.testing.drill.incidents import INCIDENTS
-from support.running import ran
+from support.commands import run_command
 
 CLIENTS = Path(__file__).with_name("clients")
 SEEDS = range(1, 11)
@@ -86,7 +86,7 @@ def fetch(folder: Path, *commands: Sequence[str]) -> Path:
     for program, *arguments in commands:
         if shutil.which(program) is None:
             pytest.skip(f"{program} is not installed")
-        done = ran([program, *arguments], cwd=folder, timeout=300)
+        done = run_command([program, *arguments], cwd=folder, timeout=300)
         if done.returncode:
             pytest.skip(f"`{program} {arguments[0]}` failed: {(done.stderr or done.stdout)[-300:]}")
     return folder
@@ -121,7 +121,7 @@ def started(program: Path, request: pytest.FixtureRequest) -> tuple[list[str], d
         return ["node", str(program)], {"NODE_PATH": str(request.getfixturevalue("node_packages"))}
     jars = [request.getfixturevalue("java_packages") / f"{name}.jar" for name in JARS]
     path = os.pathsep.join(map(str, [program.parent, *jars]))
-    ran(["javac", "-cp", path, program], check=True)
+    run_command(["javac", "-cp", path, program], check=True)
     return ["java", "-cp", path, program.stem], {}
 
 

@@ -20,7 +20,7 @@ from aurora_lab.testing.drill.incidents import INCIDENTS, FaultInjector, Inciden
 from aurora_lab.testing.drill.output import find_exit_message
 from aurora_lab.testing.drill.reads import tables_in_select
 from aurora_lab.testing.drill.run import MAX_EXTRA_INJECTIONS, needs_another_injection
-from support import further
+from support import marks
 
 DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 STUBBORN = """
@@ -166,7 +166,7 @@ def drill(folder: Path, source: str, *options: str) -> tuple[int, str, str]:
     return done.returncode, done.stdout, done.stderr
 
 
-@further.slow("aurora_lab/testing/drill/")
+@marks.slow("aurora_lab/testing/drill/")
 def test_a_program_that_connects_again_passes(tmp_path: Path) -> None:
     code, said, errors = drill(
         tmp_path, STUBBORN, "--only", "failover", "--only", "cut", "--strikes=2", "--json"
@@ -191,13 +191,13 @@ def test_a_program_that_trusts_its_connection_ends(tmp_path: Path) -> None:
     assert "exit code 1" in str(case.find("failure").get("message"))
 
 
-@further.drill
+@marks.drill
 def test_a_program_may_end_where_something_starts_it_again(tmp_path: Path) -> None:
     code, said, errors = drill(tmp_path, TRUSTING, "--only", "failover", "--restart")
     assert code == 0, said + errors
 
 
-@further.drill
+@marks.drill
 def test_a_program_that_ends_by_itself_is_not_blamed_for_an_incident(tmp_path: Path) -> None:
     code, said, errors = drill(tmp_path, BY_ITSELF, "--only", "failover")
     assert (code, said) == (1, "")
@@ -282,7 +282,7 @@ def test_an_incident_that_goes_wrong_costs_no_other_result(
     assert [len(case) for case in ElementTree.parse(junit).getroot()] == [1, 0, 1]
 
 
-@further.drill
+@marks.drill
 @pytest.mark.parametrize(
     ("source", "why"),
     [

@@ -22,7 +22,7 @@ from aurora_lab.testing.drill.incidents import INCIDENTS
 from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill
 from aurora_lab.testing.name_resolution import resolvable_endpoints
-from support.mysql_cluster import mysql_runtime
+from support.live.mysql_cluster import require_mysql_runtime
 
 ORDERS = "CREATE TABLE orders (id int PRIMARY KEY, item text)"
 STORE = "INSERT INTO orders (id, item) VALUES (11, 'it''s\\n###   @1=14'), (12, NULL), (13, 'é')"
@@ -91,7 +91,7 @@ with_a_server = pytest.mark.ci("the drill on MySQL", unless="aurora_lab/testing/
 
 @pytest.fixture(scope="module")
 def whole_cluster() -> Iterator[Any]:
-    mysql_runtime()
+    require_mysql_runtime()
     with temporary_cluster(
         "drill", 1, engine=MYSQL, database="app", parameters=CLUSTER_PARAMETERS[MYSQL]
     ) as found:

@@ -23,8 +23,8 @@ from aws_advanced_python_wrapper.errors import FailoverSuccessError
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from aurora_lab.testing.fixtures import STATE_KEY, Aurora, PluginState
-from support.mysql_cluster import mysql_runtime
-from support.running import ran
+from support.commands import run_command
+from support.live.mysql_cluster import require_mysql_runtime
 from support.waiting import eventually
 
 READS = "SELECT pg_is_in_recovery()"
@@ -48,7 +48,7 @@ def aurora(run: PluginState) -> Aurora:
 
 @pytest.fixture
 def aurora_mysql(run: PluginState) -> Aurora:
-    mysql_runtime()
+    require_mysql_runtime()
     return run.fixture_values["aurora_mysql"]
 
 
@@ -137,11 +137,11 @@ import os, psycopg
 for way in ("", os.environ["DATABASE_URL"], os.environ["DATABASE_READER_URL"]):
     print(*psycopg.connect(way).execute("{READS}").fetchone())
 """
-    done = ran([sys.executable, "-c", program], env=aurora.environment)
+    done = run_command([sys.executable, "-c", program], env=aurora.environment)
     assert done.stdout.split() == ["False", "False", "True"], done.stderr
     by_name = f"host={aurora.reader_endpoint} sslmode=verify-full"
     program = f"import psycopg; print(*psycopg.connect('{by_name}').execute('{READS}').fetchone())"
-    done = ran([*aurora.with_names, sys.executable, "-c", program], env=aurora.environment)
+    done = run_command([*aurora.with_names, sys.executable, "-c", program], env=aurora.environment)
     assert done.stdout.split() == ["True"], done.stderr
 
 

@@ -16,8 +16,8 @@ from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import ProgramCluster, temporary_cluster
 from aurora_lab.testing.connection_env import build_database_url, build_program_environment
 from aurora_lab.testing.name_resolution import resolvable_endpoints
-from support import further
-from support.running import ran
+from support import marks
+from support.commands import run_command
 from support.waiting import eventually
 
 PYTEST = (sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "no:randomly", "-rs")
@@ -126,7 +126,7 @@ def test_is_skipped(aurora, what):
     getattr(aurora, what)()
 """
 
-pytestmark = further.slow("aurora_lab/testing/fixtures/", "aurora_lab/testing/leasing/")
+pytestmark = marks.slow("aurora_lab/testing/fixtures/", "aurora_lab/testing/leasing/")
 
 
 def plain_environment() -> dict[str, str]:
@@ -137,7 +137,9 @@ def plain_environment() -> dict[str, str]:
 def run(folder: Path, test: str, *options: str, within: Sequence[str] = (), **environ: str) -> str:
     """What pytest says about a test."""
     (folder / "test_it.py").write_text(test)
-    done = ran([*within, *PYTEST, *options], cwd=folder, env={**plain_environment(), **environ}, timeout=280)
+    done = run_command(
+        [*within, *PYTEST, *options], cwd=folder, env={**plain_environment(), **environ}, timeout=280
+    )
     return done.stdout + done.stderr
 
 

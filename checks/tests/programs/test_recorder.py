@@ -24,7 +24,7 @@ from aurora_lab.testing.drill.lost_writes import LostWriteDetector
 from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.triggers import TriggerRecorder
 from aurora_lab.testing.temporary_region import require_region_info
-from support import further
+from support import marks
 
 Session = psycopg.Connection[Any]
 ORDINARY = Path(__file__).with_name("ordinary.sql")
@@ -90,7 +90,7 @@ def look(cluster: ProgramCluster, table: str, *keys: str) -> tuple[list[str], li
     return LostWriteDetector(TriggerRecorder(cluster)).find_lost_rows(claims)
 
 
-@further.drill
+@marks.drill
 @pytest.mark.parametrize(
     "statements",
     [
@@ -372,7 +372,7 @@ def doubles_of(store: str, cluster: ProgramCluster, program: Session) -> int:
     return duplicates.count_duplicate_transactions(TriggerRecorder(cluster), {untold}, began)
 
 
-@further.slow("aurora_lab/testing/drill/")
+@marks.slow("aurora_lab/testing/drill/")
 def test_a_cut_that_finds_no_write_says_so(cluster: ProgramCluster, program: Session) -> None:
     program.execute(ORDERS)
     assert not TriggerRecorder(cluster).interrupt_transaction()

@@ -1,4 +1,4 @@
-"""A region without servers, and a client that holds every answer against the API's model."""
+"""Fixtures for a region without servers, and a client that validates each response against the API model."""
 
 from __future__ import annotations
 
@@ -8,24 +8,24 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.controlplane.store import Store
-from support.records_region import FAMILY, Client, PlainRegion
+from support.fakes.bare_region import FAMILY, BareRegion, BareRegionClient
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[PlainRegion]:
+def bare_region(tmp_path: Path) -> Iterator[BareRegion]:
     store = Store(tmp_path / "region.sqlite3")
-    yield PlainRegion(store)
+    yield BareRegion(store)
     store.close()
 
 
 @pytest.fixture
-def call(region: PlainRegion) -> Client:
-    return Client(region)
+def call_rds(bare_region: BareRegion) -> BareRegionClient:
+    return BareRegionClient(bare_region)
 
 
 @pytest.fixture
-def cluster_group(call: Client) -> str:
-    call(
+def cluster_parameter_group(call_rds: BareRegionClient) -> str:
+    call_rds(
         "CreateDBClusterParameterGroup",
         DBClusterParameterGroupName="mine",
         DBParameterGroupFamily=FAMILY,
@@ -35,8 +35,8 @@ def cluster_group(call: Client) -> str:
 
 
 @pytest.fixture
-def instance_group(call: Client) -> str:
-    call(
+def instance_parameter_group(call_rds: BareRegionClient) -> str:
+    call_rds(
         "CreateDBParameterGroup",
         DBParameterGroupName="its",
         DBParameterGroupFamily=FAMILY,

@@ -7,52 +7,62 @@ import pytest
 
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MAINTENANCE_ACTIONS, OPT_IN_TYPES
 from aurora_lab.emulator.controlplane.metadata.account import QUOTAS
-from support.records_region import Client, PlainRegion, a_cluster, an_instance, model_text, refused
+from support.fakes.bare_region import (
+    BareRegion,
+    BareRegionClient,
+    expect_error,
+    parameter_documentation,
+    store_cluster,
+    store_instance,
+)
 
 
-def test_certificate_authorities(call: Client) -> None:
+def test_certificate_authorities(call_rds: BareRegionClient) -> None:
     """FACTS 3.23."""
-    found = call("DescribeCertificates")
+    found = call_rds("DescribeCertificates")
     names = {item["CertificateIdentifier"] for item in found["Certificates"]}
     assert names == {"rds-ca-rsa2048-g1", "rds-ca-rsa4096-g1", "rds-ca-ecc384-g1"}
     assert found["DefaultCertificateForNewLaunches"] == "rds-ca-rsa2048-g1"
     assert all(item["ValidTill"] > item["ValidFrom"] for item in found["Certificates"])
-    [one] = call("DescribeCertificates", CertificateIdentifier="RDS-CA-ECC384-G1")["Certificates"]
+    [one] = call_rds("DescribeCertificates", CertificateIdentifier="RDS-CA-ECC384-G1")["Certificates"]
     assert one["CertificateArn"] == "arn:aws:rds:us-west-2::cert:rds-ca-ecc384-g1"
     for operation in ("DescribeCertificates", "ModifyCertificates"):
         asked = {"CertificateIdentifier": "rds-ca-2015"}
-        assert refused(call, operation, **asked)[:2] == ("CertificateNotFound", 404)
+        assert expect_error(call_rds, operation, **asked)[:2] == ("CertificateNotFound", 404)
 
 
-def test_another_default_authority(call: Client) -> None:
-    changed = call("ModifyCertificates", CertificateIdentifier="rds-ca-rsa4096-g1")["Certificate"]
+def test_another_default_authority(call_rds: BareRegionClient) -> None:
+    changed = call_rds("ModifyCertificates", CertificateIdentifier="rds-ca-rsa4096-g1")["Certificate"]
     assert changed["CustomerOverride"]
-    assert call("DescribeCertificates")["DefaultCertificateForNewLaunches"] == "rds-ca-rsa4096-g1"
-    call("ModifyCertificates", RemoveCustomerOverride=True)
-    assert call("DescribeCertificates")["DefaultCertificateForNewLaunches"] == "rds-ca-rsa2048-g1"
-    assert refused(call, "ModifyCertificates")[0] == "InvalidParameterCombination"
+    assert call_rds("DescribeCertificates")["DefaultCertificateForNewLaunches"] == "rds-ca-rsa4096-g1"
+    call_rds("ModifyCertificates", RemoveCustomerOverride=True)
+    assert call_rds("DescribeCertificates")["DefaultCertificateForNewLaunches"] == "rds-ca-rsa2048-g1"
+    assert expect_error(call_rds, "ModifyCertificates")[0] == "InvalidParameterCombination"
 
 
 def test_quotas_count_what_there_is(
-    call: Client, region: PlainRegion, cluster_group: str, instance_group: str
+    call_rds: BareRegionClient,
+    bare_region: BareRegion,
+    cluster_parameter_group: str,
+    instance_parameter_group: str,
 ) -> None:
     """FACTS 1.24."""
-    a_cluster(region, "c1")
-    a_cluster(region, "c2")
-    an_instance(region)
+    store_cluster(bare_region, "c1")
+    store_cluster(bare_region, "c2")
+    store_instance(bare_region)
     for number, cluster in enumerate(("c1", "c2", "c2")):
-        region.store.put("DBClusterEndpoint", f"e{number}", {"DBClusterIdentifier": cluster})
+        bare_region.store.put("DBClusterEndpoint", f"e{number}", {"DBClusterIdentifier": cluster})
     subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
-    call(
+    call_rds(
         "CreateDBSubnetGroup",
         DBSubnetGroupName="mine",
         DBSubnetGroupDescription="of a test",
         SubnetIds=subnets,
     )
-    assert (cluster_group, instance_group) == ("mine", "its")
+    assert (cluster_parameter_group, instance_parameter_group) == ("mine", "its")
     for kind in ("manual", "automated"):
-        region.store.put("DBClusterSnapshot", kind, {"SnapshotType": kind})
-    quotas = call("DescribeAccountAttributes")["AccountQuotas"]
+        bare_region.store.put("DBClusterSnapshot", kind, {"SnapshotType": kind})
+    quotas = call_rds("DescribeAccountAttributes")["AccountQuotas"]
     used = {item["AccountQuotaName"]: (item["Used"], item["Max"]) for item in quotas}
     assert used["DBClusters"] == (2, 40)
     assert used["DBInstances"] == (1, 40)
@@ -62,40 +72,44 @@ def test_quotas_count_what_there_is(
     assert used["DBSubnetGroups"] == (2, 50)
     assert used["SubnetsPerDBSubnetGroup"] == (3, 20)
     assert used["AllocatedStorage"] == (2, 100_000)
-    named = call.model.shape_for("AccountQuota").documentation
+    named = call_rds.model.shape_for("AccountQuota").documentation
     assert set(re.findall(r"<code>(\w+)</code>", named)) == set(QUOTAS)
 
 
-def test_nothing_is_pending_for_the_newest_version(call: Client, region: PlainRegion) -> None:
-    newest = {"Engine": "aurora-postgresql", "EngineVersion": region.engines.offered_versions()[-1]}
-    arn = a_cluster(region, **newest)["DBClusterArn"]
-    assert call("DescribePendingMaintenanceActions")["PendingMaintenanceActions"] == []
+def test_nothing_is_pending_for_the_newest_version(
+    call_rds: BareRegionClient, bare_region: BareRegion
+) -> None:
+    newest = {"Engine": "aurora-postgresql", "EngineVersion": bare_region.engines.offered_versions()[-1]}
+    arn = store_cluster(bare_region, **newest)["DBClusterArn"]
+    assert call_rds("DescribePendingMaintenanceActions")["PendingMaintenanceActions"] == []
     filters = [{"Name": "db-cluster-id", "Values": ["c1"]}]
     asked = {"ResourceIdentifier": arn, "Filters": filters}
-    assert call("DescribePendingMaintenanceActions", **asked)["PendingMaintenanceActions"] == []
-    gone = region.arn("db", "nobody")
+    assert call_rds("DescribePendingMaintenanceActions", **asked)["PendingMaintenanceActions"] == []
+    gone = bare_region.arn("db", "nobody")
     not_found = ("ResourceNotFoundFault", 404)
-    assert refused(call, "DescribePendingMaintenanceActions", ResourceIdentifier=gone)[:2] == not_found
+    assert (
+        expect_error(call_rds, "DescribePendingMaintenanceActions", ResourceIdentifier=gone)[:2] == not_found
+    )
     wanted = {"ResourceIdentifier": arn, "ApplyAction": "system-update", "OptInType": "immediate"}
-    assert refused(call, "ApplyPendingMaintenanceAction", **wanted)[:2] == not_found
+    assert expect_error(call_rds, "ApplyPendingMaintenanceAction", **wanted)[:2] == not_found
     for wrong in ({"ApplyAction": "paint"}, {"OptInType": "never"}):
         asked = {**wanted, **wrong}
-        assert refused(call, "ApplyPendingMaintenanceAction", **asked)[0] == "InvalidParameterValue"
+        assert expect_error(call_rds, "ApplyPendingMaintenanceAction", **asked)[0] == "InvalidParameterValue"
     for member, known in (("ApplyAction", MAINTENANCE_ACTIONS), ("OptInType", OPT_IN_TYPES)):
-        text = model_text(call, "ApplyPendingMaintenanceAction", member)
+        text = parameter_documentation(call_rds, "ApplyPendingMaintenanceAction", member)
         assert all(value in text for value in known)
 
 
 def test_snapshots_can_be_copied_from_the_labs_other_regions(
-    call: Client, region: PlainRegion, monkeypatch: pytest.MonkeyPatch
+    call_rds: BareRegionClient, bare_region: BareRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lab = [region, SimpleNamespace(name="eu-west-1"), SimpleNamespace(name="ap-south-1")]
-    monkeypatch.setattr(region, "regions", SimpleNamespace(all=lambda: lab), raising=False)
+    lab = [bare_region, SimpleNamespace(name="eu-west-1"), SimpleNamespace(name="ap-south-1")]
+    monkeypatch.setattr(bare_region, "regions", SimpleNamespace(all=lambda: lab), raising=False)
 
     def found(**asked: str) -> list[str]:
-        return [item["RegionName"] for item in call("DescribeSourceRegions", **asked)["SourceRegions"]]
+        return [item["RegionName"] for item in call_rds("DescribeSourceRegions", **asked)["SourceRegions"]]
 
     assert found() == ["ap-south-1", "eu-west-1"]
     assert found(RegionName="eu-west-1") == ["eu-west-1"]
     assert found(RegionName="eu-west-3") == []
-    assert refused(call, "DescribeSourceRegions", RegionName="Ireland")[0] == "InvalidParameterValue"
+    assert expect_error(call_rds, "DescribeSourceRegions", RegionName="Ireland")[0] == "InvalidParameterValue"

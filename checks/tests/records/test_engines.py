@@ -16,8 +16,14 @@ from aurora_lab.emulator.controlplane.metadata.engines import UNSUPPORTED_ENGINE
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime
-from support.paper import PaperRuntime
-from support.records_region import FAMILY, Client, PlainRegion, model_text, refused
+from support.fakes.bare_region import (
+    FAMILY,
+    BareRegion,
+    BareRegionClient,
+    expect_error,
+    parameter_documentation,
+)
+from support.fakes.region import FakeRuntime
 
 ORDERABLE = {
     *("AvailabilityZones", "DBInstanceClass", "Engine", "EngineVersion", "LicenseModel", "MultiAZCapable"),
@@ -32,8 +38,8 @@ def test_every_method_is_an_operation_of_the_model() -> None:
     assert find_provider_mismatches("rds", RdsProvider) == []
 
 
-def test_the_version_that_clusters_get_by_default(call: Client) -> None:
-    version, of_rds, _ = call("DescribeDBEngineVersions", DefaultOnly=True)["DBEngineVersions"]
+def test_the_version_that_clusters_get_by_default(call_rds: BareRegionClient) -> None:
+    version, of_rds, _ = call_rds("DescribeDBEngineVersions", DefaultOnly=True)["DBEngineVersions"]
     assert (of_rds["Engine"], of_rds["EngineVersion"]) == ("postgres", "17.10")
     assert (version["SupportsReadReplica"], of_rds["SupportsReadReplica"]) == (False, True)
     assert (version["Engine"], version["EngineVersion"]) == ("aurora-postgresql", "17.10")
@@ -43,8 +49,8 @@ def test_the_version_that_clusters_get_by_default(call: Client) -> None:
     assert "SupportedCharacterSets" not in version
 
 
-def test_what_can_be_upgraded_to_what(call: Client) -> None:
-    found = call("DescribeDBEngineVersions", Engine="aurora-postgresql")["DBEngineVersions"]
+def test_what_can_be_upgraded_to_what(call_rds: BareRegionClient) -> None:
+    found = call_rds("DescribeDBEngineVersions", Engine="aurora-postgresql")["DBEngineVersions"]
     targets = {
         item["EngineVersion"]: {
             each["EngineVersion"]: each["IsMajorVersionUpgrade"] for each in item["ValidUpgradeTarget"]
@@ -53,7 +59,7 @@ def test_what_can_be_upgraded_to_what(call: Client) -> None:
     }
     newest = list(targets)[-1]
     assert targets == {"17.10": {"17.11": False, newest: True}, "17.11": {newest: True}, newest: {}}
-    [only] = call("DescribeDBEngineVersions", Engine="aurora-postgresql", DefaultOnly=True)[
+    [only] = call_rds("DescribeDBEngineVersions", Engine="aurora-postgresql", DefaultOnly=True)[
         "DBEngineVersions"
     ]
     assert only["EngineVersion"] == "17.10"
@@ -79,13 +85,13 @@ def test_what_can_be_upgraded_to_what(call: Client) -> None:
         ({"Filters": [{"Name": "status", "Values": ["deprecated"]}]}, 0),
     ],
 )
-def test_looking_versions_up(call: Client, asked: dict[str, Any], found: int) -> None:
-    assert len(call("DescribeDBEngineVersions", **asked)["DBEngineVersions"]) == found
+def test_looking_versions_up(call_rds: BareRegionClient, asked: dict[str, Any], found: int) -> None:
+    assert len(call_rds("DescribeDBEngineVersions", **asked)["DBEngineVersions"]) == found
 
 
-def test_lists_that_are_asked_for(call: Client) -> None:
+def test_lists_that_are_asked_for(call_rds: BareRegionClient) -> None:
     asked = {"ListSupportedCharacterSets": True, "ListSupportedTimezones": True}
-    for version in call("DescribeDBEngineVersions", **asked)["DBEngineVersions"]:
+    for version in call_rds("DescribeDBEngineVersions", **asked)["DBEngineVersions"]:
         expected = "utf8mb4" if version["Engine"] == "aurora-mysql" else "UTF8"
         assert version["SupportedCharacterSets"][0]["CharacterSetName"] == expected
 
@@ -104,43 +110,47 @@ def test_lists_that_are_asked_for(call: Client) -> None:
     ],
 )
 def test_the_range_of_acus_by_version(
-    call: Client, region: PlainRegion, version: str, capacity: tuple[float, float]
+    call_rds: BareRegionClient, bare_region: BareRegion, version: str, capacity: tuple[float, float]
 ) -> None:
     """FACTS 5.2."""
-    region.catalogue.engine_version = version
+    bare_region.catalogue.engine_version = version
     asked = {"Engine": "aurora-postgresql", "EngineVersion": version}
-    [found] = call("DescribeDBEngineVersions", **asked)["DBEngineVersions"]
+    [found] = call_rds("DescribeDBEngineVersions", **asked)["DBEngineVersions"]
     assert tuple(found["ServerlessV2FeaturesSupport"].values()) == capacity
 
 
-def test_the_version_of_a_new_cluster(region: PlainRegion) -> None:
+def test_the_version_of_a_new_cluster(bare_region: BareRegion) -> None:
     for version in (None, "17", "17.10"):
-        assert resolve_engine_version(region, "aurora-postgresql", version) == "17.10"
+        assert resolve_engine_version(bare_region, "aurora-postgresql", version) == "17.10"
     with pytest.raises(AwsError) as caught:
-        resolve_engine_version(region, "aurora-postgresql", "16.4")
+        resolve_engine_version(bare_region, "aurora-postgresql", "16.4")
     assert caught.value.code == "InvalidParameterCombination"
     assert caught.value.message.startswith("Cannot find version 16.4 for aurora-postgresql")
     for engine in ("postgres", "mysql", "cobol"):
         with pytest.raises(AwsError) as caught:
-            resolve_engine_version(region, engine, None)
+            resolve_engine_version(bare_region, engine, None)
         assert caught.value.code == "InvalidParameterValue"
 
 
-def test_the_models_engines_are_known(call: Client) -> None:
-    listed = model_text(call, "DescribeDBEngineVersions", "Engine").partition("Valid Values:")[2].split()
+def test_the_models_engines_are_known(call_rds: BareRegionClient) -> None:
+    listed = (
+        parameter_documentation(call_rds, "DescribeDBEngineVersions", "Engine")
+        .partition("Valid Values:")[2]
+        .split()
+    )
     assert set(listed) <= {*UNSUPPORTED_ENGINES.split(), "aurora-postgresql", "aurora-mysql"}
     assert len(listed) > 15
 
 
-def test_the_major_version_and_its_support(call: Client) -> None:
+def test_the_major_version_and_its_support(call_rds: BareRegionClient) -> None:
     """FACTS 1.21."""
     asked = {"Engine": "aurora-postgresql", "MajorEngineVersion": "17"}
-    [version] = call("DescribeDBMajorEngineVersions", **asked)["DBMajorEngineVersions"]
+    [version] = call_rds("DescribeDBMajorEngineVersions", **asked)["DBMajorEngineVersions"]
     assert version["MajorEngineVersion"] == "17"
     standard, extended = version["SupportedEngineLifecycles"]
     assert standard["LifecycleSupportEndDate"] == "2030-02-28T23:59:59Z"
     assert extended["LifecycleSupportStartDate"] == "2030-03-01T00:00:00Z"
-    known = call("DescribeDBMajorEngineVersions")["DBMajorEngineVersions"]
+    known = call_rds("DescribeDBMajorEngineVersions")["DBMajorEngineVersions"]
     found = [(item["Engine"], item["MajorEngineVersion"]) for item in known]
     assert found == [
         *((engine, major) for engine in ("aurora-postgresql", "postgres") for major in ("17", "18")),
@@ -148,39 +158,39 @@ def test_the_major_version_and_its_support(call: Client) -> None:
         ("aurora-mysql", "8.4"),
     ]
     asked = {"Engine": "postgres", "MajorEngineVersion": "17"}
-    [version] = call("DescribeDBMajorEngineVersions", **asked)["DBMajorEngineVersions"]
+    [version] = call_rds("DescribeDBMajorEngineVersions", **asked)["DBMajorEngineVersions"]
     standard, extended = version["SupportedEngineLifecycles"]
     assert str(standard["LifecycleSupportStartDate"]).startswith("2024-11-14")
     assert str(extended["LifecycleSupportEndDate"]).startswith("2033-02-28")
-    assert call("DescribeDBMajorEngineVersions", MajorEngineVersion="9")["DBMajorEngineVersions"] == []
+    assert call_rds("DescribeDBMajorEngineVersions", MajorEngineVersion="9")["DBMajorEngineVersions"] == []
 
 
-def test_platform_versions_of_serverless(call: Client) -> None:
+def test_platform_versions_of_serverless(call_rds: BareRegionClient) -> None:
     """FACTS 5.4."""
     here = {"Engine": "aurora-postgresql"}
-    versions = call("DescribeServerlessV2PlatformVersions", **here)["ServerlessV2PlatformVersions"]
+    versions = call_rds("DescribeServerlessV2PlatformVersions", **here)["ServerlessV2PlatformVersions"]
     assert [item["ServerlessV2PlatformVersion"] for item in versions] == ["1", "2", "3", "4"]
     assert [item["ServerlessV2FeaturesSupport"]["MaxCapacity"] for item in versions] == [128, 256, 256, 384]
     asked = {**here, "DefaultOnly": True}
-    [default] = call("DescribeServerlessV2PlatformVersions", **asked)["ServerlessV2PlatformVersions"]
+    [default] = call_rds("DescribeServerlessV2PlatformVersions", **asked)["ServerlessV2PlatformVersions"]
     assert default == versions[-1]
     assert default["IsDefault"]
-    mysql = call("DescribeServerlessV2PlatformVersions", Engine="aurora-mysql")[
+    mysql = call_rds("DescribeServerlessV2PlatformVersions", Engine="aurora-mysql")[
         "ServerlessV2PlatformVersions"
     ]
     assert [{**item, "Engine": "aurora-postgresql"} for item in mysql] == versions
 
 
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "postgres"])
-def test_each_option_says_what_terraform_chooses_by(call: Client, engine: str) -> None:
+def test_each_option_says_what_terraform_chooses_by(call_rds: BareRegionClient, engine: str) -> None:
     asked = {"Engine": engine, "LicenseModel": "postgresql-license", "Vpc": True}
-    options = call("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"]
+    options = call_rds("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"]
     assert options
     assert all(item.keys() >= ORDERABLE for item in options)
 
 
-def test_what_can_be_ordered(call: Client) -> None:
-    options = call("DescribeOrderableDBInstanceOptions", Engine="aurora-postgresql")
+def test_what_can_be_ordered(call_rds: BareRegionClient) -> None:
+    options = call_rds("DescribeOrderableDBInstanceOptions", Engine="aurora-postgresql")
     found = options["OrderableDBInstanceOptions"]
     classes = {item["DBInstanceClass"] for item in found}
     assert {"db.t4g.medium", "db.r6g.large", "db.r8g.48xlarge", "db.serverless"} <= classes
@@ -190,7 +200,7 @@ def test_what_can_be_ordered(call: Client) -> None:
         "us-west-2b",
         "us-west-2c",
     ]
-    only = call(
+    only = call_rds(
         "DescribeOrderableDBInstanceOptions",
         Engine="aurora-postgresql",
         DBInstanceClass="db.r6g.large",
@@ -200,34 +210,34 @@ def test_what_can_be_ordered(call: Client) -> None:
     assert {item["DBInstanceClass"] for item in only["OrderableDBInstanceOptions"]} == {"db.r6g.large"}
     for more in ({"EngineVersion": "16.4"}, {"Vpc": False}, {"LicenseModel": "bring-your-own-license"}):
         asked = {"Engine": "aurora-postgresql", **more}
-        assert call("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"] == []
-    assert call("DescribeOrderableDBInstanceOptions", Engine="mysql")["OrderableDBInstanceOptions"] == []
+        assert call_rds("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"] == []
+    assert call_rds("DescribeOrderableDBInstanceOptions", Engine="mysql")["OrderableDBInstanceOptions"] == []
 
 
-def test_what_can_be_ordered_of_rds(call: Client) -> None:
+def test_what_can_be_ordered_of_rds(call_rds: BareRegionClient) -> None:
     """FACTS 4.1, 4.5, 4.6."""
     asked = {"Engine": "postgres", "EngineVersion": "17.10", "DBInstanceClass": "db.r6g.large"}
-    found = call("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"]
+    found = call_rds("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"]
     assert {item["StorageType"] for item in found} == {"gp2", "gp3", "io1", "io2", "standard"}
     for item in found:
         assert (item["MultiAZCapable"], item["ReadReplicaCapable"]) == (True, True)
         assert item["MinStorageSize"] < item["MaxStorageSize"]
     [gp3] = [item for item in found if item["StorageType"] == "gp3"]
     assert gp3["MinStorageSize"] == 20
-    listed = call("DescribeOrderableDBInstanceOptions", Engine="postgres")["OrderableDBInstanceOptions"]
+    listed = call_rds("DescribeOrderableDBInstanceOptions", Engine="postgres")["OrderableDBInstanceOptions"]
     assert {"db.t3.micro", "db.t4g.micro", "db.t4g.medium", "db.r6g.large", "db.m6g.large"} <= {
         item["DBInstanceClass"] for item in listed
     }
     for more in ({"DBInstanceClass": "db.serverless"}, {"EngineVersion": "16.4"}, {"Vpc": False}):
-        none = call("DescribeOrderableDBInstanceOptions", **{**asked, **more})
+        none = call_rds("DescribeOrderableDBInstanceOptions", **{**asked, **more})
         assert none["OrderableDBInstanceOptions"] == []
 
 
-def test_a_version_that_has_never_been(call: Client) -> None:
+def test_a_version_that_has_never_been(call_rds: BareRegionClient) -> None:
     for engine in ("aurora-postgresql", "postgres"):
         for version in ("16.99", "16.123", "latest"):
-            code, _, message = refused(
-                call, "DescribeOrderableDBInstanceOptions", Engine=engine, EngineVersion=version
+            code, _, message = expect_error(
+                call_rds, "DescribeOrderableDBInstanceOptions", Engine=engine, EngineVersion=version
             )
             assert (code, message) == (
                 "InvalidParameterCombination",
@@ -237,7 +247,7 @@ def test_a_version_that_has_never_been(call: Client) -> None:
 
 @pytest.mark.parametrize("name", ENGINES)
 def test_each_engine_answers_everything(name: str, tmp_path: Path) -> None:
-    engine, runtime = ENGINES[name], cast(Runtime, PaperRuntime())
+    engine, runtime = ENGINES[name], cast(Runtime, FakeRuntime())
     assert [each for each in Engine.__annotations__ if not hasattr(engine, each)] == []
     template = cast(PostgreSqlTemplate, SimpleNamespace(runtime=runtime, folder=tmp_path, settings=list))
     engines = VersionManager(runtime, template)

@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.state.events import (
     MULTI_AZ_EVENTS,
     RDS_INSTANCE_EVENTS,
 )
-from support.records_region import Client, PlainRegion, model_text, refused
+from support.fakes.bare_region import BareRegion, BareRegionClient, expect_error, parameter_documentation
 
 NOW = datetime(2026, 11, 23, 12, 0, tzinfo=UTC)
 
@@ -22,7 +22,7 @@ def ago(**delta: float) -> datetime:
 
 
 @pytest.fixture
-def history(region: PlainRegion) -> PlainRegion:
+def history(bare_region: BareRegion) -> BareRegion:
     """Something happened 15 days, 2 days, 30 minutes and 1 minute ago."""
     for moment, event_id, name in (
         (ago(days=15), "RDS-EVENT-0170", "old"),
@@ -31,14 +31,14 @@ def history(region: PlainRegion) -> PlainRegion:
         (ago(minutes=1), "RDS-EVENT-0071", "c1"),
     ):
         event = AURORA_EVENTS[event_id]
-        region.time = moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        bare_region.time = moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
         text = event.text.format(name="i1")
-        region.add_event(event.source_type, name, list(event.categories), text, event_id)
-    region.time = NOW.isoformat().replace("+00:00", "Z")
-    return region
+        bare_region.add_event(event.source_type, name, list(event.categories), text, event_id)
+    bare_region.time = NOW.isoformat().replace("+00:00", "Z")
+    return bare_region
 
 
-def messages(call: Client, **asked: Any) -> list[str]:
+def messages(call: BareRegionClient, **asked: Any) -> list[str]:
     return [item["Message"] for item in call("DescribeEvents", **asked)["Events"]]
 
 
@@ -69,8 +69,8 @@ CREATED, INSTANCE, FAILED_OVER = (
         ({"EventCategories": ["backup"]}, []),
     ],
 )
-def test_asking_for_events(call: Client, asked: dict[str, Any], found: list[str]) -> None:
-    assert messages(call, **asked) == found
+def test_asking_for_events(call_rds: BareRegionClient, asked: dict[str, Any], found: list[str]) -> None:
+    assert messages(call_rds, **asked) == found
 
 
 @pytest.mark.usefixtures("history")
@@ -83,12 +83,12 @@ def test_asking_for_events(call: Client, asked: dict[str, Any], found: list[str]
         ({"Filters": [{"Name": "x", "Values": ["y"]}]}, "InvalidParameterValue"),
     ],
 )
-def test_wrong_questions_for_events(call: Client, asked: dict[str, Any], code: str) -> None:
-    assert refused(call, "DescribeEvents", **asked)[0] == code
+def test_wrong_questions_for_events(call_rds: BareRegionClient, asked: dict[str, Any], code: str) -> None:
+    assert expect_error(call_rds, "DescribeEvents", **asked)[0] == code
 
 
-def test_the_default_hour_is_the_models(call: Client) -> None:
-    assert "Default: 60" in model_text(call, "DescribeEvents", "Duration")
+def test_the_default_hour_is_the_models(call_rds: BareRegionClient) -> None:
+    assert "Default: 60" in parameter_documentation(call_rds, "DescribeEvents", "Duration")
 
 
 def test_events_are_in_auroras_own_words() -> None:
@@ -130,8 +130,8 @@ def test_the_events_of_rds_multi_az_are_not_aurora_s() -> None:
     assert not AURORA_EVENTS.keys() & MULTI_AZ_EVENTS.keys()
 
 
-def test_every_event_is_of_a_known_kind(call: Client) -> None:
-    sources = call.model.shape_for("SourceType").enum
+def test_every_event_is_of_a_known_kind(call_rds: BareRegionClient) -> None:
+    sources = call_rds.model.shape_for("SourceType").enum
     for event_id, event in (*AURORA_EVENTS.items(), *MULTI_AZ_EVENTS.items(), *RDS_INSTANCE_EVENTS.items()):
         assert re.fullmatch(r"RDS-EVENT-\d{4}", event_id)
         assert event.source_type in sources
@@ -139,9 +139,11 @@ def test_every_event_is_of_a_known_kind(call: Client) -> None:
     assert set(EVENT_CATEGORIES) <= set(sources)
 
 
-def test_event_categories(call: Client) -> None:
-    every = call("DescribeEventCategories")["EventCategoriesMapList"]
+def test_event_categories(call_rds: BareRegionClient) -> None:
+    every = call_rds("DescribeEventCategories")["EventCategoriesMapList"]
     assert {item["SourceType"] for item in every} == set(EVENT_CATEGORIES)
-    [one] = call("DescribeEventCategories", SourceType="db-cluster")["EventCategoriesMapList"]
+    [one] = call_rds("DescribeEventCategories", SourceType="db-cluster")["EventCategoriesMapList"]
     assert "failover" in one["EventCategories"]
-    assert refused(call, "DescribeEventCategories", SourceType="planet")[0] == "InvalidParameterValue"
+    assert (
+        expect_error(call_rds, "DescribeEventCategories", SourceType="planet")[0] == "InvalidParameterValue"
+    )

@@ -4,7 +4,14 @@ import pytest
 
 from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, postgresql_parameters
-from support.records_region import DEFAULT_GROUP, FAMILY, SETTINGS, Client, PlainRegion, refused
+from support.fakes.bare_region import (
+    DEFAULT_GROUP,
+    FAMILY,
+    PG_SETTINGS,
+    BareRegion,
+    BareRegionClient,
+    expect_error,
+)
 
 
 @pytest.mark.parametrize(
@@ -48,13 +55,15 @@ from support.records_region import DEFAULT_GROUP, FAMILY, SETTINGS, Client, Plai
         ("work_mem", "GREATEST({Foo},1)", "Invalid parameter value: GREATEST({Foo},1)"),
     ],
 )
-def test_what_cannot_be_set(call: Client, cluster_group: str, name: str, value: str, message: str) -> None:
+def test_what_cannot_be_set(
+    call_rds: BareRegionClient, cluster_parameter_group: str, name: str, value: str, message: str
+) -> None:
     parameters = [{"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"}]
-    asked = {"DBClusterParameterGroupName": cluster_group, "Parameters": parameters}
-    code, status, text = refused(call, "ModifyDBClusterParameterGroup", **asked)
+    asked = {"DBClusterParameterGroupName": cluster_parameter_group, "Parameters": parameters}
+    code, status, text = expect_error(call_rds, "ModifyDBClusterParameterGroup", **asked)
     assert (code, status) == ("InvalidParameterValue", 400)
     assert text.startswith(message)
-    assert call.parameters(cluster_group, Source="user") == {}
+    assert call_rds.describe_parameters(cluster_parameter_group, Source="user") == {}
 
 
 @pytest.mark.parametrize(
@@ -80,32 +89,42 @@ def test_what_cannot_be_set(call: Client, cluster_group: str, name: str, value: 
         ("apg_ccm_enabled", "1"),
     ],
 )
-def test_what_can_be_set(call: Client, cluster_group: str, name: str, value: str) -> None:
+def test_what_can_be_set(
+    call_rds: BareRegionClient, cluster_parameter_group: str, name: str, value: str
+) -> None:
     parameters = [{"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"}]
-    call("ModifyDBClusterParameterGroup", DBClusterParameterGroupName=cluster_group, Parameters=parameters)
-    assert call.parameters(cluster_group, Source="user")[name]["ParameterValue"] == value
+    call_rds(
+        "ModifyDBClusterParameterGroup",
+        DBClusterParameterGroupName=cluster_parameter_group,
+        Parameters=parameters,
+    )
+    assert (
+        call_rds.describe_parameters(cluster_parameter_group, Source="user")[name]["ParameterValue"] == value
+    )
 
 
-def test_engine_defaults_are_the_default_groups_parameters(call: Client) -> None:
+def test_engine_defaults_are_the_default_groups_parameters(call_rds: BareRegionClient) -> None:
     for level, operation in (
         ("Cluster", "DescribeEngineDefaultClusterParameters"),
         ("", "DescribeEngineDefaultParameters"),
     ):
-        defaults = call(operation, DBParameterGroupFamily=FAMILY)["EngineDefaults"]
+        defaults = call_rds(operation, DBParameterGroupFamily=FAMILY)["EngineDefaults"]
         assert defaults["DBParameterGroupFamily"] == FAMILY
-        in_group = call.parameters(DEFAULT_GROUP, level)
+        in_group = call_rds.describe_parameters(DEFAULT_GROUP, level)
         assert [item["ParameterName"] for item in defaults["Parameters"]] == list(in_group)
         assert not any("ApplyMethod" in item for item in defaults["Parameters"])
-        assert refused(call, operation, DBParameterGroupFamily="mysql8.0")[0] == "InvalidParameterValue"
+        assert (
+            expect_error(call_rds, operation, DBParameterGroupFamily="mysql8.0")[0] == "InvalidParameterValue"
+        )
         named = [{"Name": "parameter-name", "Values": ["work_mem"]}]
-        only = call(operation, DBParameterGroupFamily=FAMILY, Filters=named)
+        only = call_rds(operation, DBParameterGroupFamily=FAMILY, Filters=named)
         assert [item["ParameterName"] for item in only["EngineDefaults"]["Parameters"]] == ["work_mem"]
 
 
-def test_every_parameter_agrees_with_postgresql(call: Client) -> None:
-    settings = {row["name"].lower(): row for row in SETTINGS}
-    shown = call.parameters(DEFAULT_GROUP)
-    assert set(call.parameters(DEFAULT_GROUP, "")) < set(shown)
+def test_every_parameter_agrees_with_postgresql(call_rds: BareRegionClient) -> None:
+    settings = {row["name"].lower(): row for row in PG_SETTINGS}
+    shown = call_rds.describe_parameters(DEFAULT_GROUP)
+    assert set(call_rds.describe_parameters(DEFAULT_GROUP, "")) < set(shown)
     for name, item in shown.items():
         row = settings.get(name)
         if row is None:
@@ -123,8 +142,8 @@ def test_every_parameter_agrees_with_postgresql(call: Client) -> None:
             assert set(item["AllowedValues"].split(",")) <= set(row["enumvals"]), name
 
 
-def test_what_aurora_leaves_out_is_left_out(call: Client) -> None:
-    shown = call.parameters(DEFAULT_GROUP)
+def test_what_aurora_leaves_out_is_left_out(call_rds: BareRegionClient) -> None:
+    shown = call_rds.describe_parameters(DEFAULT_GROUP)
     storage = [
         name for name in shown if name.startswith(("checkpoint", "archive", "recovery_target", "bgwriter"))
     ]
@@ -134,14 +153,16 @@ def test_what_aurora_leaves_out_is_left_out(call: Client) -> None:
     )
 
 
-def test_figures_that_lessons_teach(call: Client, region: PlainRegion) -> None:
-    shown = call.parameters(DEFAULT_GROUP)
+def test_figures_that_lessons_teach(call_rds: BareRegionClient, bare_region: BareRegion) -> None:
+    shown = call_rds.describe_parameters(DEFAULT_GROUP)
     assert shown["max_connections"]["ParameterValue"] == "LEAST({DBInstanceClassMemory/9531392},5000)"
     assert shown["rds.force_ssl"]["ParameterValue"] == "1"
     assert shown["apg_ccm_enabled"]["DataType"] == "boolean"
-    assert "apg_ccm_enabled" not in call.parameters(DEFAULT_GROUP, ""), "a matter of the cluster (FACTS 7.21)"
-    region.catalogue.engine_version = "16.14"
-    older = call.parameters("default.aurora-postgresql16")
+    assert "apg_ccm_enabled" not in call_rds.describe_parameters(DEFAULT_GROUP, ""), (
+        "a matter of the cluster (FACTS 7.21)"
+    )
+    bare_region.catalogue.engine_version = "16.14"
+    older = call_rds.describe_parameters("default.aurora-postgresql16")
     assert older["rds.force_ssl"]["ParameterValue"] == "0"
 
 
@@ -150,15 +171,17 @@ def _bounds(text: str) -> tuple[int, int]:
     return int(text[0] + low), int(high)
 
 
-def test_a_text_that_this_project_does_not_know_is_not_offered(call: Client, region: PlainRegion) -> None:
+def test_a_text_that_this_project_does_not_know_is_not_offered(
+    call_rds: BareRegionClient, bare_region: BareRegion
+) -> None:
     """A later PostgreSQL may bring texts that a server must be able to read; a number has its range."""
     text, number = (
         {**row, "name": f"brand_new_{row['vartype']}", "context": "user", "category": "Query Tuning"}
-        for row in SETTINGS
+        for row in PG_SETTINGS
         if row["name"] in ("search_path", "work_mem")
     )
-    region.catalogue.settings = [*SETTINGS, text, number]
-    shown = call.parameters(DEFAULT_GROUP)
+    bare_region.catalogue.settings = [*PG_SETTINGS, text, number]
+    shown = call_rds.describe_parameters(DEFAULT_GROUP)
     assert "brand_new_string" not in shown
     assert shown["brand_new_integer"]["AllowedValues"] == "64-2147483647"
 
@@ -168,17 +191,17 @@ def test_a_text_that_this_project_does_not_know_is_not_offered(call: Client, reg
     [("all", True), ("receipt, authorization", True), ("1", True), ("", False), ("some", False)],
 )
 def test_log_connections_of_postgresql_18(
-    call: Client, region: PlainRegion, cluster_group: str, value: str, taken: bool
+    call_rds: BareRegionClient, bare_region: BareRegion, cluster_parameter_group: str, value: str, taken: bool
 ) -> None:
-    region.catalogue.settings = [
-        {**row, "vartype": "string"} if row["name"] == "log_connections" else row for row in SETTINGS
+    bare_region.catalogue.settings = [
+        {**row, "vartype": "string"} if row["name"] == "log_connections" else row for row in PG_SETTINGS
     ]
     parameters = [{"ParameterName": "log_connections", "ParameterValue": value, "ApplyMethod": "immediate"}]
-    asked = {"DBClusterParameterGroupName": cluster_group, "Parameters": parameters}
+    asked = {"DBClusterParameterGroupName": cluster_parameter_group, "Parameters": parameters}
     if taken:
-        call("ModifyDBClusterParameterGroup", **asked)
+        call_rds("ModifyDBClusterParameterGroup", **asked)
     else:
-        assert refused(call, "ModifyDBClusterParameterGroup", **asked)[0] == "InvalidParameterValue"
+        assert expect_error(call_rds, "ModifyDBClusterParameterGroup", **asked)[0] == "InvalidParameterValue"
 
 
 def test_rds_lets_postgresql_18_be_told_how_to_read() -> None:
@@ -191,7 +214,7 @@ def test_rds_lets_postgresql_18_be_told_how_to_read() -> None:
         "unit": None,
         "short_desc": "How asynchronous I/O is done",
     }
-    catalogue = ParameterCatalogue("18.6", [*SETTINGS, row])
+    catalogue = ParameterCatalogue("18.6", [*PG_SETTINGS, row])
     found = postgresql_parameters(catalogue, RDS_LEVEL)["io_method"]
     assert (found.allowed, found.static, found.modifiable) == ("sync,worker", True, True)
     assert "io_method" not in postgresql_parameters(catalogue, "instance")

@@ -14,13 +14,13 @@ import pytest
 
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
-from support.local_region import MASTER, PASSWORD, LocalRegion, unique
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, unique_name
 
 Type = Callable[[str], str]
 
 
 @pytest.fixture
-def typed(region: LocalRegion, tmp_path: Path, aws_2: str) -> Type:
+def typed(region: LocalRegion, tmp_path: Path, aws_cli_v2: str) -> Type:
     """Runs a command in a connected terminal; what it prints."""
     settings = tmp_path / ".aws" / "config"
     settings.parent.mkdir()
@@ -28,7 +28,7 @@ def typed(region: LocalRegion, tmp_path: Path, aws_2: str) -> Type:
         "[default]\nregion = us-east-1\noutput = table\ncli_pager = less\ncli_auto_prompt = on\n"
     )
     before = {
-        "PATH": f"/usr/bin:/bin:{Path(aws_2).parent}",
+        "PATH": f"/usr/bin:/bin:{Path(aws_cli_v2).parent}",
         "HOME": str(tmp_path),
         "LANG": "C.UTF-8",
         "TERM": "xterm",
@@ -50,12 +50,12 @@ def typed(region: LocalRegion, tmp_path: Path, aws_2: str) -> Type:
 
 @pytest.mark.ci("version 2 of the AWS CLI")
 def test_version_2_of_the_aws_cli_works_and_waits_for_no_key(typed: Type) -> None:
-    name = unique("two")
+    name = unique_name("two")
     assert "aws-cli/2." in typed("aws --version")
     assert "123456789012" in typed("aws sts get-caller-identity --query Account --output text")
     made = typed(
         f"aws rds create-db-cluster --db-cluster-identifier {name} --engine aurora-postgresql "
-        f"--master-username {MASTER} --master-user-password {PASSWORD} --query DBCluster.Status --output text"
+        f"--master-username {MASTER_USERNAME} --master-user-password {PASSWORD} --query DBCluster.Status --output text"
     )
     assert made == "creating\r\nexit 0"
     assert typed(f"aws rds wait db-cluster-available --db-cluster-identifier {name}") == "exit 0"

@@ -15,8 +15,8 @@ from aurora_lab.cli.main import main
 from aurora_lab.course.views.cluster_bill import ClusterBill, compute_cluster_bill
 from aurora_lab.emulator.client import client
 from aurora_lab.models.price_book import price_book
-from support import further
-from support.local_region import LocalRegion, eventually, local_region, unique
+from support import marks
+from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
 SCALE = 60.0
 """A lab minute is a second."""
@@ -25,7 +25,7 @@ SCALE = 60.0
 @pytest.fixture(scope="module")
 def region() -> Any:
     """A region of its own, whose clock is fast."""
-    with local_region("embedded", scale=SCALE) as found:
+    with start_local_region("embedded", scale=SCALE) as found:
         yield found
 
 
@@ -40,10 +40,10 @@ def hours(found: ClusterBill) -> dict[str, Fraction]:
 
 @pytest.mark.ci("long scenes")
 def test_instances_are_billed_while_they_are_there(region: LocalRegion) -> None:
-    name = region.cluster(2, prefix="bill")
+    name = region.create_cluster(2, prefix="bill")
     first = billed(region, name)
     region.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-2")
-    eventually(lambda: f"{name}-2" not in region.instances(name), "the reader is gone")
+    eventually(lambda: f"{name}-2" not in region.describe_instances(name), "the reader is gone")
     region.rds.modify_db_instance(
         DBInstanceIdentifier=f"{name}-1", DBInstanceClass="db.r6g.xlarge", ApplyImmediately=True
     )
@@ -61,27 +61,27 @@ def test_instances_are_billed_while_they_are_there(region: LocalRegion) -> None:
     assert (missing in shown["text/plain"]) == (not _reads_are_priced(later))
 
 
-@further.clusters
+@marks.clusters
 def test_the_volume_is_billed_by_what_cloudwatch_shows(region: LocalRegion) -> None:
-    name = region.cluster(1, prefix="bill")
-    endpoint = region.describe(name)["Endpoint"]
+    name = region.create_cluster(1, prefix="bill")
+    endpoint = region.describe_cluster(name)["Endpoint"]
 
     def gigabytes() -> Fraction:
         volume = billed(region, name).metered.usage.volume
         return volume.points[-2][1] if volume is not None and len(volume.points) > 1 else Fraction(0)
 
     empty = eventually(gigabytes, "it has been measured")
-    region.ask(endpoint, "CREATE TABLE big (b bytea)")
-    region.ask(endpoint, "ALTER TABLE big ALTER b SET STORAGE EXTERNAL")
-    region.ask(endpoint, "INSERT INTO big SELECT repeat('y', 1 << 24)::bytea")
+    region.query(endpoint, "CREATE TABLE big (b bytea)")
+    region.query(endpoint, "ALTER TABLE big ALTER b SET STORAGE EXTERNAL")
+    region.query(endpoint, "INSERT INTO big SELECT repeat('y', 1 << 24)::bytea")
     eventually(lambda: gigabytes() > empty + Fraction(1, 64), "it has grown by 16 MB")
     found = billed(region, name)
     assert any("page reads of" in missing for missing in found.bill.not_measured) != _reads_are_priced(found)
 
 
-@further.clusters
+@marks.clusters
 def test_a_deleted_cluster_still_has_its_bill(region: LocalRegion) -> None:
-    name = region.cluster(1, prefix="bill", StorageType="aurora-iopt1")
+    name = region.create_cluster(1, prefix="bill", StorageType="aurora-iopt1")
     region.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
     region.rds.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
     eventually(lambda: name not in {item["id"] for item in _clusters(region)}, "it is gone")
@@ -93,7 +93,7 @@ def test_a_deleted_cluster_still_has_its_bill(region: LocalRegion) -> None:
 
 @pytest.mark.ci("long scenes")
 def test_a_stopped_region_bills_nothing(region: LocalRegion) -> None:
-    name = region.cluster(1, prefix="bill")
+    name = region.create_cluster(1, prefix="bill")
     client.stop_region(region.home)
     region.start()
     region.wait_available(name)
@@ -104,7 +104,7 @@ def test_a_stopped_region_bills_nothing(region: LocalRegion) -> None:
 
 def test_the_command_prices_a_cluster(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AURORA_LAB_HOME", str(region.home.folder))
-    name = region.cluster(1, prefix=unique("cli")[:10])
+    name = region.create_cluster(1, prefix=unique_name("cli")[:10])
     environment = dict(os.environ)
     run = click.testing.CliRunner()
     shown = run.invoke(main, ["bill", name], prog_name="aurora-lab")

@@ -14,20 +14,20 @@ from aurora_lab.emulator.dataplane.logical_replication import (
     SCHEMA_FINGERPRINT_SQL,
     VIEWS_FINGERPRINT_SQL,
 )
-from support import further
-from support.chance import seeded
-from support.local_proxies import proxy_before
-from support.local_region import (
+from support import marks
+from support.live.proxies import temporary_proxy
+from support.live.region import (
     LocalRegion,
     delete_clusters,
     eventually,
-    local_region,
+    expect_aws_error,
     on_each_runtime,
-    refused,
-    unique,
+    start_local_region,
+    unique_name,
 )
-from support.local_upgrades import NEWEST, UPGRADE_SECONDS
-from support.referee import Referee
+from support.live.upgrades import NEWEST_VERSION, UPGRADE_SECONDS
+from support.live.write_checker import WriteChecker
+from support.random_seed import seeded_random
 
 pytestmark = pytest.mark.user
 
@@ -36,13 +36,15 @@ KILLS = 4
 
 
 def blue(region: LocalRegion, instances: int = 1) -> str:
-    group = region.parameter_group(17, rds__logical_replication="1")
-    return region.cluster(instances, "shop", EngineVersion="17", DBClusterParameterGroupName=group)
+    group = region.create_parameter_group(17, rds__logical_replication="1")
+    return region.create_cluster(instances, "shop", EngineVersion="17", DBClusterParameterGroupName=group)
 
 
 def deploy(region: LocalRegion, cluster: str, **asked: Any) -> str:
     made = region.rds.create_blue_green_deployment(
-        BlueGreenDeploymentName=unique("bg"), Source=region.describe(cluster)["DBClusterArn"], **asked
+        BlueGreenDeploymentName=unique_name("bg"),
+        Source=region.describe_cluster(cluster)["DBClusterArn"],
+        **asked,
     )["BlueGreenDeployment"]
     assert made["Status"] == "PROVISIONING"
     return str(made["BlueGreenDeploymentIdentifier"])
@@ -75,79 +77,82 @@ def delete(region: LocalRegion, identifier: str, **asked: Any) -> None:
 @on_each_runtime
 def test_the_next_major_version_takes_the_place_of_a_shop_that_goes_on(region: LocalRegion) -> None:
     name = blue(region, 2)
-    host = region.describe(name)["Endpoint"]
+    host = region.describe_cluster(name)["Endpoint"]
     with region.connect(host) as connection:
         connection.execute("CREATE TABLE item (id serial PRIMARY KEY, name text)")
         connection.execute("INSERT INTO item (name) SELECT 'old' FROM generate_series(1, 1000)")
-    before = {item: about["DbiResourceId"] for item, about in region.instances(name).items()}
-    referee = Referee(region, host)
-    with referee.at_work():
-        new = region.parameter_group(18, rds__logical_replication="1")
+    before = {item: about["DbiResourceId"] for item, about in region.describe_instances(name).items()}
+    referee = WriteChecker(region, host)
+    with referee.writing():
+        new = region.create_parameter_group(18, rds__logical_replication="1")
         identifier = deploy(region, name, TargetEngineVersion="18", TargetDBClusterParameterGroupName=new)
         deployment = settled(region, identifier, "PROVISIONING")
         assert deployment["Status"] == "AVAILABLE", deployment
         assert {task["Status"] for task in deployment["Tasks"]} == {"COMPLETED"}
         green = deployment["Target"].split(":")[-1]
-        there = region.describe(green)
-        assert (there["EngineVersion"], region.describe(name)["EngineVersion"][:2]) == (NEWEST, "17")
-        region.ask(host, "INSERT INTO item (name) SELECT 'new' FROM generate_series(1, 100)")
+        there = region.describe_cluster(green)
+        assert (there["EngineVersion"], region.describe_cluster(name)["EngineVersion"][:2]) == (
+            NEWEST_VERSION,
+            "17",
+        )
+        region.query(host, "INSERT INTO item (name) SELECT 'new' FROM generate_series(1, 100)")
         eventually(
-            lambda: region.ask(there["Endpoint"], "SELECT count(*) FROM item") == [(1100,)],
+            lambda: region.query(there["Endpoint"], "SELECT count(*) FROM item") == [(1100,)],
             "the green cluster has what was written since",
         )
         with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
-            region.ask(there["Endpoint"], "INSERT INTO item DEFAULT VALUES")
+            region.query(there["Endpoint"], "INSERT INTO item DEFAULT VALUES")
         region.rds.switchover_blue_green_deployment(BlueGreenDeploymentIdentifier=identifier)
         deployment = settled(region, identifier, "SWITCHOVER_IN_PROGRESS")
         assert deployment["Status"] == "SWITCHOVER_COMPLETED", deployment
-        referee.goes_on()
-    assert referee.wrong() == []
-    assert region.describe(name)["EngineVersion"] == NEWEST
-    assert region.ask(host, "SELECT current_setting('server_version'), count(*) FROM item") == [
-        (NEWEST, 1100)
+        referee.wait_for_commits()
+    assert referee.find_violations() == []
+    assert region.describe_cluster(name)["EngineVersion"] == NEWEST_VERSION
+    assert region.query(host, "SELECT current_setting('server_version'), count(*) FROM item") == [
+        (NEWEST_VERSION, 1100)
     ]
-    assert region.ask(host, "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1101,)]
-    after = region.instances(name)
+    assert region.query(host, "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1101,)]
+    after = region.describe_instances(name)
     assert after.keys() == before.keys()
     assert all(about["DbiResourceId"] != before[item] for item, about in after.items())
     for item, about in after.items():
         asked = "SELECT aurora_db_instance_identifier()"
-        assert region.ask(about["Endpoint"]["Address"], asked) == [(item,)]
-    old = region.describe(f"{name}-old1")
+        assert region.query(about["Endpoint"]["Address"], asked) == [(item,)]
+    old = region.describe_cluster(f"{name}-old1")
     assert deployment["Source"] == old["DBClusterArn"]
     with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
-        region.ask(old["Endpoint"], "INSERT INTO item DEFAULT VALUES")
+        region.query(old["Endpoint"], "INSERT INTO item DEFAULT VALUES")
     delete(region, identifier)
-    assert region.ask(old["Endpoint"], "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1101,)]
+    assert region.query(old["Endpoint"], "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1101,)]
 
 
-@further.blue_green
+@marks.blue_green
 def test_a_proxy_goes_on_with_the_green_cluster(region: LocalRegion) -> None:
     name = blue(region)
-    with proxy_before(region, DBClusterIdentifiers=[name]) as door:
+    with temporary_proxy(region, DBClusterIdentifiers=[name]) as door:
         identifier = deploy(region, name)
         assert settled(region, identifier, "PROVISIONING")["Status"] == "AVAILABLE"
-        before = region.describe(name)["DbClusterResourceId"]
+        before = region.describe_cluster(name)["DbClusterResourceId"]
         region.rds.switchover_blue_green_deployment(BlueGreenDeploymentIdentifier=identifier)
         assert settled(region, identifier, "SWITCHOVER_IN_PROGRESS")["Status"] == "SWITCHOVER_COMPLETED"
-        assert region.describe(name)["DbClusterResourceId"] != before
+        assert region.describe_cluster(name)["DbClusterResourceId"] != before
         assert [item["Endpoint"] for item in region.rds.describe_db_proxies()["DBProxies"]] == [door]
-        eventually(lambda: not region.refusal(door), "the proxy leads to the green cluster")
-        region.ask(door, "CREATE TABLE written (n int)")  # the blue cluster only reads
+        eventually(lambda: not region.connection_error(door), "the proxy leads to the green cluster")
+        region.query(door, "CREATE TABLE written (n int)")  # the blue cluster only reads
     delete(region, identifier)
 
 
 def test_ddl_in_the_blue_cluster_spoils_a_deployment(region: LocalRegion) -> None:
     name = blue(region)
-    host = region.describe(name)["Endpoint"]
-    region.ask(host, "CREATE TABLE item (id int PRIMARY KEY)")
+    host = region.describe_cluster(name)["Endpoint"]
+    region.query(host, "CREATE TABLE item (id int PRIMARY KEY)")
     identifier = deploy(region, name)
     assert settled(region, identifier, "PROVISIONING")["Status"] == "AVAILABLE"
-    region.ask(host, "ALTER TABLE item ADD COLUMN colleague text")
+    region.query(host, "ALTER TABLE item ADD COLUMN colleague text")
     spoilt = settled(region, identifier, "AVAILABLE")
     assert spoilt["Status"] == "INVALID_CONFIGURATION"
     assert "Replication degraded" in spoilt["StatusDetails"]
-    refused(
+    expect_aws_error(
         region.rds.switchover_blue_green_deployment,
         "InvalidBlueGreenDeploymentStateFault",
         BlueGreenDeploymentIdentifier=identifier,
@@ -161,12 +166,12 @@ def test_ddl_in_the_blue_cluster_spoils_a_deployment(region: LocalRegion) -> Non
         "the green cluster is gone",
     )
     slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'"
-    assert region.ask(host, slots) == [(0,)]
-    region.ask(host, "INSERT INTO item VALUES (1, 'goes on')")
+    assert region.query(host, slots) == [(0,)]
+    region.query(host, "INSERT INTO item VALUES (1, 'goes on')")
 
 
 def test_all_ddl_is_noticed_and_nothing_else(region: LocalRegion) -> None:
-    host = region.describe(region.cluster(1, "shop"))["Endpoint"]
+    host = region.describe_cluster(region.create_cluster(1, "shop"))["Endpoint"]
     with region.connect(host) as connection, region.connect(host) as other:
 
         def fingerprint() -> object:
@@ -201,9 +206,9 @@ def test_all_ddl_is_noticed_and_nothing_else(region: LocalRegion) -> None:
             before = fingerprint()
 
 
-@further.blue_green
+@marks.blue_green
 def test_views_and_grants_have_fingerprints_of_their_own(region: LocalRegion) -> None:
-    host = region.describe(region.cluster(1, "shop"))["Endpoint"]
+    host = region.describe_cluster(region.create_cluster(1, "shop"))["Endpoint"]
     with region.connect(host) as connection, region.connect(host) as other:
 
         def prints() -> tuple[object, ...]:
@@ -236,55 +241,55 @@ def test_views_and_grants_have_fingerprints_of_their_own(region: LocalRegion) ->
 
 
 @pytest.mark.parametrize("count", [5, pytest.param(20, marks=pytest.mark.ci("many databases are upgraded"))])
-@further.slow("aurora_lab/emulator/controlplane/blue_green/")
+@marks.slow("aurora_lab/emulator/controlplane/blue_green/")
 def test_a_shop_of_many_databases_is_switched_over_with_all_that_it_has(
     region: LocalRegion, count: int
 ) -> None:
     name, databases = blue(region), [f"branch{number}" for number in range(count)]
-    host, arn = region.describe(name)["Endpoint"], region.describe(name)["DBClusterArn"]
+    host, arn = region.describe_cluster(name)["Endpoint"], region.describe_cluster(name)["DBClusterArn"]
     region.rds.add_tags_to_resource(ResourceName=arn, Tags=[{"Key": "env", "Value": "prod"}])
     region.rds.modify_db_cluster(DBClusterIdentifier=name, BackupRetentionPeriod=9, ApplyImmediately=True)
     for database in databases:
-        region.ask(host, f"CREATE DATABASE {database}")
-        region.ask(host, "CREATE TABLE item (id int PRIMARY KEY)", dbname=database)
-    new = region.parameter_group(18, rds__logical_replication="1")
+        region.query(host, f"CREATE DATABASE {database}")
+        region.query(host, "CREATE TABLE item (id int PRIMARY KEY)", dbname=database)
+    new = region.create_parameter_group(18, rds__logical_replication="1")
     identifier = deploy(region, name, TargetEngineVersion="18", TargetDBClusterParameterGroupName=new)
     deployment = settled(region, identifier, "PROVISIONING")
     assert deployment["Status"] == "AVAILABLE", deployment
-    green = region.describe(deployment["Target"].split(":")[-1])
+    green = region.describe_cluster(deployment["Target"].split(":")[-1])
     assert (green["TagList"], green["BackupRetentionPeriod"]) == ([{"Key": "env", "Value": "prod"}], 9)
     for database in databases:
-        region.ask(host, "INSERT INTO item SELECT generate_series(1, 10)", dbname=database)
+        region.query(host, "INSERT INTO item SELECT generate_series(1, 10)", dbname=database)
     region.rds.add_tags_to_resource(
         ResourceName=green["DBClusterArn"],
         Tags=[{"Key": "env", "Value": "test"}, {"Key": "by", "Value": "me"}],
     )
-    region.ask(host, "CREATE ROLE clerk")
+    region.query(host, "CREATE ROLE clerk")
     eventually(lambda: "privileges" in seen(region, identifier).get("StatusDetails", ""), "it warns")
     region.rds.switchover_blue_green_deployment(BlueGreenDeploymentIdentifier=identifier)
     deployment = settled(region, identifier, "SWITCHOVER_IN_PROGRESS")
     assert deployment["Status"] == "SWITCHOVER_COMPLETED", deployment
-    assert region.describe(name)["TagList"] == [{"Key": "env", "Value": "prod"}]
-    counts = [region.ask(host, "SELECT count(*) FROM item", dbname=database) for database in databases]
+    assert region.describe_cluster(name)["TagList"] == [{"Key": "env", "Value": "prod"}]
+    counts = [region.query(host, "SELECT count(*) FROM item", dbname=database) for database in databases]
     assert counts == [[(10,)]] * len(databases)
     delete(region, identifier)
 
 
-@further.blue_green
+@marks.blue_green
 def test_what_a_blue_cluster_cannot_do(region: LocalRegion) -> None:
     name = blue(region)
-    host = region.describe(name)["Endpoint"]
-    region.ask(host, "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')")
+    host = region.describe_cluster(name)["Endpoint"]
+    region.query(host, "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')")
     identifier = deploy(region, name)
     failed = settled(region, identifier, "PROVISIONING")
     assert (failed["Status"], "warehouse" in failed["StatusDetails"]) == ("INVALID_CONFIGURATION", True)
     delete(region, identifier)
-    region.ask(host, "SELECT pg_drop_replication_slot('warehouse')")
-    region.ask(host, "CREATE MATERIALIZED VIEW total AS SELECT 1 AS n")
+    region.query(host, "SELECT pg_drop_replication_slot('warehouse')")
+    region.query(host, "CREATE MATERIALIZED VIEW total AS SELECT 1 AS n")
     identifier = deploy(region, name)
     assert settled(region, identifier, "PROVISIONING")["Status"] == "AVAILABLE"
     for call in (region.rds.stop_db_cluster, region.rds.start_db_cluster):
-        refused(partial(call, DBClusterIdentifier=name), "InvalidDBClusterStateFault")
+        expect_aws_error(partial(call, DBClusterIdentifier=name), "InvalidDBClusterStateFault")
     higher = {
         "EngineVersion": "18",
         "AllowMajorVersionUpgrade": True,
@@ -292,53 +297,53 @@ def test_what_a_blue_cluster_cannot_do(region: LocalRegion) -> None:
     }
     for at_once in (True, False):
         asked = {"DBClusterIdentifier": name, "ApplyImmediately": at_once, **higher}
-        said = refused(partial(region.rds.modify_db_cluster, **asked), "InvalidDBClusterStateFault")
+        said = expect_aws_error(partial(region.rds.modify_db_cluster, **asked), "InvalidDBClusterStateFault")
         assert "higher engine version" in said
-    green = region.describe(seen(region, identifier)["Target"].split(":")[-1])["Endpoint"]
+    green = region.describe_cluster(seen(region, identifier)["Target"].split(":")[-1])["Endpoint"]
     warned: list[str] = []
     for there in (host, green):
         with region.connect(there, options="-c default_transaction_read_only=off") as connection:
             connection.add_notice_handler(lambda notice: warned.append(str(notice.message_primary)))
             connection.execute("GRANT SELECT ON total TO PUBLIC")
     assert warned == ["This GRANT is not replicated to the green environment."]
-    region.ask(host, "REFRESH MATERIALIZED VIEW total")
+    region.query(host, "REFRESH MATERIALIZED VIEW total")
     spoilt = settled(region, identifier, "AVAILABLE")
     assert spoilt["Status"] == "INVALID_CONFIGURATION"
     assert "materialized view" in spoilt["StatusDetails"]
     delete(region, identifier, DeleteTarget=True)
-    assert region.ask(host, "SELECT count(*) FROM pg_event_trigger") == [(0,)]
+    assert region.query(host, "SELECT count(*) FROM pg_event_trigger") == [(0,)]
 
 
-@further.blue_green
+@marks.blue_green
 def test_a_switchover_that_takes_too_long_is_called_off(region: LocalRegion) -> None:
     name = blue(region)
-    host = region.describe(name)["Endpoint"]
-    region.ask(host, "CREATE TABLE item (id int PRIMARY KEY)")
+    host = region.describe_cluster(name)["Endpoint"]
+    region.query(host, "CREATE TABLE item (id int PRIMARY KEY)")
     identifier = deploy(region, name)
     deployment = settled(region, identifier, "PROVISIONING")
-    green = region.describe(deployment["Target"].split(":")[-1])
+    green = region.describe_cluster(deployment["Target"].split(":")[-1])
     # A row that the green cluster has already stops its replication.
-    region.ask(
+    region.query(
         green["Endpoint"], "INSERT INTO item VALUES (1)", options="-c default_transaction_read_only=off"
     )
-    region.ask(host, "INSERT INTO item VALUES (1)")
+    region.query(host, "INSERT INTO item VALUES (1)")
     region.rds.switchover_blue_green_deployment(
         BlueGreenDeploymentIdentifier=identifier, SwitchoverTimeout=30
     )
     failed = settled(region, identifier, "SWITCHOVER_IN_PROGRESS")
     assert failed["Status"] == "SWITCHOVER_FAILED"
     assert "canceled" in failed["StatusDetails"]
-    region.ask(host, "INSERT INTO item VALUES (2)")
-    region.ask(green["Endpoint"], "DELETE FROM item", options="-c default_transaction_read_only=off")
+    region.query(host, "INSERT INTO item VALUES (2)")
+    region.query(green["Endpoint"], "DELETE FROM item", options="-c default_transaction_read_only=off")
     eventually(
-        lambda: region.ask(green["Endpoint"], "SELECT count(*) FROM item") == [(2,)], "it follows again"
+        lambda: region.query(green["Endpoint"], "SELECT count(*) FROM item") == [(2,)], "it follows again"
     )
     region.rds.switchover_blue_green_deployment(BlueGreenDeploymentIdentifier=identifier)
     assert settled(region, identifier, "SWITCHOVER_IN_PROGRESS")["Status"] == "SWITCHOVER_COMPLETED"
 
     def accepted() -> bool:
         try:
-            region.ask(host, "INSERT INTO item VALUES (3)")
+            region.query(host, "INSERT INTO item VALUES (3)")
         except psycopg.errors.ReadOnlySqlTransaction:
             return False  # For one TTL, an answer of DNS may still lead to the old cluster.
         return True
@@ -349,14 +354,14 @@ def test_a_switchover_that_takes_too_long_is_called_off(region: LocalRegion) -> 
 
 @pytest.mark.ci("servers and regions killed at random moments")
 def test_a_region_that_is_killed_during_a_switchover_loses_nothing() -> None:
-    moments = seeded()
-    with local_region() as region:
+    moments = seeded_random()
+    with start_local_region() as region:
         for _ in range(KILLS):
             name = blue(region)
-            host = region.describe(name)["Endpoint"]
-            region.ask(host, "CREATE TABLE item (id serial PRIMARY KEY)")
-            referee = Referee(region, host)
-            with referee.at_work():
+            host = region.describe_cluster(name)["Endpoint"]
+            region.query(host, "CREATE TABLE item (id serial PRIMARY KEY)")
+            referee = WriteChecker(region, host)
+            with referee.writing():
                 identifier = deploy(region, name)
                 assert settled(region, identifier, "PROVISIONING")["Status"] == "AVAILABLE"
                 region.rds.switchover_blue_green_deployment(BlueGreenDeploymentIdentifier=identifier)
@@ -367,8 +372,8 @@ def test_a_region_that_is_killed_during_a_switchover_loses_nothing() -> None:
                 region.start()
                 ended = settled(region, identifier, "SWITCHOVER_IN_PROGRESS")
                 assert ended["Status"] in ("SWITCHOVER_COMPLETED", "SWITCHOVER_FAILED"), ended
-                referee.goes_on()
-            assert referee.wrong() == []
-            assert region.ask(host, "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1,)]
+                referee.wait_for_commits()
+            assert referee.find_violations() == []
+            assert region.query(host, "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1,)]
             delete(region, identifier)
             delete_clusters(region)

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from support import further
-from support.local_region import LocalRegion, eventually, local_region
-from support.stub_region import client_error
+from support import marks
+from support.api.stub_server import expect_client_error
+from support.live.region import LocalRegion, eventually, start_local_region
 
 COUNT = "SELECT count(*) FROM orders"
 HOUR = 3600
@@ -19,14 +19,14 @@ HOUR = 3600
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
     """Its hours take 3.6 s."""
-    with local_region(scale=1000.0) as found:
+    with start_local_region(scale=1000.0) as found:
         yield found
 
 
 @pytest.fixture(scope="module")
 def shop(region: LocalRegion) -> str:
-    name = region.cluster(1)
-    region.ask(region.describe(name)["Endpoint"], "CREATE TABLE orders AS SELECT 1 AS id")
+    name = region.create_cluster(1)
+    region.query(region.describe_cluster(name)["Endpoint"], "CREATE TABLE orders AS SELECT 1 AS id")
     return name
 
 
@@ -45,9 +45,9 @@ def found(region: LocalRegion, shop: str, name: str, status: str) -> dict[str, A
 def test_it_is_a_writable_copy_that_goes_by_itself(region: LocalRegion, shop: str) -> None:
     branch = made(region, shop, "Fix-42", TtlSeconds=2 * HOUR, Tags=[{"Key": "pr", "Value": "42"}])
     assert branch["TagList"] == [{"Key": "pr", "Value": "42"}]
-    region.ask(branch["Endpoint"], "INSERT INTO orders VALUES (2), (3)")
-    assert region.ask(branch["Endpoint"], COUNT) == [(3,)]
-    assert region.ask(region.describe(shop)["Endpoint"], COUNT) == [(1,)]
+    region.query(branch["Endpoint"], "INSERT INTO orders VALUES (2), (3)")
+    assert region.query(branch["Endpoint"], COUNT) == [(3,)]
+    assert region.query(region.describe_cluster(shop)["Endpoint"], COUNT) == [(1,)]
     assert branch["BranchExpiryTime"] > datetime.now(UTC)
 
     def gone() -> bool:
@@ -58,7 +58,7 @@ def test_it_is_a_writable_copy_that_goes_by_itself(region: LocalRegion, shop: st
     eventually(gone, "its time has come")
 
 
-@further.clusters
+@marks.clusters
 def test_it_pauses_and_a_connection_wakes_it(region: LocalRegion, shop: str) -> None:
     branch = made(region, shop, "idle", ScalingConfiguration={"MaxCapacity": 2})
     assert branch["ScalingConfiguration"] == {"MaxCapacity": 2.0, "SecondsUntilAutoPause": 300}
@@ -69,14 +69,14 @@ def test_it_pauses_and_a_connection_wakes_it(region: LocalRegion, shop: str) -> 
         return any("paus" in event["Message"].lower() for event in events)
 
     eventually(paused, "it pauses")
-    assert region.ask(branch["Endpoint"], COUNT) == [(1,)]
+    assert region.query(branch["Endpoint"], COUNT) == [(1,)]
     region.rds.delete_branch(BranchName="IDLE", DBClusterIdentifier=shop)
 
 
-@further.clusters
+@marks.clusters
 def test_a_branch_of_a_branch_has_its_data_and_goes_first(region: LocalRegion, shop: str) -> None:
     first = made(region, shop, "first", TtlSeconds=90 * 24 * HOUR)
-    region.ask(first["Endpoint"], "INSERT INTO orders VALUES (2)")
+    region.query(first["Endpoint"], "INSERT INTO orders VALUES (2)")
     second = made(region, shop, "second", SourceBranchName="first")
     assert second["SourceArn"] == first["BranchArn"]
     filters = {"root-db-cluster-identifier": shop, "status": "available"}
@@ -84,11 +84,11 @@ def test_a_branch_of_a_branch_has_its_data_and_goes_first(region: LocalRegion, s
         Filters=[{"Name": name, "Values": [value]} for name, value in filters.items()]
     )
     assert {"first", "second"} <= {item["BranchName"] for item in listed["Branches"]}
-    assert region.ask(second["Endpoint"], COUNT) == [(2,)]
+    assert region.query(second["Endpoint"], COUNT) == [(2,)]
     again = {"BranchName": "third", "SourceDBClusterIdentifier": shop, "SourceBranchName": "second"}
-    assert client_error(region.rds.create_branch, **again)[0] == "InvalidBranchState"
+    assert expect_client_error(region.rds.create_branch, **again)[0] == "InvalidBranchState"
     assert (
-        client_error(region.rds.delete_branch, BranchName="first", DBClusterIdentifier=shop)[0]
+        expect_client_error(region.rds.delete_branch, BranchName="first", DBClusterIdentifier=shop)[0]
         == "InvalidBranchState"
     )
     for name in ("second", "first"):
@@ -101,9 +101,9 @@ def test_a_branch_of_a_branch_has_its_data_and_goes_first(region: LocalRegion, s
         )
 
 
-@further.clusters
+@marks.clusters
 def test_a_cluster_goes_with_its_instances_and_its_branches(region: LocalRegion) -> None:
-    name = region.cluster(2)
+    name = region.create_cluster(2)
     made(region, name, "leaf", TtlSeconds=90 * 24 * HOUR)
     region.rds.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True, DeleteDBInstances=True)
     region.rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=name)

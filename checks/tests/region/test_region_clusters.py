@@ -8,20 +8,28 @@ import pytest
 from aurora_lab.course.region_view import Login, RegionView
 from aurora_lab.emulator.controlplane.engines.postgresql import RESERVED_WORDS
 from aurora_lab.emulator.runtime.ports import find_free_port
-from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, on_each_runtime, refused, unique
+from support.live.region import (
+    MASTER_USERNAME,
+    PASSWORD,
+    LocalRegion,
+    eventually,
+    expect_aws_error,
+    on_each_runtime,
+    unique_name,
+)
 
 pytestmark = pytest.mark.user
 
-MINIMAL = {"Engine": "aurora-postgresql", "MasterUsername": MASTER, "MasterUserPassword": PASSWORD}
+MINIMAL = {"Engine": "aurora-postgresql", "MasterUsername": MASTER_USERNAME, "MasterUserPassword": PASSWORD}
 
 
 def test_a_cluster_made_by_the_api_has_no_instance(region: LocalRegion) -> None:
-    name = unique("Bare")
+    name = unique_name("Bare")
     made = region.rds.create_db_cluster(DBClusterIdentifier=name, **MINIMAL)["DBCluster"]
     assert made["Status"] == "creating"
     assert made["DBClusterIdentifier"] == name.lower()
     region.wait_available(name)
-    shown = region.describe(name)
+    shown = region.describe_cluster(name)
     assert shown["DBClusterMembers"] == []
     assert shown["Endpoint"].startswith(f"{name.lower()}.cluster-c")
     assert shown["ReaderEndpoint"] == shown["Endpoint"].replace(".cluster-", ".cluster-ro-")
@@ -30,12 +38,12 @@ def test_a_cluster_made_by_the_api_has_no_instance(region: LocalRegion) -> None:
     assert shown["StorageEncryptionType"] == "sse-rds"
     assert "StorageType" not in shown
     assert "_lab" not in shown
-    assert "has no instance yet" in region.refusal(shown["Endpoint"])
+    assert "has no instance yet" in region.connection_error(shown["Endpoint"])
 
 
 def test_postgresql_reserves_the_words_that_no_master_user_may_have(region: LocalRegion) -> None:
-    host = region.describe(region.cluster())["Endpoint"]
-    rows = region.ask(host, "SELECT word FROM pg_get_keywords() WHERE catcode = 'R'")
+    host = region.describe_cluster(region.create_cluster())["Endpoint"]
+    rows = region.query(host, "SELECT word FROM pg_get_keywords() WHERE catcode = 'R'")
     assert {word for (word,) in rows} == RESERVED_WORDS
 
 
@@ -43,9 +51,9 @@ def test_another_port_ends_the_connections_and_is_where_the_cluster_answers(
     region: LocalRegion,
 ) -> None:
     port = find_free_port()
-    name = region.cluster(instances=2)
-    hosts = [region.describe(name)[kind] for kind in ("Endpoint", "ReaderEndpoint")]
-    hosts.append(region.instances(name)[f"{name}-2"]["Endpoint"]["Address"])
+    name = region.create_cluster(instances=2)
+    hosts = [region.describe_cluster(name)[kind] for kind in ("Endpoint", "ReaderEndpoint")]
+    hosts.append(region.describe_instances(name)[f"{name}-2"]["Endpoint"]["Address"])
     with region.connect(hosts[0]) as before:
         region.rds.modify_db_cluster(DBClusterIdentifier=name, Port=port)
         region.wait_available(name)
@@ -53,34 +61,36 @@ def test_another_port_ends_the_connections_and_is_where_the_cluster_answers(
             before.execute("SELECT 1")
     view = RegionView.from_home(region.home)
     for host in hosts:
-        assert f"accepts connections on port {port}, not on {region.info.port}" in region.refusal(host)
-        assert region.ask(host, "SELECT 1", port=port) == [(1,)]
-        assert view.query(host, "SELECT 1", Login(MASTER, PASSWORD, "postgres")) == [(1,)]
+        assert f"accepts connections on port {port}, not on {region.info.port}" in region.connection_error(
+            host
+        )
+        assert region.query(host, "SELECT 1", port=port) == [(1,)]
+        assert view.query(host, "SELECT 1", Login(MASTER_USERNAME, PASSWORD, "postgres")) == [(1,)]
 
 
 @on_each_runtime
 def test_stopped_and_started_again_with_its_data(region: LocalRegion) -> None:
-    name = region.cluster(instances=2)
-    endpoint = region.describe(name)["Endpoint"]
-    region.ask(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
+    name = region.create_cluster(instances=2)
+    endpoint = region.describe_cluster(name)["Endpoint"]
+    region.query(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
     assert region.rds.stop_db_cluster(DBClusterIdentifier=name)["DBCluster"]["Status"] == "stopping"
-    eventually(lambda: region.describe(name)["Status"] == "stopped", "stopped")
-    assert {item["DBInstanceStatus"] for item in region.instances(name).values()} == {"stopped"}
-    assert "AutomaticRestartTime" in region.describe(name)
-    assert region.refusal(endpoint)
-    refused(region.rds.stop_db_cluster, "InvalidDBClusterStateFault", DBClusterIdentifier=name)
+    eventually(lambda: region.describe_cluster(name)["Status"] == "stopped", "stopped")
+    assert {item["DBInstanceStatus"] for item in region.describe_instances(name).values()} == {"stopped"}
+    assert "AutomaticRestartTime" in region.describe_cluster(name)
+    assert region.connection_error(endpoint)
+    expect_aws_error(region.rds.stop_db_cluster, "InvalidDBClusterStateFault", DBClusterIdentifier=name)
     region.rds.start_db_cluster(DBClusterIdentifier=name)
     region.wait_available(name)
-    assert region.ask(endpoint, "SELECT answer FROM kept") == [(42,)]
+    assert region.query(endpoint, "SELECT answer FROM kept") == [(42,)]
 
 
 def test_a_renamed_cluster_has_new_endpoints_and_the_same_data(region: LocalRegion) -> None:
-    old = region.cluster()
-    region.ask(region.describe(old)["Endpoint"], "CREATE TABLE kept ()")
-    old_endpoint, new = region.describe(old)["Endpoint"], unique("renamed")
+    old = region.create_cluster()
+    region.query(region.describe_cluster(old)["Endpoint"], "CREATE TABLE kept ()")
+    old_endpoint, new = region.describe_cluster(old)["Endpoint"], unique_name("renamed")
     region.rds.modify_db_cluster(DBClusterIdentifier=old, NewDBClusterIdentifier=new, ApplyImmediately=True)
     region.wait_available(new)
-    region.ask(region.describe(new)["Endpoint"], "SELECT * FROM kept")
-    refused(lambda: region.describe(old), "DBClusterNotFoundFault")
+    region.query(region.describe_cluster(new)["Endpoint"], "SELECT * FROM kept")
+    expect_aws_error(lambda: region.describe_cluster(old), "DBClusterNotFoundFault")
     # For one TTL an old answer may still lead there.
-    eventually(lambda: old in region.refusal(old_endpoint), "the old name is unknown")
+    eventually(lambda: old in region.connection_error(old_endpoint), "the old name is unknown")

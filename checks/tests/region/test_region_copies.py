@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from support import further
-from support.paper_databases import PaperDatabases, paper_databases
+from support import marks
+from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually
 
 COURSE = [{"Key": "course", "Value": "aurora"}]
@@ -17,8 +17,8 @@ OTHER = [{"Key": "other", "Value": "one"}]
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[PaperDatabases]:
-    with paper_databases(tmp_path) as found:
+def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
+    with start_fake_rds_region(tmp_path) as found:
         # Every version has the same parameters here.
         latest = found.engines.latest_minor_version("18")
         assert latest is not None
@@ -26,18 +26,18 @@ def region(tmp_path: Path) -> Iterator[PaperDatabases]:
         yield found
 
 
-def replica(region: PaperDatabases, **asked: Any) -> dict[str, Any]:
+def replica(region: FakeRdsRegion, **asked: Any) -> dict[str, Any]:
     made: dict[str, Any] = region.rds(
         "CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg", **asked
     )
     return made["DBInstance"]
 
 
-@further.clusters
+@marks.clusters
 @pytest.mark.parametrize("version", ["17", "18"])
 @pytest.mark.parametrize("own", [False, True], ids=["default group", "own group"])
 def test_a_replica_has_its_sources_version_and_groups(
-    region: PaperDatabases, version: str, *, own: bool
+    region: FakeRdsRegion, version: str, *, own: bool
 ) -> None:
     asked = {}
     if own:
@@ -48,17 +48,17 @@ def test_a_replica_has_its_sources_version_and_groups(
             DBParameterGroupFamily=f"postgres{version}",
             Description="of a test",
         )
-    source = region.database(EngineVersion=version, StorageType="gp2", **asked)
+    source = region.create_rds_instance(EngineVersion=version, StorageType="gp2", **asked)
     assert source["EngineVersion"].startswith(f"{version}.")
     made = replica(region)
     for name in ("EngineVersion", "DBParameterGroups", "OptionGroupMemberships", "StorageType"):
         assert made[name] == source[name], name
 
 
-@further.clusters
-def test_a_replica_may_have_a_key_of_its_own_where_its_source_has_one(region: PaperDatabases) -> None:
-    region.database()
-    refused = region.rds.refused(
+@marks.clusters
+def test_a_replica_may_have_a_key_of_its_own_where_its_source_has_one(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
+    refused = region.rds.expect_error(
         "CreateDBInstanceReadReplica",
         DBInstanceIdentifier="rr",
         SourceDBInstanceIdentifier="pg",
@@ -70,11 +70,11 @@ def test_a_replica_may_have_a_key_of_its_own_where_its_source_has_one(region: Pa
     )
 
 
-@further.clusters
-def test_a_restore_has_the_retention_and_the_tags_of_then(region: PaperDatabases) -> None:
-    arn = region.database(BackupRetentionPeriod=9, Tags=COURSE)["DBInstanceArn"]
+@marks.clusters
+def test_a_restore_has_the_retention_and_the_tags_of_then(region: FakeRdsRegion) -> None:
+    arn = region.create_rds_instance(BackupRetentionPeriod=9, Tags=COURSE)["DBInstanceArn"]
     region.rds("CreateDBSnapshot", DBSnapshotIdentifier="one", DBInstanceIdentifier="pg")
-    region.snapshot("one")
+    region.wait_for_snapshot("one")
     region.rds("RemoveTagsFromResource", ResourceName=arn, TagKeys=["course"])
     region.rds("AddTagsToResource", ResourceName=arn, Tags=OTHER)
     restore = {"DBSnapshotIdentifier": "one"}
@@ -92,15 +92,15 @@ def test_a_restore_has_the_retention_and_the_tags_of_then(region: PaperDatabases
     made = region.rds("RestoreDBInstanceFromDBSnapshot", DBInstanceIdentifier="c", **asked)["DBInstance"]
     assert (made["BackupRetentionPeriod"], made["TagList"]) == (0, OTHER)
     region.rds("DeleteDBInstance", DBInstanceIdentifier="pg", SkipFinalSnapshot=True)
-    region.gone()
+    region.wait_until_deleted()
     made = region.rds("RestoreDBInstanceFromDBSnapshot", DBInstanceIdentifier="d", **restore)["DBInstance"]
     assert made["TagList"] == COURSE
 
 
-@further.clusters
+@marks.clusters
 @pytest.mark.parametrize("kind", ["full-copy", "copy-on-write"])
-def test_a_cluster_of_a_moment_has_its_sources_tags(region: PaperDatabases, kind: str) -> None:
-    region.cluster("shop", Tags=COURSE)
+def test_a_cluster_of_a_moment_has_its_sources_tags(region: FakeRdsRegion, kind: str) -> None:
+    region.create_cluster("shop", Tags=COURSE)
     asked = {"SourceDBClusterIdentifier": "shop", "UseLatestRestorableTime": True, "RestoreType": kind}
     made = region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="a", **asked)["DBCluster"]
     assert made["TagList"] == COURSE
@@ -108,9 +108,9 @@ def test_a_cluster_of_a_moment_has_its_sources_tags(region: PaperDatabases, kind
     assert made["DBCluster"]["TagList"] == OTHER
 
 
-@further.clusters
-def test_a_cluster_may_be_restored_with_a_later_minor_version(region: PaperDatabases) -> None:
-    region.cluster("shop", EngineVersion="17")
+@marks.clusters
+def test_a_cluster_may_be_restored_with_a_later_minor_version(region: FakeRdsRegion) -> None:
+    region.create_cluster("shop", EngineVersion="17")
     region.rds("CreateDBClusterSnapshot", DBClusterSnapshotIdentifier="one", DBClusterIdentifier="shop")
 
     def is_available() -> bool:
@@ -118,7 +118,7 @@ def test_a_cluster_may_be_restored_with_a_later_minor_version(region: PaperDatab
         return bool(found["DBClusterSnapshots"][0]["Status"] == "available")
 
     eventually(is_available, "the snapshot is there")
-    has = region.described("shop")["EngineVersion"]
+    has = region.describe_cluster("shop")["EngineVersion"]
     versions = region.rds("DescribeDBEngineVersions", Engine="aurora-postgresql")["DBEngineVersions"]
     later = [item["EngineVersion"] for item in versions if item["EngineVersion"] > has]
     asked = {"SnapshotIdentifier": "one", "Engine": "aurora-postgresql"}
@@ -127,7 +127,7 @@ def test_a_cluster_may_be_restored_with_a_later_minor_version(region: PaperDatab
             "RestoreDBClusterFromSnapshot", DBClusterIdentifier=f"c{number}", EngineVersion=version, **asked
         )["DBCluster"]
         assert made["EngineVersion"] == (has if version == "17" else version)
-    code, message = region.rds.refused(
+    code, message = region.rds.expect_error(
         "RestoreDBClusterFromSnapshot", DBClusterIdentifier="next", EngineVersion="18", **asked
     )
     assert (code, "upgrade it afterwards" in message) == ("InvalidParameterCombination", True)

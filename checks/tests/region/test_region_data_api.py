@@ -10,29 +10,36 @@ from typing import Any
 
 import pytest
 
-from support.local_region import MASTER, PASSWORD, QUICK, LocalRegion, eventually, refused
+from support.live.region import (
+    FAST_CLOCK_SCALE,
+    MASTER_USERNAME,
+    PASSWORD,
+    LocalRegion,
+    eventually,
+    expect_aws_error,
+)
 
 Ask = Callable[..., dict[str, Any]]
 Login = dict[str, str]
 
 
 @pytest.fixture
-def cluster(quick: LocalRegion) -> str:
-    return quick.cluster(EnableHttpEndpoint=True)
+def cluster(fast_clock_region: LocalRegion) -> str:
+    return fast_clock_region.create_cluster(EnableHttpEndpoint=True)
 
 
 @pytest.fixture
-def login(quick: LocalRegion, cluster: str) -> Iterator[dict[str, str]]:
-    secrets = quick.boto("secretsmanager")
-    text = json.dumps({"username": MASTER, "password": PASSWORD})
+def login(fast_clock_region: LocalRegion, cluster: str) -> Iterator[dict[str, str]]:
+    secrets = fast_clock_region.boto_client("secretsmanager")
+    text = json.dumps({"username": MASTER_USERNAME, "password": PASSWORD})
     arn = secrets.create_secret(Name=f"login-{cluster}", SecretString=text)["ARN"]
-    yield {"resourceArn": quick.describe(cluster)["DBClusterArn"], "secretArn": arn}
+    yield {"resourceArn": fast_clock_region.describe_cluster(cluster)["DBClusterArn"], "secretArn": arn}
     secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
 
 
 @pytest.fixture
-def ask(quick: LocalRegion, login: dict[str, str]) -> Ask:
-    data = quick.boto("rds-data")
+def ask(fast_clock_region: LocalRegion, login: dict[str, str]) -> Ask:
+    data = fast_clock_region.boto_client("rds-data")
     return lambda sql, **more: dict(data.execute_statement(**login, sql=sql, **more))
 
 
@@ -76,9 +83,9 @@ def test_values_of_all_kinds(ask: Ask) -> None:
 
 
 def test_an_open_transaction_takes_one_statement_at_a_time(
-    quick: LocalRegion, ask: Ask, login: Login
+    fast_clock_region: LocalRegion, ask: Ask, login: Login
 ) -> None:
-    data = quick.boto("rds-data")
+    data = fast_clock_region.boto_client("rds-data")
     ask("create table t (n int primary key)")
     name, holder = (data.begin_transaction(**login)["transactionId"] for _ in range(2))
     lock = "select pg_advisory_xact_lock(1)"
@@ -94,13 +101,15 @@ def test_an_open_transaction_takes_one_statement_at_a_time(
         eventually(lambda: ask(busy)["records"] == [[{"longValue": 1}]], "it waits", 30)
         for call in (data.commit_transaction, data.rollback_transaction, partial(ask, "select 1")):
             more = {} if call.__class__ is partial else login
-            said = refused(call, "DatabaseErrorException", **more, transactionId=name)
+            said = expect_aws_error(call, "DatabaseErrorException", **more, transactionId=name)
             assert "Transaction is still running a query" in said
         data.rollback_transaction(**login, transactionId=holder)
         assert waiter.result()["records"] == [[{"stringValue": ""}]]
     # What has too large a result is done, and the transaction goes on.
     large = "insert into t select generate_series(1, 3) returning repeat('x', 400000)"
-    assert "size limit" in refused(lambda: ask(large, transactionId=name), "UnsupportedResultException")
+    assert "size limit" in expect_aws_error(
+        lambda: ask(large, transactionId=name), "UnsupportedResultException"
+    )
     assert (
         ask("insert into t values (4)", transactionId=name, continueAfterTimeout=True)[
             "numberOfRecordsUpdated"
@@ -111,12 +120,12 @@ def test_an_open_transaction_takes_one_statement_at_a_time(
     assert done["transactionStatus"] == "Transaction Committed"
     assert ask("select count(*) from t")["records"] == [[{"longValue": 4}]]
     for call in (data.commit_transaction, data.rollback_transaction):
-        said = refused(call, "TransactionNotFoundException", **login, transactionId=name)
+        said = expect_aws_error(call, "TransactionNotFoundException", **login, transactionId=name)
         assert "One previous call resulted in a termination" in said
 
 
-def test_a_batch_is_all_or_nothing(quick: LocalRegion, ask: Ask, login: Login) -> None:
-    batch = partial(quick.boto("rds-data").batch_execute_statement, **login)
+def test_a_batch_is_all_or_nothing(fast_clock_region: LocalRegion, ask: Ask, login: Login) -> None:
+    batch = partial(fast_clock_region.boto_client("rds-data").batch_execute_statement, **login)
     ask("create table t (n int primary key)")
     insert = "insert into t values (:n)"
 
@@ -127,7 +136,7 @@ def test_a_batch_is_all_or_nothing(quick: LocalRegion, ask: Ask, login: Login) -
         return [row[0]["longValue"] for row in ask("select n from t order by n")["records"]]
 
     assert batch(sql=insert, parameterSets=sets(1, 2))["updateResults"] == [{"generatedFields": []}] * 2
-    assert "SQLState: 23505" in refused(
+    assert "SQLState: 23505" in expect_aws_error(
         batch, "DatabaseErrorException", sql=insert, parameterSets=sets(3, 1, 4)
     )
     assert there() == [1, 2]
@@ -137,12 +146,12 @@ def test_a_batch_is_all_or_nothing(quick: LocalRegion, ask: Ask, login: Login) -
     assert batch(sql="vacuum t", parameterSets=[[]])["updateResults"] == [{"generatedFields": []}]
 
 
-def test_mistakes_have_the_names_of_aws(quick: LocalRegion, cluster: str, login: Login) -> None:
-    data = quick.boto("rds-data")
+def test_mistakes_have_the_names_of_aws(fast_clock_region: LocalRegion, cluster: str, login: Login) -> None:
+    data = fast_clock_region.boto_client("rds-data")
     arn, secret = login["resourceArn"], login["secretArn"]
 
     def said(code: str, sql: str = "select 1", **changed: Any) -> str:
-        return refused(data.execute_statement, code, **{**login, "sql": sql, **changed})
+        return expect_aws_error(data.execute_statement, code, **{**login, "sql": sql, **changed})
 
     assert "SQLState: 42P01" in said("DatabaseErrorException", "select * from nowhere")
     assert "SQLState: 3D000" in said("DatabaseErrorException", database="nowhere")
@@ -150,8 +159,8 @@ def test_mistakes_have_the_names_of_aws(quick: LocalRegion, cluster: str, login:
     assert "Cannot find parameter: id" in said("ValidationException", "select :id")
     assert "The schema parameter isn't supported" in said("ValidationException", schema="public")
     schema = {**login, "schema": "public"}
-    refused(data.begin_transaction, "ValidationException", **schema)
-    refused(data.batch_execute_statement, "ValidationException", **schema, sql="delete from t")
+    expect_aws_error(data.begin_transaction, "ValidationException", **schema)
+    expect_aws_error(data.batch_execute_statement, "ValidationException", **schema, sql="delete from t")
     many = "select repeat('x', 1000) from generate_series(1, 2000000)"
     assert "response size limit" in said("UnsupportedResultException", many)
     assert "64 KB" in said("UnsupportedResultException", "select repeat('x', 65536)")
@@ -160,52 +169,67 @@ def test_mistakes_have_the_names_of_aws(quick: LocalRegion, cluster: str, login:
     # An ARN has its letters as they are; and of two mistakes, the cluster's comes first.
     for other in (f"{arn}x", arn.replace(cluster, cluster.upper())):
         assert other in said("HttpEndpointNotEnabledException", resourceArn=other, secretArn=f"{secret}x")
-    wrong = json.dumps({"username": MASTER, "password": "another-one-1"})
-    other = quick.boto("secretsmanager").create_secret(Name=f"wrong-{cluster}", SecretString=wrong)["ARN"]
+    wrong = json.dumps({"username": MASTER_USERNAME, "password": "another-one-1"})
+    other = fast_clock_region.boto_client("secretsmanager").create_secret(
+        Name=f"wrong-{cluster}", SecretString=wrong
+    )["ARN"]
     assert "SQLState: 28P01" in said("DatabaseErrorException", secretArn=other)
 
 
-def test_the_endpoint_goes_off_and_on(quick: LocalRegion, cluster: str, ask: Ask, login: Login) -> None:
+def test_the_endpoint_goes_off_and_on(
+    fast_clock_region: LocalRegion, cluster: str, ask: Ask, login: Login
+) -> None:
     arn = login["resourceArn"]
-    quick.rds.disable_http_endpoint(ResourceArn=arn)
-    assert not quick.describe(cluster)["HttpEndpointEnabled"]
-    refused(lambda: ask("select 1"), "HttpEndpointNotEnabledException")
-    assert quick.rds.enable_http_endpoint(ResourceArn=arn)["HttpEndpointEnabled"]
+    fast_clock_region.rds.disable_http_endpoint(ResourceArn=arn)
+    assert not fast_clock_region.describe_cluster(cluster)["HttpEndpointEnabled"]
+    expect_aws_error(lambda: ask("select 1"), "HttpEndpointNotEnabledException")
+    assert fast_clock_region.rds.enable_http_endpoint(ResourceArn=arn)["HttpEndpointEnabled"]
     assert ask("select 1")["records"] == [[{"longValue": 1}]]
     for unknown in (f"{arn}x", cluster):
-        refused(lambda arn=unknown: quick.rds.enable_http_endpoint(ResourceArn=arn), "ResourceNotFoundFault")
+        expect_aws_error(
+            lambda arn=unknown: fast_clock_region.rds.enable_http_endpoint(ResourceArn=arn),
+            "ResourceNotFoundFault",
+        )
     new = f"{cluster}-new"
-    quick.rds.modify_db_cluster(
+    fast_clock_region.rds.modify_db_cluster(
         DBClusterIdentifier=cluster, NewDBClusterIdentifier=new, ApplyImmediately=True
     )
-    login["resourceArn"] = arn = quick.describe(new)["DBClusterArn"]
-    assert "old name" in refused(lambda: ask("select 1"), "HttpEndpointNotEnabledException")
-    quick.rds.enable_http_endpoint(ResourceArn=arn)
-    refused(lambda: ask("select 1"), "HttpEndpointNotEnabledException")
-    quick.rds.disable_http_endpoint(ResourceArn=arn)
-    quick.rds.enable_http_endpoint(ResourceArn=arn)
+    login["resourceArn"] = arn = fast_clock_region.describe_cluster(new)["DBClusterArn"]
+    assert "old name" in expect_aws_error(lambda: ask("select 1"), "HttpEndpointNotEnabledException")
+    fast_clock_region.rds.enable_http_endpoint(ResourceArn=arn)
+    expect_aws_error(lambda: ask("select 1"), "HttpEndpointNotEnabledException")
+    fast_clock_region.rds.disable_http_endpoint(ResourceArn=arn)
+    fast_clock_region.rds.enable_http_endpoint(ResourceArn=arn)
     assert ask("select 1")["records"] == [[{"longValue": 1}]]
 
 
-def test_a_forgotten_transaction_is_rolled_back(quick: LocalRegion, ask: Ask, login: dict[str, str]) -> None:
-    data = quick.boto("rds-data")
+def test_a_forgotten_transaction_is_rolled_back(
+    fast_clock_region: LocalRegion, ask: Ask, login: dict[str, str]
+) -> None:
+    data = fast_clock_region.boto_client("rds-data")
     forgotten = data.begin_transaction(**login)["transactionId"]
 
     def is_gone() -> bool:
         count = "select count(*) from pg_stat_activity where application_name = 'rds-data-api' and xact_start < now()"
         return ask(count)["records"] == [[{"longValue": 0}]]
 
-    eventually(is_gone, "the transaction is given up", 180 / QUICK + 30)
-    refused(data.commit_transaction, "TransactionNotFoundException", **login, transactionId=forgotten)
+    eventually(is_gone, "the transaction is given up", 180 / FAST_CLOCK_SCALE + 30)
+    expect_aws_error(
+        data.commit_transaction, "TransactionNotFoundException", **login, transactionId=forgotten
+    )
 
 
-def test_an_answer_without_rows_where_the_way_leads_through_the_region(quick: LocalRegion) -> None:
+def test_an_answer_without_rows_where_the_way_leads_through_the_region(
+    fast_clock_region: LocalRegion,
+) -> None:
     """With IAM authentication it does: whoever waits for the server there must not hold up the whole region."""
-    cluster = quick.cluster(EnableHttpEndpoint=True, EnableIAMDatabaseAuthentication=True)
-    text = json.dumps({"username": MASTER, "password": PASSWORD})
-    arn = quick.boto("secretsmanager").create_secret(Name=f"login-{cluster}", SecretString=text)["ARN"]
-    answer = quick.boto("rds-data").execute_statement(
-        resourceArn=quick.describe(cluster)["DBClusterArn"],
+    cluster = fast_clock_region.create_cluster(EnableHttpEndpoint=True, EnableIAMDatabaseAuthentication=True)
+    text = json.dumps({"username": MASTER_USERNAME, "password": PASSWORD})
+    arn = fast_clock_region.boto_client("secretsmanager").create_secret(
+        Name=f"login-{cluster}", SecretString=text
+    )["ARN"]
+    answer = fast_clock_region.boto_client("rds-data").execute_statement(
+        resourceArn=fast_clock_region.describe_cluster(cluster)["DBClusterArn"],
         secretArn=arn,
         sql="select 1 as n, 'x' as word where false",
         includeResultMetadata=True,

@@ -11,7 +11,7 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.data_api.column_types import TYPES_BY_OID
 from aurora_lab.emulator.controlplane.data_api.records import FieldConverter
 from aurora_lab.emulator.controlplane.data_api.statements import Statement
-from support.local_region import MASTER, PASSWORD, LocalRegion, refused
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, expect_aws_error
 
 LONG = {"longValue": 1}
 UUID = "6a2f41a3-c54c-fce8-32d2-0324e1c32e22"
@@ -153,13 +153,18 @@ REFUSED = {
 }
 
 
-def test_columns_and_types_of_a_real_server(quick: LocalRegion) -> None:
-    name, data = quick.cluster(EnableHttpEndpoint=True), quick.boto("rds-data")
-    text = json.dumps({"username": MASTER, "password": PASSWORD})
-    secret = quick.boto("secretsmanager").create_secret(Name=f"login-{name}", SecretString=text)["ARN"]
+def test_columns_and_types_of_a_real_server(fast_clock_region: LocalRegion) -> None:
+    name, data = (
+        fast_clock_region.create_cluster(EnableHttpEndpoint=True),
+        fast_clock_region.boto_client("rds-data"),
+    )
+    text = json.dumps({"username": MASTER_USERNAME, "password": PASSWORD})
+    secret = fast_clock_region.boto_client("secretsmanager").create_secret(
+        Name=f"login-{name}", SecretString=text
+    )["ARN"]
 
     def ask(sql: str, **more: Any) -> dict[str, Any]:
-        arn = quick.describe(name)["DBClusterArn"]
+        arn = fast_clock_region.describe_cluster(name)["DBClusterArn"]
         return dict(data.execute_statement(resourceArn=arn, secretArn=secret, sql=sql, **more))
 
     ask("create type mood as enum ('sad', 'ok')")
@@ -176,11 +181,11 @@ def test_columns_and_types_of_a_real_server(quick: LocalRegion) -> None:
     strings = [{"stringValue": "sad"}, {"stringValue": "10.0.0.1"}, {"isNull": True}, {"stringValue": "x"}]
     assert ask(f"select {row}")["records"] == [[*strings, LONG, {"stringValue": ""}]]
     for value, shown in REFUSED.items():
-        said = refused(lambda value=value: ask(f"select {value}"), "UnsupportedResultException")
+        said = expect_aws_error(lambda value=value: ask(f"select {value}"), "UnsupportedResultException")
         assert f"The result contains the unsupported data type {shown}." in said
     # Without a row there is nothing that can't be sent; and what a refused statement has done stays.
     assert ask("select '1 day'::interval where false")["records"] == []
-    refused(
+    expect_aws_error(
         lambda: ask("insert into thing (name) values ('tea') returning interval '1 day'"),
         "UnsupportedResultException",
     )
@@ -192,7 +197,7 @@ def test_columns_and_types_of_a_real_server(quick: LocalRegion) -> None:
     )
     assert found["formattedRecords"] == '[{"name":"tea","price":null,"raw":"AQL/","a":[1,2]}]'
     assert {"columnMetadata", "records"}.isdisjoint(found)
-    assert "duplicate column" in refused(
+    assert "duplicate column" in expect_aws_error(
         lambda: ask("select 1 as a, 2 as a", **as_json), "UnsupportedResultException"
     )
     changed = ask("update thing set name = 'jam' returning name", **as_json)

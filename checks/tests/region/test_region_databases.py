@@ -5,61 +5,70 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from support import further
-from support.local_databases import available, host, make, reads, replicate, shown
-from support.local_region import LocalRegion, eventually, on_each_runtime, refused
+from support import marks
+from support.live.rds_instances import (
+    create_rds_instance,
+    create_read_replica,
+    describe_rds_instance,
+    instance_host,
+    read_rows,
+    wait_for_instance,
+)
+from support.live.region import LocalRegion, eventually, expect_aws_error, on_each_runtime
 
 
 @on_each_runtime
 def test_a_database_has_storage_and_a_name_of_its_own_and_no_cluster(region: LocalRegion) -> None:
-    name = make(region, DBName="shop", AllocatedStorage=40, StorageType="gp3")
-    found = shown(region, name)
+    name = create_rds_instance(region, DBName="shop", AllocatedStorage=40, StorageType="gp3")
+    found = describe_rds_instance(region, name)
     assert (found["AllocatedStorage"], found["StorageType"], found["Iops"]) == (40, "gp3", 3000)
     assert found["MultiAZ"] is False
     assert "DBClusterIdentifier" not in found
-    label = host(region, name).split(".")
+    label = instance_host(region, name).split(".")
     assert label[0] == name
     assert not label[1].startswith("cluster")
     # By the same router, with the certificate checked, by psycopg.
-    assert region.ask(host(region, name), "SELECT pg_is_in_recovery()", dbname="shop") == [(False,)]
-    assert region.messages(name, "db-instance")[0] == "DB instance created."
+    assert region.query(instance_host(region, name), "SELECT pg_is_in_recovery()", dbname="shop") == [
+        (False,)
+    ]
+    assert region.event_messages(name, "db-instance")[0] == "DB instance created."
 
 
-@further.rds
+@marks.rds_instances
 def test_a_driver_can_tell_it_from_aurora(region: LocalRegion) -> None:
-    address = host(region, make(region, DBName="shop"))
+    address = instance_host(region, create_rds_instance(region, DBName="shop"))
     offered = "SELECT setting FROM pg_settings WHERE name = 'rds.extensions'"
-    ((extensions,),) = region.ask(address, offered, dbname="shop")
+    ((extensions,),) = region.query(address, offered, dbname="shop")
     assert "rds_tools" in extensions
     assert "aurora_stat_utils" not in extensions
     for database in ("postgres", "shop"):
         with pytest.raises(psycopg.errors.UndefinedFunction):
-            region.ask(address, "SELECT aurora_version()", dbname=database)
-    region.ask(address, "CREATE DATABASE later TEMPLATE template0")
+            region.query(address, "SELECT aurora_version()", dbname=database)
+    region.query(address, "CREATE DATABASE later TEMPLATE template0")
     with pytest.raises(psycopg.errors.UndefinedFunction):
-        region.ask(address, "SELECT * FROM aurora_replica_status()", dbname="later")
+        region.query(address, "SELECT * FROM aurora_replica_status()", dbname="later")
 
 
-@further.rds
+@marks.rds_instances
 def test_a_reader_of_aurora_shares_the_volume_where_a_replica_has_a_copy(
     region: LocalRegion,
 ) -> None:
-    cluster = region.cluster(instances=2)
-    database = make(region)
-    replica = replicate(region, database)
-    readers = region.describe(cluster)["ReaderEndpoint"]
+    cluster = region.create_cluster(instances=2)
+    database = create_rds_instance(region)
+    replica = create_read_replica(region, database)
+    readers = region.describe_cluster(cluster)["ReaderEndpoint"]
     for writer, reader in (
-        (region.describe(cluster)["Endpoint"], readers),
-        (host(region, database), host(region, replica)),
+        (region.describe_cluster(cluster)["Endpoint"], readers),
+        (instance_host(region, database), instance_host(region, replica)),
     ):
-        region.ask(writer, "CREATE TABLE kept AS SELECT 7 AS n")
-        eventually(lambda reader=reader: reads(region, reader) == [(7,)], "both can be read")
+        region.query(writer, "CREATE TABLE kept AS SELECT 7 AS n")
+        eventually(lambda reader=reader: read_rows(region, reader) == [(7,)], "both can be read")
         with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
-            region.ask(reader, "CREATE TABLE t ()")
+            region.query(reader, "CREATE TABLE t ()")
     # What they are for differs: an Aurora reader is the failover target, a replica is not (FACTS 4.7).
     region.rds.failover_db_cluster(DBClusterIdentifier=cluster)
-    eventually(lambda: region.writer(cluster) == f"{cluster}-2", "Aurora has failed over to its reader")
-    refused(
+    eventually(lambda: region.writer_id(cluster) == f"{cluster}-2", "Aurora has failed over to its reader")
+    expect_aws_error(
         region.rds.reboot_db_instance,
         "InvalidParameterCombination",
         DBInstanceIdentifier=database,
@@ -70,36 +79,44 @@ def test_a_reader_of_aurora_shares_the_volume_where_a_replica_has_a_copy(
 
 @on_each_runtime
 def test_a_promoted_replica_is_an_instance_of_its_own(region: LocalRegion) -> None:
-    name = make(region)
-    replica = replicate(region, name)
-    assert shown(region, name)["ReadReplicaDBInstanceIdentifiers"] == [replica]
-    assert shown(region, replica)["ReadReplicaSourceDBInstanceIdentifier"] == name
-    assert shown(region, replica)["StatusInfos"][0]["Status"] == "replicating"
-    region.ask(host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
-    eventually(lambda: reads(region, host(region, replica)) == [(1,)], "replicated")
+    name = create_rds_instance(region)
+    replica = create_read_replica(region, name)
+    assert describe_rds_instance(region, name)["ReadReplicaDBInstanceIdentifiers"] == [replica]
+    assert describe_rds_instance(region, replica)["ReadReplicaSourceDBInstanceIdentifier"] == name
+    assert describe_rds_instance(region, replica)["StatusInfos"][0]["Status"] == "replicating"
+    region.query(instance_host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
+    eventually(lambda: read_rows(region, instance_host(region, replica)) == [(1,)], "replicated")
     region.rds.promote_read_replica(DBInstanceIdentifier=replica)
-    eventually(lambda: "ReadReplicaSourceDBInstanceIdentifier" not in shown(region, replica), "parted")
-    available(region, replica)
+    eventually(
+        lambda: "ReadReplicaSourceDBInstanceIdentifier" not in describe_rds_instance(region, replica),
+        "parted",
+    )
+    wait_for_instance(region, replica)
     # From here on each goes its own way.
-    assert region.eventually_ask(host(region, replica), "INSERT INTO kept VALUES (2) RETURNING n") == [(2,)]
-    region.ask(host(region, name), "INSERT INTO kept VALUES (3)")
-    assert region.ask(host(region, replica), "SELECT n FROM kept ORDER BY n") == [(1,), (2,)]
-    assert region.ask(host(region, name), "SELECT n FROM kept ORDER BY n") == [(1,), (3,)]
-    assert shown(region, name)["ReadReplicaDBInstanceIdentifiers"] == []
+    assert region.query_with_retry(
+        instance_host(region, replica), "INSERT INTO kept VALUES (2) RETURNING n"
+    ) == [(2,)]
+    region.query(instance_host(region, name), "INSERT INTO kept VALUES (3)")
+    assert region.query(instance_host(region, replica), "SELECT n FROM kept ORDER BY n") == [(1,), (2,)]
+    assert region.query(instance_host(region, name), "SELECT n FROM kept ORDER BY n") == [(1,), (3,)]
+    assert describe_rds_instance(region, name)["ReadReplicaDBInstanceIdentifiers"] == []
     # It can be the source of replicas itself, and outlives its former source.
     region.rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
-    second = replicate(region, replica)
-    assert region.ask(host(region, second), "SELECT count(*) FROM kept") == [(2,)]
+    second = create_read_replica(region, replica)
+    assert region.query(instance_host(region, second), "SELECT count(*) FROM kept") == [(2,)]
 
 
 def test_stopped_it_says_so_and_started_it_has_its_data(region: LocalRegion) -> None:
-    name = make(region, MultiAZ=True, BackupRetentionPeriod=0)
-    region.ask(host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
+    name = create_rds_instance(region, MultiAZ=True, BackupRetentionPeriod=0)
+    region.query(instance_host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
     region.rds.stop_db_instance(DBInstanceIdentifier=name)
-    eventually(lambda: shown(region, name)["DBInstanceStatus"] == "stopped", "stopped")
-    assert "AutomaticRestartTime" in shown(region, name)
-    eventually(lambda: f"DB instance {name} is stopped" in region.refusal(host(region, name)), "it says so")
+    eventually(lambda: describe_rds_instance(region, name)["DBInstanceStatus"] == "stopped", "stopped")
+    assert "AutomaticRestartTime" in describe_rds_instance(region, name)
+    eventually(
+        lambda: f"DB instance {name} is stopped" in region.connection_error(instance_host(region, name)),
+        "it says so",
+    )
     region.rds.start_db_instance(DBInstanceIdentifier=name)
-    available(region, name)
-    assert region.eventually_ask(host(region, name), "SELECT n FROM kept") == [(1,)]
-    assert region.messages(name, "db-instance")[-2:] == ["DB instance stopped.", "DB instance started."]
+    wait_for_instance(region, name)
+    assert region.query_with_retry(instance_host(region, name), "SELECT n FROM kept") == [(1,)]
+    assert region.event_messages(name, "db-instance")[-2:] == ["DB instance stopped.", "DB instance started."]

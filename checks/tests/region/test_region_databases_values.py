@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.rds_instances.windows import windows_overlap
-from support.paper_databases import PaperDatabases, paper_databases
+from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually
 
 ROLE = "arn:aws:iam::123456789012:role/monitoring"
@@ -18,20 +18,20 @@ VALUE, COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[PaperDatabases]:
-    with paper_databases(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
+    with start_fake_rds_region(tmp_path) as region:
         yield region
 
 
 @pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PaperDatabases]:
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
     """For tests that leave nothing behind."""
-    with paper_databases(tmp_path_factory.mktemp("shared")) as region:
+    with start_fake_rds_region(tmp_path_factory.mktemp("shared")) as region:
         yield region
 
 
-def test_what_aws_shows_of_a_new_instance(region: PaperDatabases) -> None:
-    found = region.database("pg-1")
+def test_what_aws_shows_of_a_new_instance(region: FakeRdsRegion) -> None:
+    found = region.create_rds_instance("pg-1")
     assert (found["StorageType"], found["Iops"], found["StorageThroughput"]) == ("gp3", 3000, 125)
     assert found["PubliclyAccessible"] is True
     assert found["BackupRetentionPeriod"] == 1
@@ -49,23 +49,23 @@ def test_what_aws_shows_of_a_new_instance(region: PaperDatabases) -> None:
 @pytest.mark.parametrize(
     "size", ["db.t3.micro", "db.t4g.micro", "db.m6g.large", "db.t3.small", "db.m7g.xlarge"]
 )
-def test_the_usual_classes(region: PaperDatabases, size: str) -> None:
-    assert region.database(DBInstanceClass=size, wait=False)["DBInstanceClass"] == size
+def test_the_usual_classes(region: FakeRdsRegion, size: str) -> None:
+    assert region.create_rds_instance(DBInstanceClass=size, wait=False)["DBInstanceClass"] == size
 
 
-def test_a_document_of_an_older_release_is_shown_with_what_it_lacks(region: PaperDatabases) -> None:
-    region.database()
+def test_a_document_of_an_older_release_is_shown_with_what_it_lacks(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
 
     def older(item: dict[str, Any]) -> None:
         for name in ("OptionGroupMemberships", "DBSubnetGroup", "DatabaseInsightsMode", "StorageThroughput"):
             del item[name]
 
     region.update_document("DBInstance", "pg", older)
-    found = region.shown()
+    found = region.describe_instance()
     assert found["OptionGroupMemberships"][0]["OptionGroupName"] == "default:postgres-17"
     assert found["DBSubnetGroup"]["DBSubnetGroupName"] == "default"
     region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", AllocatedStorage=30, ApplyImmediately=True)
-    assert region.until()["AllocatedStorage"] == 30
+    assert region.wait_for_instance()["AllocatedStorage"] == 30
 
 
 @pytest.mark.parametrize(
@@ -113,44 +113,48 @@ def test_a_document_of_an_older_release_is_shown_with_what_it_lacks(region: Pape
     ],
     ids=str,
 )
-def test_refused_at_creation(shared: PaperDatabases, asked: dict[str, Any], code: str, words: str) -> None:
+def test_refused_at_creation(shared: FakeRdsRegion, asked: dict[str, Any], code: str, words: str) -> None:
     usual = {"Engine": "postgres", "DBInstanceClass": "db.t4g.micro", "AllocatedStorage": 20}
     login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
-    found = shared.rds.refused("CreateDBInstance", DBInstanceIdentifier="pg", **{**usual, **login, **asked})
+    found = shared.rds.expect_error(
+        "CreateDBInstance", DBInstanceIdentifier="pg", **{**usual, **login, **asked}
+    )
     assert found[0] == code
     assert words in found[1]
 
 
-def test_long_passwords_and_single_quotes_are_taken(region: PaperDatabases) -> None:
-    region.database(MasterUserPassword="it's-" + "a" * 123, wait=False)
+def test_long_passwords_and_single_quotes_are_taken(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(MasterUserPassword="it's-" + "a" * 123, wait=False)
 
 
-def test_storage_from_400_gib_on_can_have_more(region: PaperDatabases) -> None:
-    found = region.database(AllocatedStorage=400, wait=False)
+def test_storage_from_400_gib_on_can_have_more(region: FakeRdsRegion) -> None:
+    found = region.create_rds_instance(AllocatedStorage=400, wait=False)
     assert (found["Iops"], found["StorageThroughput"]) == (12_000, 500)
-    found = region.database(
+    found = region.create_rds_instance(
         "more", StorageType="gp3", AllocatedStorage=400, Iops=20_000, StorageThroughput=600, wait=False
     )
     assert (found["Iops"], found["StorageThroughput"]) == (20_000, 600)
 
 
-def test_storage_changes_once_in_six_hours(region: PaperDatabases) -> None:
-    region.database()
+def test_storage_changes_once_in_six_hours(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
     grow = {"DBInstanceIdentifier": "pg", "ApplyImmediately": True}
     region.clock.scale = 10.0  # on a busy machine, it would be over before anybody looks
     region.rds("ModifyDBInstance", **grow, AllocatedStorage=30)
-    eventually(lambda: region.shown()["DBInstanceStatus"] == "storage-optimization", "it is optimized")
+    eventually(
+        lambda: region.describe_instance()["DBInstanceStatus"] == "storage-optimization", "it is optimized"
+    )
     region.clock.scale = 300.0
     # The instance is available meanwhile, but for its storage.
     region.rds("ModifyDBInstance", **grow, DBInstanceClass="db.t4g.small")
-    assert region.until()["AllocatedStorage"] == 30
-    code, message = region.rds.refused("ModifyDBInstance", **grow, AllocatedStorage=40)
+    assert region.wait_for_instance()["AllocatedStorage"] == 30
+    code, message = region.rds.expect_error("ModifyDBInstance", **grow, AllocatedStorage=40)
     assert (code, "previous storage change" in message) == (COMBINATION, True)
     region.rds("ModifyDBInstance", **grow, AllocatedStorage=30, MonitoringInterval=0)
 
 
-def test_what_changes_at_once(region: PaperDatabases) -> None:
-    region.database()
+def test_what_changes_at_once(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
     groups = [{"VpcSecurityGroupId": "sg-11111111", "Status": "active"}]
     for asked, shown in (
         ({"VpcSecurityGroupIds": ["sg-11111111"]}, {"VpcSecurityGroups": groups}),
@@ -175,13 +179,13 @@ def test_what_changes_at_once(region: PaperDatabases) -> None:
         found = region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", **asked)["DBInstance"]
         assert {name: found[name] for name in shown} == shown
         assert found["PendingModifiedValues"] == {}
-    assert "MonitoringRoleArn" not in region.shown()
+    assert "MonitoringRoleArn" not in region.describe_instance()
     region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", MaxAllocatedStorage=20)
-    assert "MaxAllocatedStorage" not in region.shown(), "as large as the storage: turned off"
+    assert "MaxAllocatedStorage" not in region.describe_instance(), "as large as the storage: turned off"
 
 
-def test_what_waits_unless_it_is_asked_for_at_once(region: PaperDatabases) -> None:
-    region.database()
+def test_what_waits_unless_it_is_asked_for_at_once(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
     for asked, name, value in (
         ({"BackupRetentionPeriod": 0}, "BackupRetentionPeriod", 0),
         ({"DBInstanceClass": "db.t4g.small"}, "DBInstanceClass", "db.t4g.small"),
@@ -192,31 +196,33 @@ def test_what_waits_unless_it_is_asked_for_at_once(region: PaperDatabases) -> No
         assert found["PendingModifiedValues"][name] == value
         assert found[name] != value
     region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", ApplyImmediately=True)
-    found = region.until("other")
+    found = region.wait_for_instance("other")
     assert found["PendingModifiedValues"] == {}
     assert found["BackupRetentionPeriod"] == 0
     assert found["DBInstanceClass"] == "db.t4g.small"
 
 
-def test_a_renamed_instance_keeps_its_tags_and_its_replicas(region: PaperDatabases) -> None:
-    region.database(Tags=[{"Key": "course", "Value": "aurora"}])
+def test_a_renamed_instance_keeps_its_tags_and_its_replicas(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(Tags=[{"Key": "course", "Value": "aurora"}])
     region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg")
-    region.until("rr")
+    region.wait_for_instance("rr")
     region.rds(
         "ModifyDBInstance", DBInstanceIdentifier="pg", NewDBInstanceIdentifier="new", ApplyImmediately=True
     )
-    found = region.until("new")
+    found = region.wait_for_instance("new")
     resource = [{"Name": "dbi-resource-id", "Values": [found["DbiResourceId"]]}]
     assert region.rds("DescribeDBInstances", Filters=resource)["DBInstances"] == [found]
     assert found["Endpoint"]["Address"].startswith("new.")
     assert found["TagList"] == [{"Key": "course", "Value": "aurora"}]
     assert found["ReadReplicaDBInstanceIdentifiers"] == ["rr"]
-    assert region.until("rr")["ReadReplicaSourceDBInstanceIdentifier"] == "new"
-    assert region.rds.refused("DescribeDBInstances", DBInstanceIdentifier="pg")[0] == "DBInstanceNotFound"
+    assert region.wait_for_instance("rr")["ReadReplicaSourceDBInstanceIdentifier"] == "new"
+    assert (
+        region.rds.expect_error("DescribeDBInstances", DBInstanceIdentifier="pg")[0] == "DBInstanceNotFound"
+    )
 
 
-def test_refused_at_a_change(region: PaperDatabases) -> None:
-    region.database(StorageType="io1", AllocatedStorage=100, Iops=1000)
+def test_refused_at_a_change(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(StorageType="io1", AllocatedStorage=100, Iops=1000)
     subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
     region.rds(
         "CreateDBSubnetGroup", DBSubnetGroupName="other", DBSubnetGroupDescription="x", SubnetIds=subnets
@@ -229,16 +235,18 @@ def test_refused_at_a_change(region: PaperDatabases) -> None:
         ({"TagSpecifications": [{"ResourceType": "auto-backup"}]}, COMBINATION),
         ({"PreferredMaintenanceWindow": "wed:09:00-wed:10:00"}, VALUE),
     ):
-        assert region.rds.refused("ModifyDBInstance", DBInstanceIdentifier="pg", **asked)[0] == code, asked
+        assert region.rds.expect_error("ModifyDBInstance", DBInstanceIdentifier="pg", **asked)[0] == code, (
+            asked
+        )
 
 
-def test_what_an_instance_is_not_for_is_refused(region: PaperDatabases) -> None:
-    region.database(DeletionProtection=True, BackupRetentionPeriod=0)
-    region.cluster("shop")
+def test_what_an_instance_is_not_for_is_refused(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(DeletionProtection=True, BackupRetentionPeriod=0)
+    region.create_cluster("shop")
     mine, member = {"DBInstanceIdentifier": "pg"}, {"DBInstanceIdentifier": "shop-1"}
     replica = {"DBInstanceIdentifier": "rr"}
     with pytest.raises(AwsError, match="DBInstanceAlreadyExists"):
-        region.database()
+        region.create_rds_instance()
     for operation, asked, code in (
         ("DeleteDBInstance", {**mine, "SkipFinalSnapshot": True}, COMBINATION),
         ("DeleteDBInstance", mine, COMBINATION),
@@ -257,14 +265,16 @@ def test_what_an_instance_is_not_for_is_refused(region: PaperDatabases) -> None:
         ("CreateDBInstanceReadReplica", {**replica, "SourceDBInstanceIdentifier": "shop-1"}, COMBINATION),
         ("PromoteReadReplica", member, "InvalidDBInstanceState"),
     ):
-        assert region.rds.refused(operation, **asked)[0] == code, (operation, asked)
+        assert region.rds.expect_error(operation, **asked)[0] == code, (operation, asked)
     for name, value, found in (("db-cluster-id", "shop", "shop-1"), ("engine", "postgres", "pg")):
         shown = region.rds("DescribeDBInstances", Filters=[{"Name": name, "Values": [value]}])["DBInstances"]
         assert [item["DBInstanceIdentifier"] for item in shown] == [found]
 
 
-def test_a_replica_has_its_sources_settings(region: PaperDatabases) -> None:
-    region.database(AutoMinorVersionUpgrade=False, AllocatedStorage=30, PreferredBackupWindow="01:00-01:30")
+def test_a_replica_has_its_sources_settings(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(
+        AutoMinorVersionUpgrade=False, AllocatedStorage=30, PreferredBackupWindow="01:00-01:30"
+    )
     made = region.rds(
         "CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg"
     )
@@ -273,7 +283,7 @@ def test_a_replica_has_its_sources_settings(region: PaperDatabases) -> None:
     assert found["PreferredBackupWindow"] == "01:00-01:30"
     assert (found["AllocatedStorage"], found["DBInstanceClass"]) == (30, "db.t4g.micro")
     assert found["BackupRetentionPeriod"] == 0
-    refused = region.rds.refused(
+    refused = region.rds.expect_error(
         "CreateDBInstanceReadReplica",
         DBInstanceIdentifier="rr2",
         SourceDBInstanceIdentifier="pg",
@@ -282,51 +292,55 @@ def test_a_replica_has_its_sources_settings(region: PaperDatabases) -> None:
     assert refused[0] == COMBINATION
 
 
-def test_deleting_a_source_leaves_its_replica_behind(region: PaperDatabases) -> None:
-    region.database()
+def test_deleting_a_source_leaves_its_replica_behind(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
     region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg")
-    region.until("rr")
+    region.wait_for_instance("rr")
     region.rds("DeleteDBInstance", DBInstanceIdentifier="pg", SkipFinalSnapshot=True)
-    region.gone()
-    assert "ReadReplicaSourceDBInstanceIdentifier" not in region.until("rr")
+    region.wait_until_deleted()
+    assert "ReadReplicaSourceDBInstanceIdentifier" not in region.wait_for_instance("rr")
 
 
-def test_a_subnet_group_in_use_is_not_deleted(region: PaperDatabases) -> None:
+def test_a_subnet_group_in_use_is_not_deleted(region: FakeRdsRegion) -> None:
     subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
     region.rds(
         "CreateDBSubnetGroup", DBSubnetGroupName="net", DBSubnetGroupDescription="x", SubnetIds=subnets
     )
-    found = region.database("pg-3", DBSubnetGroupName="NET")
+    found = region.create_rds_instance("pg-3", DBSubnetGroupName="NET")
     assert [item["SubnetIdentifier"] for item in found["DBSubnetGroup"]["Subnets"]] == subnets
     assert found["PubliclyAccessible"] is False
-    code, message = region.rds.refused("DeleteDBSubnetGroup", DBSubnetGroupName="net")
+    code, message = region.rds.expect_error("DeleteDBSubnetGroup", DBSubnetGroupName="net")
     assert code == "InvalidDBSubnetGroupStateFault"
     assert "database instance: pg-3" in message
     region.rds("DeleteDBInstance", DBInstanceIdentifier="pg-3", SkipFinalSnapshot=True)
-    region.gone("pg-3")
+    region.wait_until_deleted("pg-3")
     region.rds("DeleteDBSubnetGroup", DBSubnetGroupName="net")
 
 
-def test_option_groups_are_records(region: PaperDatabases) -> None:
+def test_option_groups_are_records(region: FakeRdsRegion) -> None:
     asked = {"EngineName": "postgres", "MajorEngineVersion": "17", "OptionGroupDescription": "of a test"}
     made = region.rds("CreateOptionGroup", OptionGroupName="Mine", **asked)["OptionGroup"]
     assert (made["OptionGroupName"], made["Options"]) == ("mine", [])
     listed = region.rds("DescribeOptionGroups", EngineName="postgres")["OptionGroupsList"]
     assert [item["OptionGroupName"] for item in listed] == ["default:postgres-17", "mine"]
     assert (
-        region.rds.refused("CreateOptionGroup", OptionGroupName="mine", **asked)[0]
+        region.rds.expect_error("CreateOptionGroup", OptionGroupName="mine", **asked)[0]
         == "OptionGroupAlreadyExistsFault"
     )
-    found = region.database(OptionGroupName="mine")
+    found = region.create_rds_instance(OptionGroupName="mine")
     assert found["OptionGroupMemberships"] == [{"OptionGroupName": "mine", "Status": "in-sync"}]
     for name in ("mine", "default:postgres-17"):
         assert (
-            region.rds.refused("DeleteOptionGroup", OptionGroupName=name)[0] == "InvalidOptionGroupStateFault"
+            region.rds.expect_error("DeleteOptionGroup", OptionGroupName=name)[0]
+            == "InvalidOptionGroupStateFault"
         )
     region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", OptionGroupName="default:postgres-17")
     region.rds("AddTagsToResource", ResourceName=made["OptionGroupArn"], Tags=[{"Key": "a", "Value": "b"}])
     region.rds("DeleteOptionGroup", OptionGroupName="mine")
-    assert region.rds.refused("DescribeOptionGroups", OptionGroupName="mine")[0] == "OptionGroupNotFoundFault"
+    assert (
+        region.rds.expect_error("DescribeOptionGroups", OptionGroupName="mine")[0]
+        == "OptionGroupNotFoundFault"
+    )
 
 
 @pytest.mark.parametrize(

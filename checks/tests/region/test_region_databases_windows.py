@@ -13,65 +13,68 @@ import pytest
 
 from aurora_lab.emulator.controlplane.clusters.backups import DAY_SECONDS, is_automated_snapshot_due
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from support import further
-from support.local_databases import available, host, make
-from support.local_region import LocalRegion, unique
-from support.paper_databases import PaperDatabase, PaperDatabases, paper_databases
+from support import marks
+from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_rds_region
+from support.live.rds_instances import create_rds_instance, instance_host, wait_for_instance
+from support.live.region import LocalRegion, unique_name
 from support.waiting import eventually
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[PaperDatabases]:
-    with paper_databases(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
+    with start_fake_rds_region(tmp_path) as region:
         yield region
 
 
-def automated(region: PaperDatabases, status: str = "available") -> list[dict[str, Any]]:
+def automated(region: FakeRdsRegion, status: str = "available") -> list[dict[str, Any]]:
     found = region.rds("DescribeDBSnapshots", SnapshotType="automated")["DBSnapshots"]
     return [item for item in found if item["Status"] == status]
 
 
-@further.rds
-def test_automated_snapshots_are_kept_restored_and_copied(region: PaperDatabases) -> None:
-    region.database(CopyTagsToSnapshot=True, Tags=[{"Key": "course", "Value": "aurora"}])
-    region.database("without", BackupRetentionPeriod=0)
+@marks.rds_instances
+def test_automated_snapshots_are_kept_restored_and_copied(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(CopyTagsToSnapshot=True, Tags=[{"Key": "course", "Value": "aurora"}])
+    region.create_rds_instance("without", BackupRetentionPeriod=0)
     region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="copy", SourceDBInstanceIdentifier="pg")
     (made,) = eventually(lambda: automated(region), "the first is made")
     name = made["DBSnapshotIdentifier"]
     assert name == f"rds:pg-{datetime.fromisoformat(made['SnapshotCreateTime']):%Y-%m-%d-%H-%M}"
     assert made["TagList"] == [{"Key": "course", "Value": "aurora"}]
-    assert region.messages(name, "db-snapshot") == [
+    assert region.event_messages(name, "db-snapshot") == [
         "Creating automated snapshot.",
         "Automated snapshot created.",
     ]
-    region.until("copy")
-    assert region.messages("copy") == ["Replication for the Read Replica resumed.", "DB instance created."]
+    region.wait_for_instance("copy")
+    assert region.event_messages("copy") == [
+        "Replication for the Read Replica resumed.",
+        "DB instance created.",
+    ]
     named = {"DBSnapshotIdentifier": name}
-    assert region.rds.refused("DescribeDBSnapshots", **named)[0] == "DBSnapshotNotFound"
+    assert region.rds.expect_error("DescribeDBSnapshots", **named)[0] == "DBSnapshotNotFound"
     assert region.rds("DescribeDBSnapshots", **named, SnapshotType="automated")["DBSnapshots"] == [made]
-    assert region.rds.refused("DeleteDBSnapshot", **named) == (
+    assert region.rds.expect_error("DeleteDBSnapshot", **named) == (
         "InvalidDBSnapshotState",
         "automated snapshots cannot be deleted.",
     )
     region.rds("RestoreDBInstanceFromDBSnapshot", **named, DBInstanceIdentifier="again")
-    restored = region.until("again")
-    assert region.messages("again")[0] == f"Restored from snapshot {name}."
+    restored = region.wait_for_instance("again")
+    assert region.event_messages("again")[0] == f"Restored from snapshot {name}."
     plane = region.planes[restored["DbiResourceId"]]
-    assert isinstance(plane, PaperDatabase)
+    assert isinstance(plane, FakeRdsPlane)
     assert [image.parent.name for image in plane.restored] == ["db-restores"]
     region.rds("CopyDBSnapshot", SourceDBSnapshotIdentifier=name, TargetDBSnapshotIdentifier="kept")
-    assert region.snapshot("kept")["SnapshotType"] == "manual"
+    assert region.wait_for_snapshot("kept")["SnapshotType"] == "manual"
     region.rds("CopyDBSnapshot", SourceDBSnapshotIdentifier="kept", TargetDBSnapshotIdentifier="twice")
-    assert region.snapshot("twice")["Status"] == "available"
+    assert region.wait_for_snapshot("twice")["Status"] == "available"
     region.rds("DeleteDBInstance", DBInstanceIdentifier="pg", SkipFinalSnapshot=True)
-    region.gone()
+    region.wait_until_deleted()
     assert [item for item in automated(region) if item["DBInstanceIdentifier"] == "pg"] == []
-    assert region.snapshot("kept")["Status"] == "available"
+    assert region.wait_for_snapshot("kept")["Status"] == "available"
 
 
-@further.rds
-def test_an_automated_snapshot_goes_with_its_retention_period(region: PaperDatabases) -> None:
-    region.database()
+@marks.rds_instances
+def test_an_automated_snapshot_goes_with_its_retention_period(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
     (made,) = eventually(lambda: automated(region), "the first is made")
     # As if it had been made before the retention period, which is a day.
     old = datetime.now(UTC).timestamp() - region.clock.to_real_seconds(DAY_SECONDS) - 60
@@ -95,8 +98,8 @@ def test_an_automated_snapshot_goes_with_its_retention_period(region: PaperDatab
     eventually(lambda: not automated(region), "without backups there is none")
 
 
-@further.rds
-def test_an_automated_snapshot_is_due_in_the_backup_window(region: PaperDatabases) -> None:
+@marks.rds_instances
+def test_an_automated_snapshot_is_due_in_the_backup_window(region: FakeRdsRegion) -> None:
     now = datetime.now(UTC).replace(second=0, microsecond=0)
     begin = now - timedelta(minutes=10)
     window = f"{begin:%H:%M}-{begin + timedelta(minutes=40):%H:%M}"
@@ -115,8 +118,8 @@ def test_an_automated_snapshot_is_due_in_the_backup_window(region: PaperDatabase
     assert is_automated_snapshot_due(slow, created, shut, [opened - DAY_SECONDS])  # type: ignore[arg-type]
 
 
-def test_what_is_pending_is_applied_in_the_maintenance_window(region: PaperDatabases) -> None:
-    region.database()
+def test_what_is_pending_is_applied_in_the_maintenance_window(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
     asked = {
         "DBInstanceIdentifier": "pg",
         "DBInstanceClass": "db.m6g.large",
@@ -136,17 +139,17 @@ def test_what_is_pending_is_applied_in_the_maintenance_window(region: PaperDatab
         PreferredMaintenanceWindow=window,
         PreferredBackupWindow=backups,
     )
-    region.gone()
-    found = region.until("new")
+    region.wait_until_deleted()
+    found = region.wait_for_instance("new")
     assert (found["DBInstanceClass"], found["PendingModifiedValues"]) == ("db.m6g.large", {})
 
 
 @pytest.mark.ci("long scenes")
 def test_an_automated_snapshot_has_the_data_of_its_moment(embedded_region: LocalRegion) -> None:
     region = embedded_region
-    rds, name = region.rds, make(region, BackupRetentionPeriod=0)
-    again, copy = unique("again"), unique("copy")
-    region.ask(host(region, name), "CREATE TABLE kept AS SELECT generate_series(1, 5000) AS n")
+    rds, name = region.rds, create_rds_instance(region, BackupRetentionPeriod=0)
+    again, copy = unique_name("again"), unique_name("copy")
+    region.query(instance_host(region, name), "CREATE TABLE kept AS SELECT generate_series(1, 5000) AS n")
     rds.modify_db_instance(DBInstanceIdentifier=name, BackupRetentionPeriod=1, ApplyImmediately=True)
 
     def snapshots() -> list[dict[str, Any]]:
@@ -154,7 +157,7 @@ def test_an_automated_snapshot_has_the_data_of_its_moment(embedded_region: Local
         return [item for item in found if item["Status"] == "available"]
 
     (made,) = eventually(snapshots, "it is made", 60.0)
-    region.ask(host(region, name), "DROP TABLE kept")
+    region.query(instance_host(region, name), "DROP TABLE kept")
     # A copy's image has the WAL with that statement, too.
     snapshots_and_copies = (made["DBSnapshotIdentifier"], copy, f"{copy}-of-copy")
     for source, target in pairwise(snapshots_and_copies):
@@ -166,7 +169,9 @@ def test_an_automated_snapshot_has_the_data_of_its_moment(embedded_region: Local
         rds.restore_db_instance_from_db_snapshot(
             DBInstanceIdentifier=f"{again}-{number}", DBSnapshotIdentifier=snapshot
         )
-        available(region, f"{again}-{number}")
-        assert region.ask(host(region, f"{again}-{number}"), "SELECT count(*) FROM kept") == [(5000,)]
+        wait_for_instance(region, f"{again}-{number}")
+        assert region.query(instance_host(region, f"{again}-{number}"), "SELECT count(*) FROM kept") == [
+            (5000,)
+        ]
     for snapshot in snapshots_and_copies[1:]:
         rds.delete_db_snapshot(DBSnapshotIdentifier=snapshot)

@@ -6,9 +6,9 @@ import sys
 
 import pytest
 
-from support.local_dsql import DsqlCluster
-from support.local_region import MASTER, PASSWORD, LocalRegion
-from support.running import ran
+from support.commands import run_command
+from support.live.dsql import DsqlCluster
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion
 
 ASYNCPG = """
 import asyncio, sys
@@ -49,15 +49,15 @@ asyncio.run(main(sys.argv[1]))
 
 def run(region: LocalRegion, program: str, *arguments: str) -> str:
     """What a program says that gets no more than a learner's shell has."""
-    done = ran([sys.executable, "-c", program, *arguments], env=region.environment())
+    done = run_command([sys.executable, "-c", program, *arguments], env=region.environment())
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 @pytest.mark.ci("other drivers")
 def test_asyncpg_finds_an_endpoint_and_trusts_it(region: LocalRegion) -> None:
-    host = region.describe(region.cluster(1))["Endpoint"]
-    assert run(region, ASYNCPG, host, MASTER, PASSWORD) == "sencha 17\n"
+    host = region.describe_cluster(region.create_cluster(1))["Endpoint"]
+    assert run(region, ASYNCPG, host, MASTER_USERNAME, PASSWORD) == "sencha 17\n"
 
 
 @pytest.mark.ci("other drivers")
@@ -70,7 +70,7 @@ def test_a_statement_prepared_after_a_block_means_everybodys_table(
     region: LocalRegion, undone: bool, balance: int
 ) -> None:
     cluster = DsqlCluster(region)
-    cluster.ask(
+    cluster.query(
         "CREATE TABLE account (id int PRIMARY KEY, balance int)", "INSERT INTO account VALUES (1, 100)"
     )
     with cluster.connect(autocommit=True) as connection:

@@ -14,9 +14,9 @@ from botocore.exceptions import ClientError
 from psycopg.errors import SerializationFailure
 
 from aurora_lab.course.region_view import RegionView, SqlError
-from support.local_dsql import DsqlCluster, delete_dsql_clusters
-from support.local_region import LocalRegion, eventually
-from support.running import ran
+from support.commands import run_command
+from support.live.dsql import DsqlCluster, delete_dsql_clusters
+from support.live.region import LocalRegion, eventually
 
 ACCOUNTS = (
     "CREATE TABLE account (id int PRIMARY KEY, name text UNIQUE, balance int NOT NULL CHECK (balance >= 0))",
@@ -27,7 +27,7 @@ ACCOUNTS = (
 @pytest.fixture
 def cluster(region: LocalRegion) -> DsqlCluster:
     made = DsqlCluster(region)
-    made.ask(*ACCOUNTS)
+    made.query(*ACCOUNTS)
     return made
 
 
@@ -40,25 +40,25 @@ def test_the_first_commit_wins_and_nobody_waits(cluster: DsqlCluster, first: int
             each.execute("UPDATE account SET balance = balance + %s WHERE id = 1", [number + 1])
         seen = [each.execute("SELECT balance FROM account WHERE id = 1").fetchone() for each in both]
         assert seen == [(101,), (102,)]
-        assert cluster.ask("SELECT balance FROM account WHERE id = 1") == [(100,)]
+        assert cluster.query("SELECT balance FROM account WHERE id = 1") == [(100,)]
         both[first].commit()
         with pytest.raises(SerializationFailure, match="OC000"):
             both[1 - first].commit()
         # The connection goes on, and the retry succeeds.
         both[1 - first].execute("UPDATE account SET balance = balance + 10 WHERE id = 1")
         both[1 - first].commit()
-    assert cluster.ask("SELECT balance FROM account WHERE id = 1") == [(111 + first,)]
+    assert cluster.query("SELECT balance FROM account WHERE id = 1") == [(111 + first,)]
 
 
 def test_a_transaction_sees_what_was_there_at_begin(cluster: DsqlCluster) -> None:
     with cluster.connect(autocommit=True) as reader:
         reader.execute("BEGIN")
-        cluster.ask("UPDATE account SET balance = 7 WHERE id = 1", "DELETE FROM account WHERE id = 2")
+        cluster.query("UPDATE account SET balance = 7 WHERE id = 1", "DELETE FROM account WHERE id = 2")
         assert reader.execute("SELECT balance FROM account ORDER BY id").fetchall() == [(100,), (100,)]
         # Reads never conflict, and what somebody else has deleted meanwhile does.
         reader.execute("COMMIT")
         reader.execute("BEGIN")
-        cluster.ask("INSERT INTO account VALUES (3, 'cy', 1)")
+        cluster.query("INSERT INTO account VALUES (3, 'cy', 1)")
         reader.execute("INSERT INTO account VALUES (3, 'dee', 1)")
         with pytest.raises(SerializationFailure, match="OC000"):
             reader.execute("COMMIT")
@@ -77,13 +77,13 @@ def test_write_skew_needs_for_update(cluster: DsqlCluster, lock: str) -> None:
                 bob.commit()
         else:
             bob.commit()
-    assert cluster.ask("SELECT sum(balance) FROM account") == [(100 if lock else 0,)]
+    assert cluster.query("SELECT sum(balance) FROM account") == [(100 if lock else 0,)]
 
 
 @pytest.mark.ci("random requests and transactions")
 def test_random_transfers_lose_no_money(cluster: DsqlCluster) -> None:
     many, clients, transfers = 6, 6, 20
-    cluster.ask(
+    cluster.query(
         "DELETE FROM account",
         f"INSERT INTO account SELECT n, n, 50 FROM generate_series(1, {many}) n",
         "CREATE TABLE entry (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), source int, target int, amount int)",
@@ -110,8 +110,8 @@ def test_random_transfers_lose_no_money(cluster: DsqlCluster) -> None:
     for source, target, amount in confirmed:
         balances[source] -= amount
         balances[target] += amount
-    assert dict(cluster.ask("SELECT id, balance FROM account")) == balances
-    assert sorted(cluster.ask("SELECT source, target, amount FROM entry")) == sorted(confirmed)
+    assert dict(cluster.query("SELECT id, balance FROM account")) == balances
+    assert sorted(cluster.query("SELECT source, target, amount FROM entry")) == sorted(confirmed)
 
 
 def _transfer(connection: psycopg.Connection[Any], source: int, target: int, amount: int) -> None:
@@ -128,7 +128,7 @@ def test_a_change_of_the_schema_waits_for_nobody(cluster: DsqlCluster) -> None:
         reader.execute("SELECT * FROM account")
         writer.execute("UPDATE account SET balance = 0")
         other.execute("SELECT 1")
-        cluster.ask("ALTER TABLE account ADD COLUMN city text")
+        cluster.query("ALTER TABLE account ADD COLUMN city text")
         with pytest.raises(SerializationFailure, match="OC001"):
             reader.execute("SELECT * FROM account")
         with pytest.raises(SerializationFailure, match="OC001"):
@@ -138,20 +138,20 @@ def test_a_change_of_the_schema_waits_for_nobody(cluster: DsqlCluster) -> None:
         writer.commit()
         # Nor does anybody wait for one that is not committed yet.
         other.execute("ALTER TABLE account DROP COLUMN city")
-        cluster.ask("UPDATE account SET city = 'Ulm'")
+        cluster.query("UPDATE account SET city = 'Ulm'")
         with pytest.raises(psycopg.errors.FeatureNotSupported, match="COMMIT first"):
             other.execute("SELECT * FROM account")
         other.rollback()
         other.execute("CREATE INDEX ASYNC cities ON account (city)")
-        assert cluster.ask("SELECT city FROM account WHERE id = 1") == [("Ulm",)]
+        assert cluster.query("SELECT city FROM account WHERE id = 1") == [("Ulm",)]
         other.commit()
         newest = "SELECT object_name FROM sys.jobs ORDER BY start_time DESC LIMIT 1"
-        assert cluster.ask(newest) == [("public.cities",)]
+        assert cluster.query(newest) == [("public.cities",)]
 
 
 def test_statements_in_a_block_work_as_postgresqls(cluster: DsqlCluster) -> None:
     """Each by both protocols, and with names that have their schema."""
-    cluster.ask(
+    cluster.query(
         "CREATE TABLE note (id int GENERATED BY DEFAULT AS IDENTITY (CACHE 1) PRIMARY KEY, body text)"
     )
     for prepared in (None, 0):
@@ -176,13 +176,13 @@ def test_statements_in_a_block_work_as_postgresqls(cluster: DsqlCluster) -> None
                 with connection.cursor().copy("COPY note (body) FROM STDIN") as copy:
                     copy.write_row(["copied"])
                 connection.commit()
-    assert cluster.ask("SELECT balance FROM account WHERE id = 1") == [(120,)]
-    assert cluster.ask("SELECT count(*), count(DISTINCT id) FROM note") == [(12, 12)]
+    assert cluster.query("SELECT balance FROM account WHERE id = 1") == [(120,)]
+    assert cluster.query("SELECT count(*), count(DISTINCT id) FROM note") == [(12, 12)]
 
 
 def test_a_block_sees_its_writes_in_all_that_hangs_on_a_table(cluster: DsqlCluster) -> None:
     """Views, foreign keys, functions and identities, as outside of a block."""
-    cluster.ask(
+    cluster.query(
         "CREATE TABLE card (id int GENERATED ALWAYS AS IDENTITY (CACHE 1) PRIMARY KEY, "
         "owner int NOT NULL REFERENCES account ON DELETE CASCADE, code text)",
         "CREATE VIEW owned AS SELECT card.id, name, code FROM card JOIN account ON owner = account.id",
@@ -194,7 +194,7 @@ def test_a_block_sees_its_writes_in_all_that_hangs_on_a_table(cluster: DsqlClust
         ("INSERT INTO card (owner) VALUES (9)", "23503"),
         ("INSERT INTO card VALUES (9, 1)", "428C9"),
     ):
-        assert cluster.refusal(wrong)[0] == cluster.refusal(wrong, block=True)[0] == state
+        assert cluster.expect_error(wrong)[0] == cluster.expect_error(wrong, in_transaction=True)[0] == state
     with cluster.connect() as connection:
         connection.execute("INSERT INTO card (owner, code) VALUES (1, 'c')")
         for view in ("counted", "public.counted"):
@@ -205,7 +205,7 @@ def test_a_block_sees_its_writes_in_all_that_hangs_on_a_table(cluster: DsqlClust
         connection.execute("DELETE FROM account WHERE id = 2")
         assert connection.execute("SELECT cards()").fetchone() == (2,)
         connection.commit()
-    assert cluster.ask("SELECT name, code FROM owned ORDER BY code") == [("ann", "a"), ("ann", "c")]
+    assert cluster.query("SELECT name, code FROM owned ORDER BY code") == [("ann", "a"), ("ann", "c")]
     with cluster.connect() as giver, cluster.connect() as closer:
         giver.execute("INSERT INTO card (owner) VALUES (1)")
         closer.execute("DELETE FROM account WHERE id = 1")
@@ -217,20 +217,23 @@ def test_a_block_sees_its_writes_in_all_that_hangs_on_a_table(cluster: DsqlClust
 def test_limits(cluster: DsqlCluster) -> None:
     many = "INSERT INTO account SELECT n, n, 1 FROM generate_series(10, {}) n"
     for block in (False, True):
-        assert cluster.refusal(many.format(3010), block=block) == ("54000", "transaction row limit exceeded")
-    assert cluster.ask("SELECT count(*) FROM account") == [(2,)]
-    cluster.ask(many.format(3009))
-    assert cluster.ask("SELECT count(*) FROM account") == [(3002,)]
+        assert cluster.expect_error(many.format(3010), in_transaction=block) == (
+            "54000",
+            "transaction row limit exceeded",
+        )
+    assert cluster.query("SELECT count(*) FROM account") == [(2,)]
+    cluster.query(many.format(3009))
+    assert cluster.query("SELECT count(*) FROM account") == [(3002,)]
     define = "CREATE TABLE t{} (id int PRIMARY KEY)"
     for statements in ([define.format(1), define.format(2)], [define.format(1), "DELETE FROM account"]):
-        state, message = cluster.refusal(*statements, block=True)
+        state, message = cluster.expect_error(*statements, in_transaction=True)
         assert (state, "in a transaction" in message or "same transaction" in message) == ("0A000", True)
-    assert cluster.ask("SELECT to_regclass('t1')") == [(None,)]
+    assert cluster.query("SELECT to_regclass('t1')") == [(None,)]
 
 
-def test_five_minutes_are_the_longest_transaction(quick: LocalRegion) -> None:
-    cluster = DsqlCluster(quick)
-    cluster.ask(*ACCOUNTS)
+def test_five_minutes_are_the_longest_transaction(fast_clock_region: LocalRegion) -> None:
+    cluster = DsqlCluster(fast_clock_region)
+    cluster.query(*ACCOUNTS)
     with cluster.connect() as connection:
         connection.execute("UPDATE account SET balance = 0")
 
@@ -243,7 +246,7 @@ def test_five_minutes_are_the_longest_transaction(quick: LocalRegion) -> None:
 
         message = eventually(refused, "the transaction is too old")
         assert message == "transaction age limit of 300s exceeded"
-    assert cluster.ask("SELECT sum(balance) FROM account") == [(200,)]
+    assert cluster.query("SELECT sum(balance) FROM account") == [(200,)]
 
 
 LACKS = {
@@ -265,17 +268,17 @@ LACKS = {
 
 
 def test_what_dsql_lacks_is_refused_by_name(cluster: DsqlCluster) -> None:
-    said = {statement: cluster.refusal(statement) for statement in LACKS}
+    said = {statement: cluster.expect_error(statement) for statement in LACKS}
     assert {state for state, _ in said.values()} == {"0A000"}
     assert [statement for statement, (_, message) in said.items() if LACKS[statement] not in message] == []
 
 
 def test_an_index_is_a_job(cluster: DsqlCluster) -> None:
-    ((job,),) = cluster.ask("CREATE INDEX ASYNC richest ON account (balance)")
-    assert cluster.ask(f"SELECT status, object_name FROM sys.jobs WHERE job_id = '{job}'") == [
+    ((job,),) = cluster.query("CREATE INDEX ASYNC richest ON account (balance)")
+    assert cluster.query(f"SELECT status, object_name FROM sys.jobs WHERE job_id = '{job}'") == [
         ("completed", "public.richest")
     ]
-    cluster.ask(f"CALL sys.wait_for_job('{job}')")
+    cluster.query(f"CALL sys.wait_for_job('{job}')")
 
 
 def test_a_token_is_for_one_cluster_one_action_and_its_time(cluster: DsqlCluster) -> None:
@@ -284,29 +287,29 @@ def test_a_token_is_for_one_cluster_one_action_and_its_time(cluster: DsqlCluster
     wrong = {
         api.generate_db_connect_auth_token(cluster.host, name): "DbConnectAdmin",
         api.generate_db_connect_admin_auth_token(f"x{cluster.host}", name): "not for this cluster",
-        cluster.token(ExpiresIn=-1): "expired",
-        cluster.token().replace("X-Amz-Expires=900", "X-Amz-Expires=901"): "signature",
+        cluster.auth_token(ExpiresIn=-1): "expired",
+        cluster.auth_token().replace("X-Amz-Expires=900", "X-Amz-Expires=901"): "signature",
         "correct-horse-9": "no authentication token",
     }
     for token, why in wrong.items():
-        said = region.refusal(cluster.host, user="admin", password=token)
+        said = region.connection_error(cluster.host, user="admin", password=token)
         assert "unable to accept connection, access denied" in said
         assert why in said
 
 
 def test_the_order_in_a_token_means_nothing(cluster: DsqlCluster) -> None:
     """Go and JavaScript sort the parameters, so that the signature is not the last one."""
-    address, _, query = cluster.token().partition("?")
+    address, _, query = cluster.auth_token().partition("?")
     for order in (sorted, lambda items: sorted(items, reverse=True)):
         token = f"{address}?{'&'.join(order(query.split('&')))}"
-        assert cluster.ask("SELECT 1", password=token) == [(1,)]
+        assert cluster.query("SELECT 1", password=token) == [(1,)]
 
 
 def test_psql_and_the_aws_cli(cluster: DsqlCluster) -> None:
     environment = cluster.region.environment()
 
     def run(*command: str) -> str:
-        done = ran(command, env=environment)
+        done = run_command(command, env=environment)
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
@@ -314,7 +317,7 @@ def test_psql_and_the_aws_cli(cluster: DsqlCluster) -> None:
     assert cluster.host in run(*aws, "get-cluster", "--identifier", cluster.identifier)
     change = "BEGIN; UPDATE account SET balance = 1; COMMIT; SELECT sum(balance) FROM account"
     psql = ("psql", "-h", cluster.host, "-U", "admin", "-d", "postgres", "-XAtc")
-    environment["PGPASSWORD"] = cluster.token()
+    environment["PGPASSWORD"] = cluster.auth_token()
     assert run(*psql, change).endswith("2")
     # It makes a token by itself.
     environment["PGPASSWORD"] = ""
@@ -324,7 +327,7 @@ def test_psql_and_the_aws_cli(cluster: DsqlCluster) -> None:
 
 def test_the_api(region: LocalRegion) -> None:
     delete_dsql_clusters(region)
-    api = region.boto("dsql")
+    api = region.boto_client("dsql")
     made = api.create_cluster(tags={"Name": "bank"}, clientToken="once")
     identifier = made["identifier"]
     try:
@@ -343,7 +346,7 @@ def test_the_api(region: LocalRegion) -> None:
     finally:
         delete_dsql_clusters(region)
     api.get_waiter("cluster_not_exists").wait(identifier=identifier)
-    assert "Name or service not known" in region.refusal(made["endpoint"], user="admin")
+    assert "Name or service not known" in region.connection_error(made["endpoint"], user="admin")
 
 
 def test_a_check_sees_how_transactions_ended(cluster: DsqlCluster) -> None:
@@ -367,26 +370,26 @@ def test_a_check_sees_how_transactions_ended(cluster: DsqlCluster) -> None:
 
 def test_a_killed_region_and_a_killed_server_lose_nothing(cluster: DsqlCluster) -> None:
     region = cluster.region
-    cluster.ask("UPDATE account SET balance = 42 WHERE id = 1")
+    cluster.query("UPDATE account SET balance = 42 WHERE id = 1")
     left_open = cluster.connect()
     left_open.execute("UPDATE account SET balance = 0")
     other = cluster.api.create_cluster()["identifier"]
     region.kill()
     left_open.close()
     region.start()
-    api = region.boto("dsql")
+    api = region.boto_client("dsql")
     api.get_waiter("cluster_active").wait(identifier=other)
     api.update_cluster(identifier=other, deletionProtectionEnabled=False)
     api.get_waiter("cluster_active").wait(identifier=other)
     api.delete_cluster(identifier=other)
     api.get_waiter("cluster_not_exists").wait(identifier=other)
     eventually(lambda: _answers(cluster), "it answers")
-    assert cluster.ask("SELECT balance FROM account ORDER BY id") == [(42,), (100,)]
+    assert cluster.query("SELECT balance FROM account ORDER BY id") == [(42,), (100,)]
 
 
 def _answers(cluster: DsqlCluster) -> bool:
     try:
-        return bool(cluster.ask("SELECT 1"))
+        return bool(cluster.query("SELECT 1"))
     except psycopg.OperationalError:
         time.sleep(0.05)
         return False
@@ -394,5 +397,5 @@ def _answers(cluster: DsqlCluster) -> bool:
 
 def test_text_is_in_the_order_of_its_bytes(cluster: DsqlCluster) -> None:
     """The collation is C there, and not that of Aurora's databases."""
-    found = cluster.ask("SELECT upper(x) FROM (VALUES ('apple'), ('Bread'), ('é')) AS word (x) ORDER BY x")
+    found = cluster.query("SELECT upper(x) FROM (VALUES ('apple'), ('Bread'), ('é')) AS word (x) ORDER BY x")
     assert found == [("BREAD",), ("APPLE",), ("É",)]

@@ -13,8 +13,8 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
 from aurora_lab.emulator.controlplane.dsql.request_rules import ALL_RULES
-from support.local_dsql import DsqlCluster, delete_dsql_clusters
-from support.local_region import LocalRegion
+from support.live.dsql import DsqlCluster, delete_dsql_clusters
+from support.live.region import LocalRegion
 
 MANY = ", ".join(f"c{number} int" for number in range(256))
 NINE = ", ".join(f"c{number}" for number in range(9))
@@ -30,38 +30,43 @@ def cluster(region: LocalRegion) -> DsqlCluster:
 
 def test_limits_of_what_is_defined(cluster: DsqlCluster) -> None:
     most = MANY.rpartition(", ")[0]
-    cluster.ask(f"CREATE TABLE wide ({most})")
+    cluster.query(f"CREATE TABLE wide ({most})")
     columns = ("54011", "tables can have at most 255 columns")
     keys = ("54011", "more than 8 column keys in an index are not supported")
     for block in (False, True):
-        assert cluster.refusal(f"CREATE TABLE t ({MANY})", block=block) == columns
-        assert cluster.refusal("ALTER TABLE wide ADD COLUMN one_more int", block=block) == columns
-        assert cluster.refusal(f"CREATE TABLE t ({most}, PRIMARY KEY ({NINE}))", block=block) == keys
-        assert cluster.refusal(f"CREATE INDEX ASYNC nine ON wide ({NINE})", block=block) == keys
-    cluster.ask(f"CREATE INDEX ASYNC eight ON wide ({NINE.rpartition(',')[0]}) INCLUDE (c8)")
+        assert cluster.expect_error(f"CREATE TABLE t ({MANY})", in_transaction=block) == columns
+        assert (
+            cluster.expect_error("ALTER TABLE wide ADD COLUMN one_more int", in_transaction=block) == columns
+        )
+        assert (
+            cluster.expect_error(f"CREATE TABLE t ({most}, PRIMARY KEY ({NINE}))", in_transaction=block)
+            == keys
+        )
+        assert cluster.expect_error(f"CREATE INDEX ASYNC nine ON wide ({NINE})", in_transaction=block) == keys
+    cluster.query(f"CREATE INDEX ASYNC eight ON wide ({NINE.rpartition(',')[0]}) INCLUDE (c8)")
 
 
 def test_limits_of_indexes_and_schemas(cluster: DsqlCluster) -> None:
-    cluster.ask(
+    cluster.query(
         "CREATE TABLE busy (id int PRIMARY KEY, n int)",
         *(f"CREATE INDEX ASYNC i{number} ON busy (n)" for number in range(23)),
     )
     # The primary key's index is one of them.
-    assert cluster.refusal("CREATE INDEX ASYNC one_more ON busy (n)") == (
+    assert cluster.expect_error("CREATE INDEX ASYNC one_more ON busy (n)") == (
         "54000",
         "more than 24 indexes per table are not allowed",
     )
     names = [f"s{number}" for number in range(10)]
-    cluster.ask(*(f"CREATE SCHEMA {name}" for name in names))
+    cluster.query(*(f"CREATE SCHEMA {name}" for name in names))
     try:
-        assert cluster.refusal("CREATE SCHEMA one_more") == ("54000", "more than 10 schemas not allowed")
+        assert cluster.expect_error("CREATE SCHEMA one_more") == ("54000", "more than 10 schemas not allowed")
     finally:
-        cluster.ask(*(f"DROP SCHEMA {name}" for name in names))
+        cluster.query(*(f"DROP SCHEMA {name}" for name in names))
 
 
 @pytest.mark.parametrize("block", [False, True])
 def test_limits_of_what_is_written(cluster: DsqlCluster, block: bool) -> None:
-    cluster.ask("CREATE TABLE note (id text PRIMARY KEY, body text, more bytea)")
+    cluster.query("CREATE TABLE note (id text PRIMARY KEY, body text, more bytea)")
 
     def refused(*rows: tuple[str, str]) -> tuple[str, str]:
         with cluster.connect(autocommit=not block) as connection:
@@ -83,29 +88,29 @@ def test_limits_of_what_is_written(cluster: DsqlCluster, block: bool) -> None:
             "54000",
             "transaction size limit 10mb exceeded",
         )
-    assert cluster.ask("SELECT count(*) FROM note") == [(12,)]
+    assert cluster.query("SELECT count(*) FROM note") == [(12,)]
 
 
 def test_ten_mebibytes_are_the_largest_statement(cluster: DsqlCluster) -> None:
-    cluster.ask("CREATE TABLE note (id int PRIMARY KEY, body text, more bytea)")
+    cluster.query("CREATE TABLE note (id int PRIMARY KEY, body text, more bytea)")
     fill = "INSERT INTO note SELECT n, repeat('{}', {}) FROM generate_series(1, 12) n"
     for letters, times in (("x", 900_000), ("0123456789", 90_000)):
-        assert cluster.refusal(fill.format(letters, times)) == (
+        assert cluster.expect_error(fill.format(letters, times)) == (
             "54000",
             "transaction size limit 10mb exceeded",
         )
     # Bytes count as what they are, not as they are written.
-    cluster.ask(
+    cluster.query(
         "INSERT INTO note SELECT n, '', decode(repeat('00', 1000000), 'hex') FROM generate_series(1, 10) n"
     )
-    assert cluster.refusal("UPDATE note SET body = repeat('x', 100000)")[0] == "54000"
-    assert cluster.ask("SELECT max(length(body)) FROM note") == [(0,)]
+    assert cluster.expect_error("UPDATE note SET body = repeat('x', 100000)")[0] == "54000"
+    assert cluster.query("SELECT max(length(body)) FROM note") == [(0,)]
 
 
 def test_psql_shows_nothing_of_how_it_is_measured(cluster: DsqlCluster) -> None:
-    cluster.ask("CREATE TABLE note (id int PRIMARY KEY)")
+    cluster.query("CREATE TABLE note (id int PRIMARY KEY)")
     shown = "SELECT count(*) FROM pg_trigger WHERE tgrelid = 'note'::regclass AND NOT tgisinternal"
-    assert cluster.ask(shown) == [(0,)]
+    assert cluster.query(shown) == [(0,)]
 
 
 def test_somebody_has_decided_on_every_member_of_a_request() -> None:
@@ -116,7 +121,7 @@ def test_somebody_has_decided_on_every_member_of_a_request() -> None:
 
 def test_what_the_api_cannot_do_is_refused_by_name(region: LocalRegion) -> None:
     delete_dsql_clusters(region)
-    api = region.boto("dsql")
+    api = region.boto_client("dsql")
     with pytest.raises(ClientError, match="policy is not offered by this local region"):
         api.create_cluster(policy="{}")
     with pytest.raises(ClientError, match="kmsEncryptionKey"):

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from support.local_dsql import DsqlCluster, delete_dsql_clusters
-from support.local_region import LocalRegion
+from support.live.dsql import DsqlCluster, delete_dsql_clusters
+from support.live.region import LocalRegion
 
 
 @pytest.fixture
@@ -19,7 +19,7 @@ def cluster(region: LocalRegion) -> Iterator[DsqlCluster]:
     made = DsqlCluster(region)
     made.api.update_cluster(identifier=made.identifier, recoveryPeriodInDays=1)
     made.api.get_waiter("cluster_active").wait(identifier=made.identifier)
-    made.ask("CREATE TABLE seat (number int PRIMARY KEY)", "INSERT INTO seat VALUES (1), (2)")
+    made.query("CREATE TABLE seat (number int PRIMARY KEY)", "INSERT INTO seat VALUES (1), (2)")
     yield made
     delete_dsql_clusters(region)
 
@@ -36,18 +36,18 @@ def restored(cluster: DsqlCluster, moment: datetime | dict[str, Any], name: str 
 
 def test_deleted_rows_and_a_deleted_cluster_come_back(cluster: DsqlCluster) -> None:
     good = datetime.now(UTC)
-    cluster.ask("DELETE FROM seat", "INSERT INTO seat VALUES (3)")
+    cluster.query("DELETE FROM seat", "INSERT INTO seat VALUES (3)")
     before = restored(cluster, good)
-    assert before.ask("SELECT number FROM seat ORDER BY 1") == [(1,), (2,)]
-    assert cluster.ask("SELECT number FROM seat") == [(3,)]
+    assert before.query("SELECT number FROM seat ORDER BY 1") == [(1,), (2,)]
+    assert cluster.query("SELECT number FROM seat") == [(3,)]
     # The new one is a cluster like any other.
-    before.ask("INSERT INTO seat VALUES (4)")
+    before.query("INSERT INTO seat VALUES (4)")
     delete_dsql_clusters(cluster.region)
     with pytest.raises(cluster.api.exceptions.ResourceNotFoundException):
         cluster.api.get_cluster(identifier=cluster.identifier)
     cluster.region.kill()
     cluster.region.start()
-    cluster.api = cluster.region.boto("dsql")
+    cluster.api = cluster.region.boto_client("dsql")
     listed = [each["identifier"] for each in cluster.api.list_clusters(includeDeleted=True)["clusters"]]
     assert {cluster.identifier, before.identifier} <= set(listed)
     gone = cluster.api.get_cluster(identifier=before.identifier, includeDeleted=True)
@@ -55,7 +55,7 @@ def test_deleted_rows_and_a_deleted_cluster_come_back(cluster: DsqlCluster) -> N
     # A day is 2.4 hours on the lab clock.
     assert gone["recoveryDetails"]["recoverableUntil"] - gone["deletionTime"] == timedelta(hours=2.4)
     again = restored(cluster, gone["deletionTime"], gone["arn"])
-    assert again.ask("SELECT number FROM seat ORDER BY 1") == [(1,), (2,), (4,)]
+    assert again.query("SELECT number FROM seat ORDER BY 1") == [(1,), (2,), (4,)]
 
 
 def test_what_cannot_be_recovered_is_refused(cluster: DsqlCluster) -> None:

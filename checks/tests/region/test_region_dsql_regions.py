@@ -12,8 +12,8 @@ from psycopg.errors import SerializationFailure
 
 from aurora_lab.course import checkpoint
 from aurora_lab.emulator.client import client
-from support import further
-from support.local_region import LocalRegion, eventually, local_region
+from support import marks
+from support.live.region import LocalRegion, eventually, start_local_region
 
 HERE, THERE, WITNESS = "us-west-2", "us-east-1", "us-east-2"
 CONTINENT = {"witnessRegion": WITNESS}
@@ -22,7 +22,7 @@ CONTINENT = {"witnessRegion": WITNESS}
 @pytest.fixture(scope="module")
 def lab() -> Iterator[LocalRegion]:
     """A lab of its own, because its Regions fail."""
-    with local_region() as region:
+    with start_local_region() as region:
         yield region
 
 
@@ -31,7 +31,7 @@ class Linked:
 
     def __init__(self, lab: LocalRegion) -> None:
         self.lab = lab
-        self.apis = {name: lab.boto("dsql", name) for name in (HERE, THERE)}
+        self.apis = {name: lab.boto_client("dsql", name) for name in (HERE, THERE)}
         first = self.apis[HERE].create_cluster(
             deletionProtectionEnabled=False, multiRegionProperties=CONTINENT
         )
@@ -62,10 +62,10 @@ class Linked:
         return self.lab.connect(**{**self.login(region), "autocommit": False, **options})
 
     def ask(self, region: str, sql: str) -> list[tuple[Any, ...]]:
-        return self.lab.ask(sql=sql, **self.login(region))
+        return self.lab.query(sql=sql, **self.login(region))
 
     def answers(self, region: str) -> bool:
-        return not self.lab.refusal(**self.login(region))
+        return not self.lab.connection_error(**self.login(region))
 
     def fault(self, kind: str, name: str, action: str) -> None:
         client.call_lab_api(self.lab.home, "fault", {"kind": kind, "name": name, "action": action})
@@ -128,17 +128,17 @@ def test_one_region_fails_and_the_other_goes_on(linked: Linked, kind: str, fails
     assert linked.ask(fails, "SELECT number, buyer FROM seat") == [(7, "Ben")]
 
 
-@further.dsql
+@marks.dsql
 def test_two_regions_of_three_are_needed(linked: Linked) -> None:
     """The witness counts, too: without it and a peer, nobody could tell who is right."""
-    linked.lab.boto("dsql", WITNESS).list_clusters()  # a Region of the lab begins with its first call
+    linked.lab.boto_client("dsql", WITNESS).list_clusters()  # a Region of the lab begins with its first call
     linked.fault("region", WITNESS, "kill")
     try:
         assert linked.answers(HERE)
         assert linked.answers(THERE)
         linked.fault("region", THERE, "kill")
         try:
-            assert "most of the cluster's Regions" in linked.lab.refusal(**linked.login(HERE))
+            assert "most of the cluster's Regions" in linked.lab.connection_error(**linked.login(HERE))
         finally:
             linked.fault("region", THERE, "undo")
     finally:
@@ -146,12 +146,12 @@ def test_two_regions_of_three_are_needed(linked: Linked) -> None:
     eventually(lambda: linked.answers(HERE), "the majority is back")
 
 
-@further.dsql
+@marks.dsql
 def test_they_outlive_the_regions_process_and_go_together(linked: Linked) -> None:
     lab = linked.lab
     lab.kill()
     lab.start()
-    linked.apis = {name: lab.boto("dsql", name) for name in (HERE, THERE)}
+    linked.apis = {name: lab.boto_client("dsql", name) for name in (HERE, THERE)}
     for region in (HERE, THERE):
         eventually(lambda region=region: linked.answers(region), f"{region} answers")
         assert linked.ask(region, "SELECT number FROM seat") == [(7,)]
@@ -162,12 +162,12 @@ def test_they_outlive_the_regions_process_and_go_together(linked: Linked) -> Non
     assert linked.delete(THERE) == "PENDING_DELETE"
     for region, api in linked.apis.items():
         api.get_waiter("cluster_not_exists").wait(identifier=linked.made[region]["identifier"])
-    assert lab.no_servers_left()
+    assert lab.has_no_servers()
 
 
-@further.dsql
+@marks.dsql
 def test_three_regions_need_no_witness(lab: LocalRegion) -> None:
-    apis = {name: lab.boto("dsql", name) for name in (HERE, THERE, WITNESS)}
+    apis = {name: lab.boto_client("dsql", name) for name in (HERE, THERE, WITNESS)}
     made = {
         name: api.create_cluster(
             deletionProtectionEnabled=False, multiRegionProperties={"multiRegionEnabled": True}
@@ -188,7 +188,7 @@ def test_three_regions_need_no_witness(lab: LocalRegion) -> None:
 
 
 def test_what_cannot_be_linked_is_refused(lab: LocalRegion) -> None:
-    here, there = lab.boto("dsql", HERE), lab.boto("dsql", THERE)
+    here, there = lab.boto_client("dsql", HERE), lab.boto_client("dsql", THERE)
     made = here.create_cluster(deletionProtectionEnabled=False, multiRegionProperties=CONTINENT)
     wrong: list[tuple[dict[str, Any], str]] = [
         ({}, "needs witnessRegion"),
@@ -207,7 +207,7 @@ def test_what_cannot_be_linked_is_refused(lab: LocalRegion) -> None:
     here.get_waiter("cluster_not_exists").wait(identifier=made["identifier"])
 
 
-@further.dsql
+@marks.dsql
 def test_a_lesson_that_begins_anew_removes_both(linked: Linked, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in linked.lab.environment().items():
         monkeypatch.setenv(name, value)

@@ -15,9 +15,9 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.api.errors import internal_failure_error
 from aurora_lab.emulator.runtime.disk import is_disk_full_error
-from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, template_folder
-from support.server_place import fill, small_disk
-from support.stub_region import boto, serving
+from support.api.stub_server import boto_client, serve_providers
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, eventually, template_folder
+from support.temp_folders import fill_disk, mount_small_disk
 
 
 def shown(region: LocalRegion) -> dict[str, Any]:
@@ -29,14 +29,14 @@ def shown(region: LocalRegion) -> dict[str, Any]:
 @pytest.mark.root
 @pytest.mark.skipif(shutil.which("mount") is None, reason="mount is not installed")
 def test_a_full_disk_is_named_and_all_comes_back_when_there_is_room() -> None:
-    with small_disk(400) as disk:
+    with mount_small_disk(400) as disk:
         region = LocalRegion(disk / "home", templates=template_folder())
         region.start()
         try:
-            name = region.cluster(instances=2)
-            endpoint = region.describe(name)["Endpoint"]
-            region.ask(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
-            filler = fill(disk)
+            name = region.create_cluster(instances=2)
+            endpoint = region.describe_cluster(name)["Endpoint"]
+            region.query(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
+            filler = fill_disk(disk)
             for file in region.home.data.glob("clusters/*/instances/*/postmaster.pid"):
                 os.kill(int(file.read_text().split()[0]), signal.SIGKILL)
 
@@ -46,7 +46,7 @@ def test_a_full_disk_is_named_and_all_comes_back_when_there_is_room() -> None:
                 region.rds.create_db_cluster(
                     DBClusterIdentifier="more",
                     Engine="aurora-postgresql",
-                    MasterUsername=MASTER,
+                    MasterUsername=MASTER_USERNAME,
                     MasterUserPassword=PASSWORD,
                 )
             assert refused.value.response["Error"]["Code"] == "DiskFull"
@@ -55,7 +55,7 @@ def test_a_full_disk_is_named_and_all_comes_back_when_there_is_room() -> None:
             filler.unlink()
             eventually(lambda: shown(region)["instances"][0]["server"] == "running", "the writer is back")
             region.wait_available(name)
-            assert region.ask(endpoint, "SELECT answer FROM kept") == [(42,)]
+            assert region.query(endpoint, "SELECT answer FROM kept") == [(42,)]
             assert shown(region)["problem"] == ""
         finally:
             (disk / "filler").unlink(missing_ok=True)
@@ -81,8 +81,8 @@ def test_an_upload_that_finds_no_room_says_so(monkeypatch: pytest.MonkeyPatch) -
     def full(*_: object, **__: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    with serving({}) as server:
-        s3 = boto(server, "s3")
+    with serve_providers({}) as server:
+        s3 = boto_client(server, "s3")
         s3.create_bucket(Bucket="small-disk", CreateBucketConfiguration={"LocationConstraint": "us-west-2"})
         with monkeypatch.context() as patched:
             patched.setattr("waitress.buffers.TemporaryFile", full, raising=False)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.package_cache import cache_folder
-from support.running import ran
+from support.commands import run_command
 
 LATER = {
     *(
@@ -60,7 +60,9 @@ def imported(home: Home) -> set[str]:
         "--templates",
         str(cache_folder() / "templates"),
     ]
-    return set(json.loads(ran([sys.executable, "-c", PROGRAM, *options], check=True, timeout=None).stdout))
+    return set(
+        json.loads(run_command([sys.executable, "-c", PROGRAM, *options], check=True, timeout=None).stdout)
+    )
 
 
 def test_a_region_is_ready_before_it_loads_what_requests_need(server_folder: Path) -> None:

@@ -15,8 +15,8 @@ from aurora_lab.emulator.controlplane.clusters import injections
 from aurora_lab.emulator.controlplane.clusters.injections import InjectedFault
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.select import select_runtime
-from support import further
-from support.local_region import LocalRegion, eventually, local_region
+from support import marks
+from support.live.region import LocalRegion, eventually, start_local_region
 
 LONG = 3600
 """Seconds that no test outlasts: it ends such an injection with another one."""
@@ -32,14 +32,16 @@ class Target:
     name: str
 
     def host(self, *, writer: bool) -> str:
-        writers = self.region.writer(self.name)
+        writers = self.region.writer_id(self.name)
         (found,) = [
-            item for name, item in self.region.instances(self.name).items() if (name == writers) == writer
+            item
+            for name, item in self.region.describe_instances(self.name).items()
+            if (name == writers) == writer
         ]
         return str(found["Endpoint"]["Address"])
 
     def ask(self, sql: str, *, writer: bool = True) -> list[tuple[object, ...]]:
-        return self.region.ask(self.host(writer=writer), sql)
+        return self.region.query(self.host(writer=writer), sql)
 
     def write(self) -> int:
         ((number,),) = self.ask("INSERT INTO marks DEFAULT VALUES RETURNING n")
@@ -73,8 +75,8 @@ def target(request: pytest.FixtureRequest) -> Iterator[Target]:
         select_runtime(request.param, Path("/nowhere"))[0].close()
     except RuntimeUnavailableError as error:
         pytest.skip(f"{request.param} cannot run here: {error}")
-    with local_region(request.param) as region:
-        made = Target(region, region.cluster(instances=2))
+    with start_local_region(request.param) as region:
+        made = Target(region, region.create_cluster(instances=2))
         made.ask("CREATE TABLE marks (n serial)")
         there = "SELECT 1 FROM pg_tables WHERE tablename = 'marks'"
         eventually(lambda: made.ask(there, writer=False), "the reader has the table")
@@ -118,7 +120,7 @@ def test_three_failed_nodes_hold_up_commits_and_other_faults_stay(target: Target
     client.call_lab_api(target.region.home, "fault", {**fault, "action": "undo"})
 
 
-@further.clusters
+@marks.clusters
 def test_congestion_delays_commits_until_it_ends(target: Target) -> None:
     target.ask(f"SELECT aurora_inject_disk_congestion(100, i, true, {LONG}, 90, 100) {THREE}")
     assert min(target.commits(5)) >= 0.09
@@ -126,21 +128,21 @@ def test_congestion_delays_commits_until_it_ends(target: Target) -> None:
     eventually(lambda: min(target.commits(5)) < 0.09, "commits are quick again")
 
 
-@further.clusters
+@marks.clusters
 def test_a_failover_does_not_wait_for_injections(target: Target) -> None:
-    region, old = target.region, target.region.writer(target.name)
+    region, old = target.region, target.region.writer_id(target.name)
     target.ask(f"SELECT aurora_inject_disk_congestion(100, i, true, {LONG}, 90, 100) {THREE}")
     target.ask(f"SELECT aurora_inject_replica_failure(100, {LONG}, '')")
     number = target.write()
     region.rds.failover_db_cluster(DBClusterIdentifier=target.name)
-    eventually(lambda: region.writer(target.name) != old, "the reader is the writer")
+    eventually(lambda: region.writer_id(target.name) != old, "the reader is the writer")
     region.wait_available(target.name)
-    assert region.eventually_ask(target.host(writer=True), "SELECT max(n) FROM marks") == [(number,)]
+    assert region.query_with_retry(target.host(writer=True), "SELECT max(n) FROM marks") == [(number,)]
     eventually(lambda: min(target.commits(3)) >= 0.09, "the nodes are congested for the new writer, too")
     target.ask(f"SELECT aurora_inject_disk_congestion(0, i, true, 0, 90, 100) {THREE}")
 
 
-@further.clusters
+@marks.clusters
 def test_injections_outlast_a_killed_region_and_still_end(target: Target) -> None:
     region = target.region
     target.ask(f"SELECT aurora_inject_disk_failure(100, 5, false, {LONG})")
@@ -153,9 +155,9 @@ def test_injections_outlast_a_killed_region_and_still_end(target: Target) -> Non
     region.start()
     region.wait_available(target.name)
     asked = f"SELECT 1 FROM marks WHERE n = {number}"
-    assert region.eventually_ask(target.host(writer=False), asked)
+    assert region.query_with_retry(target.host(writer=False), asked)
     eventually(lambda: target.away() == {"c2": "paused"}, "only the long failure goes on")
-    region.eventually_ask(
+    region.query_with_retry(
         target.host(writer=True),
         "SELECT aurora_inject_disk_failure(0, i, false, 0) FROM unnest('{3,5}'::int[]) i",
     )

@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.insights.db_load import (
     normalize_sql,
     session_dimensions,
 )
-from support.local_region import LocalRegion, eventually
+from support.live.region import LocalRegion, eventually
 
 
 @pytest.mark.parametrize(
@@ -54,12 +54,12 @@ def test_the_load_is_an_average() -> None:
 
 
 def test_a_lock_is_what_the_load_consists_of(region: LocalRegion) -> None:
-    pi = region.boto("pi")
-    cluster = region.cluster()
-    name, host = region.writer(cluster), region.describe(cluster)["Endpoint"]
+    pi = region.boto_client("pi")
+    cluster = region.create_cluster()
+    name, host = region.writer_id(cluster), region.describe_cluster(cluster)["Endpoint"]
     about: dict[str, Any] = {
         "ServiceType": "RDS",
-        "Identifier": region.instances(cluster)[name]["DbiResourceId"],
+        "Identifier": region.describe_instances(cluster)[name]["DbiResourceId"],
         "StartTime": datetime.now(UTC) - timedelta(minutes=1),
         "EndTime": datetime.now(UTC) + timedelta(minutes=1),
     }

@@ -5,41 +5,41 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from support.local_region import LocalRegion, eventually, on_each_runtime
+from support.live.region import LocalRegion, eventually, on_each_runtime
 
 
 @on_each_runtime
 def test_the_first_instance_is_the_writer_and_the_others_read(region: LocalRegion) -> None:
-    name = region.cluster(instances=3)
-    assert region.writer(name) == f"{name}-1"
-    shown = region.instances(name)
+    name = region.create_cluster(instances=3)
+    assert region.writer_id(name) == f"{name}-1"
+    shown = region.describe_instances(name)
     assert {item["AvailabilityZone"] for item in shown.values()} == {"us-west-2a", "us-west-2b", "us-west-2c"}
     assert {item["PromotionTier"] for item in shown.values()} == {1}
-    assert region.describe(name)["MultiAZ"] is True
+    assert region.describe_cluster(name)["MultiAZ"] is True
     for identifier, item in shown.items():
         host = item["Endpoint"]["Address"]
-        assert region.ask(host, "SELECT aurora_db_instance_identifier()") == [(identifier,)]
-        recovery = region.ask(host, "SELECT pg_is_in_recovery()")[0][0]
+        assert region.query(host, "SELECT aurora_db_instance_identifier()") == [(identifier,)]
+        recovery = region.query(host, "SELECT pg_is_in_recovery()")[0][0]
         assert recovery is (identifier != f"{name}-1")
     with pytest.raises(psycopg.errors.ReadOnlySqlTransaction) as caught:
-        region.ask(shown[f"{name}-2"]["Endpoint"]["Address"], "CREATE TABLE t ()")
+        region.query(shown[f"{name}-2"]["Endpoint"]["Address"], "CREATE TABLE t ()")
     assert caught.value.sqlstate == "25006"
 
 
 @on_each_runtime
 def test_a_parameter_group_is_really_applied(region: LocalRegion) -> None:
-    name, group = region.cluster(instances=2), region.parameter_group()
+    name, group = region.create_cluster(instances=2), region.create_parameter_group()
     region.rds.modify_db_cluster(
         DBClusterIdentifier=name, DBClusterParameterGroupName=group, ApplyImmediately=True
     )
 
     def reboot() -> None:
-        for identifier in region.instances(name):
+        for identifier in region.describe_instances(name):
             region.rds.reboot_db_instance(DBInstanceIdentifier=identifier)
             region.wait_available(name)
 
     def group_status() -> set[str]:
-        return {m["DBClusterParameterGroupStatus"] for m in region.describe(name)["DBClusterMembers"]}
+        return {m["DBClusterParameterGroupStatus"] for m in region.describe_cluster(name)["DBClusterMembers"]}
 
     # A newly associated group takes effect at the next reboot.
     eventually(lambda: group_status() == {"pending-reboot"}, "the new group waits for a reboot")
@@ -52,10 +52,10 @@ def test_a_parameter_group_is_really_applied(region: LocalRegion) -> None:
             Parameters=[{"ParameterName": parameter, "ParameterValue": value, "ApplyMethod": method}],
         )
 
-    hosts = [item["Endpoint"]["Address"] for item in region.instances(name).values()]
+    hosts = [item["Endpoint"]["Address"] for item in region.describe_instances(name).values()]
 
     def shown(parameter: str) -> set[str]:
-        return {str(region.ask(host, f"SHOW {parameter}")[0][0]) for host in hosts}
+        return {str(region.query(host, f"SHOW {parameter}")[0][0]) for host in hosts}
 
     set_parameter("log_min_duration_statement", "1234", "immediate")
     eventually(lambda: shown("log_min_duration_statement") == {"1234ms"}, "dynamic parameter applied")

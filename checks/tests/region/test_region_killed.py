@@ -12,8 +12,15 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from botocore.parsers import ResponseParserError
 
-from support.chance import seeded
-from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, local_region, unique
+from support.live.region import (
+    MASTER_USERNAME,
+    PASSWORD,
+    LocalRegion,
+    eventually,
+    start_local_region,
+    unique_name,
+)
+from support.random_seed import seeded_random
 
 MOMENTS = int(os.environ.get("AURORA_LAB_KILLS", "12"))
 """How many moments a usual run tries; the issue's fifty are run with AURORA_LAB_KILLS=50."""
@@ -24,7 +31,7 @@ class Script:
 
     def __init__(self, region: LocalRegion) -> None:
         self.region = region
-        self.name = unique("k")
+        self.name = unique_name("k")
         self.promised: set[str] = set()
         self.may_be_gone: set[str] = set()
 
@@ -35,12 +42,12 @@ class Script:
             rds.create_db_cluster(
                 DBClusterIdentifier=name,
                 Engine="aurora-postgresql",
-                MasterUsername=MASTER,
+                MasterUsername=MASTER_USERNAME,
                 MasterUserPassword=PASSWORD,
             )
             self.promised.add(name)
             for number in (1, 2, 3):
-                self.region.instance(name, f"{name}-{number}", wait=False)
+                self.region.add_instance(name, f"{name}-{number}", wait=False)
                 self.promised.add(f"{name}-{number}")
             self.region.wait_available(name)
             rds.failover_db_cluster(DBClusterIdentifier=name)
@@ -48,15 +55,15 @@ class Script:
             self.may_be_gone.add(f"{name}-3")
             rds.delete_db_instance(DBInstanceIdentifier=f"{name}-3")
             self.promised.discard(f"{name}-3")
-            eventually(lambda: f"{name}-3" not in self.region.instances(name), "deleted")
+            eventually(lambda: f"{name}-3" not in self.region.describe_instances(name), "deleted")
         except (ClientError, BotoCoreError, ResponseParserError, OSError, AssertionError):
             pass  # Killed in the middle: what was promised until then counts.
 
 
 @pytest.mark.ci("servers and regions killed at random moments")
 def test_killed_at_random_moments_it_keeps_its_promises() -> None:
-    moments = seeded()
-    with local_region() as region:
+    moments = seeded_random()
+    with start_local_region() as region:
         for moment in range(MOMENTS):
             script = Script(region)
             working = threading.Thread(target=script.run)
@@ -68,7 +75,7 @@ def test_killed_at_random_moments_it_keeps_its_promises() -> None:
             check(region, script, f"moment {moment}")
             clean_up(region, script.name)
         assert region.rds.describe_db_clusters()["DBClusters"] == []
-        eventually(region.no_servers_left, "every server of a deleted cluster has ended")
+        eventually(region.has_no_servers, "every server of a deleted cluster has ended")
 
 
 def check(region: LocalRegion, script: Script, what: str) -> None:
@@ -76,18 +83,18 @@ def check(region: LocalRegion, script: Script, what: str) -> None:
     if script.name not in script.promised:
         return  # The create call never got its answer: both outcomes are right.
     region.wait_available(script.name)
-    have = set(region.instances(script.name))
+    have = set(region.describe_instances(script.name))
     wanted = {name for name in script.promised if name != script.name} - script.may_be_gone
     assert wanted <= have, what
-    members = region.describe(script.name)["DBClusterMembers"]
+    members = region.describe_cluster(script.name)["DBClusterMembers"]
     assert sum(item["IsClusterWriter"] for item in members) == (1 if have else 0), what
-    shown = region.describe(script.name)
+    shown = region.describe_cluster(script.name)
     if not have:
         return
-    assert region.eventually_ask(shown["Endpoint"], "SELECT pg_is_in_recovery()") == [(False,)], what
-    writer = region.writer(script.name)
-    for identifier, item in region.instances(script.name).items():
-        asked = region.eventually_ask(item["Endpoint"]["Address"], "SELECT pg_is_in_recovery()")
+    assert region.query_with_retry(shown["Endpoint"], "SELECT pg_is_in_recovery()") == [(False,)], what
+    writer = region.writer_id(script.name)
+    for identifier, item in region.describe_instances(script.name).items():
+        asked = region.query_with_retry(item["Endpoint"]["Address"], "SELECT pg_is_in_recovery()")
         assert asked == [(identifier != writer,)], what
 
 
@@ -95,7 +102,7 @@ def clean_up(region: LocalRegion, name: str) -> None:
     if name not in {item["DBClusterIdentifier"] for item in region.rds.describe_db_clusters()["DBClusters"]}:
         return
     region.wait_available(name)
-    for identifier in region.instances(name):
+    for identifier in region.describe_instances(name):
         region.rds.delete_db_instance(DBInstanceIdentifier=identifier)
     region.rds.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
     eventually(
@@ -108,9 +115,9 @@ def clean_up(region: LocalRegion, name: str) -> None:
 
 
 def test_a_region_started_again_takes_over_its_running_servers() -> None:
-    with local_region() as region:
-        name = region.cluster(instances=2)
-        host = region.describe(name)["Endpoint"]
+    with start_local_region() as region:
+        name = region.create_cluster(instances=2)
+        host = region.describe_cluster(name)["Endpoint"]
         with region.connect(
             host, hostaddr="127.0.0.1", port=server_port(region, name), sslmode="require"
         ) as direct:
@@ -119,13 +126,13 @@ def test_a_region_started_again_takes_over_its_running_servers() -> None:
             region.wait_available(name)
             # The same server process as before: the connection past the router is still open.
             assert direct.execute("SELECT 1").fetchone() == (1,)
-        assert region.eventually_ask(host, "SELECT 1") == [(1,)]
+        assert region.query_with_retry(host, "SELECT 1") == [(1,)]
 
 
 def server_port(region: LocalRegion, cluster: str) -> int:
     """The port of the writer's server itself, behind the router."""
     below = str(region.home.data)
-    writer = region.instances(cluster)[region.writer(cluster)]["DbiResourceId"].lower()
+    writer = region.describe_instances(cluster)[region.writer_id(cluster)]["DbiResourceId"].lower()
     for process in psutil.process_iter(["cmdline"]):
         line = " ".join(process.info["cmdline"] or ())
         if below in line and writer in line:
@@ -137,16 +144,16 @@ def server_port(region: LocalRegion, cluster: str) -> int:
 
 @pytest.mark.ci("long scenes")
 def test_stopped_cleanly_it_comes_back_with_everything() -> None:
-    with local_region() as region:
-        name = region.cluster(instances=2)
-        host = region.describe(name)["Endpoint"]
-        region.ask(host, "CREATE TABLE kept AS SELECT 5 AS n")
+    with start_local_region() as region:
+        name = region.create_cluster(instances=2)
+        host = region.describe_cluster(name)["Endpoint"]
+        region.query(host, "CREATE TABLE kept AS SELECT 5 AS n")
         before = region.info
         from aurora_lab.emulator.client import client
 
         assert client.stop_region(region.home) is True
         assert client.stop_region(region.home) is False
-        assert region.no_servers_left()
+        assert region.has_no_servers()
         after = region.start()
         # Where it was, unless somebody else (another run of the tests) listens there by now.
         for host_then, port_then, now in (
@@ -155,7 +162,7 @@ def test_stopped_cleanly_it_comes_back_with_everything() -> None:
         ):
             assert now == (host_then, port_then) or listens(host_then, port_then)
         region.wait_available(name)
-        assert region.eventually_ask(host, "SELECT n FROM kept") == [(5,)]
+        assert region.query_with_retry(host, "SELECT n FROM kept") == [(5,)]
 
 
 def listens(host: str, port: int) -> bool:
@@ -166,7 +173,7 @@ def listens(host: str, port: int) -> bool:
 
 @pytest.mark.ci("long scenes")
 def test_two_starts_at_once_give_one_region() -> None:
-    with local_region() as region:
+    with start_local_region() as region:
         region.kill()
         found: list[object] = []
         starters = [threading.Thread(target=lambda: found.append(region.start().pid)) for _ in range(4)]
@@ -180,9 +187,9 @@ def test_two_starts_at_once_give_one_region() -> None:
 
 @pytest.mark.ci("long scenes")
 def test_two_homes_live_side_by_side() -> None:
-    with local_region() as one, local_region() as two:
+    with start_local_region() as one, start_local_region() as two:
         assert one.info.http_port != two.info.http_port
         assert (one.info.address, one.info.port) != (two.info.address, two.info.port)
-        name = one.cluster(instances=1)
+        name = one.create_cluster(instances=1)
         assert two.rds.describe_db_clusters()["DBClusters"] == []
-        assert one.ask(one.describe(name)["Endpoint"], "SELECT 1") == [(1,)]
+        assert one.query(one.describe_cluster(name)["Endpoint"], "SELECT 1") == [(1,)]

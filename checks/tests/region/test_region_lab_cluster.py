@@ -12,9 +12,9 @@ from aurora_lab.course import waiting
 from aurora_lab.course.scenarios import cluster
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.waiting import StillWaitingError
-from support import further
-from support.local_region import LocalRegion, eventually
-from support.two_regions import AWAY, HOME, TwoRegions
+from support import marks
+from support.live.global_database import HOME_REGION, OTHER_REGION, GlobalDatabase
+from support.live.region import LocalRegion, eventually
 
 
 @pytest.fixture
@@ -24,7 +24,7 @@ def shop(embedded_region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> LabCl
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("PGUSER", "teacher")
     monkeypatch.setenv("PGDATABASE", "postgres")
-    return LabCluster(embedded_region.cluster(instances=0), embedded_region.info.region, lambda: 0.1)
+    return LabCluster(embedded_region.create_cluster(instances=0), embedded_region.info.region, lambda: 0.1)
 
 
 def test_from_its_first_instance_to_its_end(shop: LabCluster) -> None:
@@ -57,7 +57,7 @@ def test_from_its_first_instance_to_its_end(shop: LabCluster) -> None:
         shop.about()
 
 
-@further.experiments
+@marks.experiments
 def test_an_upgrade_is_waited_for_before_the_cluster_is_deleted(
     shop: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -77,7 +77,7 @@ def test_an_upgrade_is_waited_for_before_the_cluster_is_deleted(
     assert asked() == ""
 
 
-@further.experiments
+@marks.experiments
 def test_it_says_what_it_waits_for(
     shop: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -103,11 +103,11 @@ def test_the_next_value_of_a_metric_comes_with_those_since_a_moment(shop: LabClu
 
 
 @pytest.mark.ci("long scenes")
-@pytest.mark.parametrize("first", [HOME, AWAY], ids=["writer first", "copy first"])
+@pytest.mark.parametrize("first", [HOME_REGION, OTHER_REGION], ids=["writer first", "copy first"])
 def test_a_global_database_goes_with_its_last_cluster(embedded_region: LocalRegion, first: str) -> None:
-    two = TwoRegions(embedded_region)
-    two.follow()
-    there = {region: LabCluster(two.name, region, lambda: 0.1) for region in (HOME, AWAY)}
+    two = GlobalDatabase(embedded_region)
+    two.add_secondary()
+    there = {region: LabCluster(two.name, region, lambda: 0.1) for region in (HOME_REGION, OTHER_REGION)}
     for each in there.values():
         each.rds = two.rds(str(each._region))
         each.settle()
@@ -116,5 +116,5 @@ def test_a_global_database_goes_with_its_last_cluster(embedded_region: LocalRegi
     left.settle()
     assert left.writer() != "nobody"
     left.delete()
-    found = two.rds(HOME).describe_global_clusters()["GlobalClusters"]
+    found = two.rds(HOME_REGION).describe_global_clusters()["GlobalClusters"]
     assert two.name not in [item["GlobalClusterIdentifier"] for item in found]

@@ -14,9 +14,9 @@ from sqlalchemy import create_engine, text
 
 from aurora_lab.course.scenarios import lesson_14
 from aurora_lab.course.scenarios.all import ExperimentCluster
-from support import further
-from support.local_experiments import experiment
-from support.local_region import LocalRegion
+from support import marks
+from support.live.experiments import make_experiment_cluster
+from support.live.region import LocalRegion
 
 Sell = Callable[[int], None]
 ORDER = "insert into orders (number) values (%s)"
@@ -26,7 +26,7 @@ ORDER = "insert into orders (number) values (%s)"
 def shop(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
     """A cluster with a writer and a reader, and the shop's tables."""
     monkeypatch.setattr(lesson_14, "CUSTOMERS", 14)
-    made = experiment(region, monkeypatch, region.scale)
+    made = make_experiment_cluster(region, monkeypatch, region.scale)
     made.create()
     made.add()
     made.add(f"{made.name}-2", "us-west-2b")
@@ -49,7 +49,7 @@ def seller(pool: ConnectionPool[Any]) -> Sell:
     return sell
 
 
-@further.experiments
+@marks.experiments
 def test_a_pool_keeps_connections_that_cannot_write_until_it_is_told_not_to(
     shop: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -85,7 +85,7 @@ def test_a_pool_keeps_connections_that_cannot_write_until_it_is_told_not_to(
         assert (f"{name}: all 14 orders are in.\n" not in capsys.readouterr().out) == lost
 
 
-@further.experiments
+@marks.experiments
 def test_clients_share_what_a_proxy_has(shop: ExperimentCluster, capsys: pytest.CaptureFixture[str]) -> None:
     proxy = shop.proxy()
     assert shop.proxy() == proxy, "it is there"

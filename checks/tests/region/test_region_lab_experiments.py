@@ -11,15 +11,15 @@ from matplotlib import pyplot as plt
 from aurora_lab.course.scenarios import capacity, incidents
 from aurora_lab.course.scenarios.all import ExperimentCluster
 from aurora_lab.course.scenarios.incidents import Attempts
-from support import further
-from support.local_experiments import experiment
-from support.local_region import QUICK, LocalRegion
+from support import marks
+from support.live.experiments import make_experiment_cluster
+from support.live.region import FAST_CLOCK_SCALE, LocalRegion
 
 
 @pytest.fixture
 def toll(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
     monkeypatch.setattr(plt, "show", plt.close)
-    made = experiment(region, monkeypatch, region.scale)
+    made = make_experiment_cluster(region, monkeypatch, region.scale)
     made.create()
     made.create()  # it stays as it is
     made.add()
@@ -37,7 +37,7 @@ def test_the_longest_gap_and_the_errors_of_a_watch() -> None:
     assert (Attempts().gap, str(Attempts())) == (0, "no errors")
 
 
-@further.experiments
+@marks.experiments
 def test_a_client_is_watched_while_its_writer_dies(
     toll: ExperimentCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -73,7 +73,7 @@ def test_a_client_is_watched_while_its_writer_dies(
     assert "auto scaling is still busy" in capsys.readouterr().out
 
 
-@further.experiments
+@marks.experiments
 def test_a_settled_cluster_lets_clients_in(toll: ExperimentCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its endpoint may have led to one that had just died, and was still shown as available."""
     answers = [
@@ -111,10 +111,10 @@ def test_a_commit_whose_answer_is_lost_is_stored(toll: ExperimentCluster) -> Non
 
 @pytest.mark.ci("long scenes")
 def test_capacity_follows_and_sleeps(
-    quick: LocalRegion, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    fast_clock_region: LocalRegion, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(plt, "show", plt.close)
-    ferry = experiment(quick, monkeypatch, QUICK)
+    ferry = make_experiment_cluster(fast_clock_region, monkeypatch, FAST_CLOCK_SCALE)
     ferry.create(ServerlessV2ScalingConfiguration={"MinCapacity": 0, "MaxCapacity": 8})
     ferry.add(size="db.serverless")
     name = f"{ferry.name}-1"

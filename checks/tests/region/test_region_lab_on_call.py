@@ -12,9 +12,9 @@ from aurora_lab.course.scenarios import lesson_16, pizzeria_programs
 from aurora_lab.course.scenarios.all import ExperimentCluster
 from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, choose_culprit
 from aurora_lab.course.scenarios.pizzeria_schema import LOOKUP_COLUMNS
-from support import further
-from support.local_experiments import experiment
-from support.local_region import LocalRegion, eventually
+from support import marks
+from support.live.experiments import make_experiment_cluster
+from support.live.region import LocalRegion, eventually
 
 SEED = 7
 END = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = %s"
@@ -29,7 +29,7 @@ BLOCKED_BY = """select distinct other.application_name from pg_stat_activity til
 def pizza(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
     """A cluster with a writer, whose callers are quick to call."""
     monkeypatch.setattr(lesson_16, "CALL_DELAY_SECONDS", 0.5)
-    made = experiment(region, monkeypatch, region.scale)
+    made = make_experiment_cluster(region, monkeypatch, region.scale)
     made.create()
     made.add()
     yield made
@@ -55,7 +55,7 @@ def test_the_seed_says_who_is_behind_an_incident() -> None:
         assert choose_culprit(number, SEED) == choose_culprit(number, SEED)
 
 
-@further.experiments
+@marks.experiments
 def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
     pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -85,7 +85,7 @@ def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
     assert pizza.ask("select program from complaints") == []
 
 
-@further.experiments
+@marks.experiments
 def test_an_index_is_built_while_the_tills_sell(
     pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -108,7 +108,7 @@ def test_an_index_is_built_while_the_tills_sell(
     ]
 
 
-@further.experiments
+@marks.experiments
 def test_new_software_takes_over_while_the_program_runs(
     pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -152,7 +152,7 @@ def test_new_software_takes_over_while_the_program_runs(
     eventually(lambda: one(pizza, told) > 0, "somebody notices that orders are stored before they're paid")
 
 
-@further.experiments
+@marks.experiments
 def test_a_report_lets_in_who_gives_up_and_keeps_waiting_who_does_not(pizza: ExperimentCluster) -> None:
     pizza.incident(5, SEED)
     eventually(lambda: one(pizza, WAITING) == 6, "all tills wait")

@@ -13,8 +13,8 @@ import pytest
 
 from aurora_lab.course.scenarios import lesson_15
 from aurora_lab.course.scenarios.all import ExperimentCluster
-from support.local_experiments import experiment
-from support.local_region import LocalRegion
+from support.live.experiments import make_experiment_cluster
+from support.live.region import LocalRegion
 
 pytestmark = pytest.mark.ci(
     "what lessons do to clusters",
@@ -26,7 +26,7 @@ WINDOWS = ("PreferredMaintenanceWindow", "PreferredBackupWindow")
 @pytest.fixture
 def depot(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
     """A cluster of the oldest version, with a depot."""
-    made = experiment(region, monkeypatch, region.scale)
+    made = make_experiment_cluster(region, monkeypatch, region.scale)
     made.create(EngineVersion=versions(made)[0])
     made.add()
     made.open_depot()

@@ -11,25 +11,32 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.store import Store
-from support.local_region import MASTER, LocalRegion, eventually, local_region, refused, unique
+from support.live.region import (
+    MASTER_USERNAME,
+    LocalRegion,
+    eventually,
+    expect_aws_error,
+    start_local_region,
+    unique_name,
+)
 
 COMBINATION = "InvalidParameterCombination"
 
 
 def login(region: LocalRegion, name: str) -> dict[str, Any]:
     """What Secrets Manager has for a cluster."""
-    arn = region.describe(name)["MasterUserSecret"]["SecretArn"]
+    arn = region.describe_cluster(name)["MasterUserSecret"]["SecretArn"]
     found: dict[str, Any] = json.loads(
-        region.boto("secretsmanager").get_secret_value(SecretId=arn)["SecretString"]
+        region.boto_client("secretsmanager").get_secret_value(SecretId=arn)["SecretString"]
     )
     return found
 
 
 def test_the_password_is_in_secrets_manager_and_rotates(region: LocalRegion) -> None:
-    rds, secrets = region.rds, region.boto("secretsmanager")
-    name = unique("managed")
-    made = {"DBClusterIdentifier": name, "Engine": "aurora-postgresql", "MasterUsername": MASTER}
-    refused(
+    rds, secrets = region.rds, region.boto_client("secretsmanager")
+    name = unique_name("managed")
+    made = {"DBClusterIdentifier": name, "Engine": "aurora-postgresql", "MasterUsername": MASTER_USERNAME}
+    expect_aws_error(
         rds.create_db_cluster,
         COMBINATION,
         **made,
@@ -46,7 +53,7 @@ def test_the_password_is_in_secrets_manager_and_rotates(region: LocalRegion) -> 
     )
     region.wait_available(name)
     first = login(region, name)
-    host = region.describe(name)["Endpoint"]
+    host = region.describe_cluster(name)["Endpoint"]
 
     def sign_in(password: str) -> None:
         region.connect(host, user=first["username"], password=password).close()
@@ -58,7 +65,7 @@ def test_the_password_is_in_secrets_manager_and_rotates(region: LocalRegion) -> 
         lambda: secrets.put_secret_value(SecretId=arn, SecretString="mine"),
         lambda: secrets.delete_secret(SecretId=arn),
     ):
-        refused(change, "InvalidRequestException")
+        expect_aws_error(change, "InvalidRequestException")
 
     secrets.rotate_secret(SecretId=arn)
     eventually(lambda: login(region, name) != first, "the secret is another one")
@@ -68,7 +75,9 @@ def test_the_password_is_in_secrets_manager_and_rotates(region: LocalRegion) -> 
         sign_in(first["password"])
     region.wait_available(name)
 
-    refused(rds.modify_db_cluster, COMBINATION, DBClusterIdentifier=name, RotateMasterUserPassword=True)
+    expect_aws_error(
+        rds.modify_db_cluster, COMBINATION, DBClusterIdentifier=name, RotateMasterUserPassword=True
+    )
     rds.modify_db_cluster(DBClusterIdentifier=name, RotateMasterUserPassword=True, ApplyImmediately=True)
     eventually(lambda: login(region, name) != second, "RDS has rotated it, too")
     region.wait_available(name)
@@ -77,7 +86,9 @@ def test_the_password_is_in_secrets_manager_and_rotates(region: LocalRegion) -> 
 
     # Terraform's `aws_secretsmanager_secret_rotation`, and what is left when it is destroyed.
     for rules in ({"AutomaticallyAfterDays": 1001}, {"ScheduleExpression": "rate(10 days)"}):
-        refused(secrets.rotate_secret, "InvalidParameterException", SecretId=arn, RotationRules=rules)
+        expect_aws_error(
+            secrets.rotate_secret, "InvalidParameterException", SecretId=arn, RotationRules=rules
+        )
     secrets.rotate_secret(SecretId=arn, RotationRules={"AutomaticallyAfterDays": 30}, RotateImmediately=False)
     about = secrets.describe_secret(SecretId=arn)
     assert (about["RotationEnabled"], about["RotationRules"]) == (True, {"AutomaticallyAfterDays": 30})
@@ -85,21 +96,23 @@ def test_the_password_is_in_secrets_manager_and_rotates(region: LocalRegion) -> 
     about = secrets.describe_secret(SecretId=arn)
     assert (about["RotationEnabled"], "NextRotationDate" in about) == (False, False)
 
-    refused(rds.modify_db_cluster, COMBINATION, DBClusterIdentifier=name, MasterUserPassword="chosen-22")
+    expect_aws_error(
+        rds.modify_db_cluster, COMBINATION, DBClusterIdentifier=name, MasterUserPassword="chosen-22"
+    )
     rds.modify_db_cluster(
         DBClusterIdentifier=name, ManageMasterUserPassword=False, MasterUserPassword="chosen-22"
     )
     region.wait_available(name)
-    assert "MasterUserSecret" not in region.describe(name)
-    refused(secrets.describe_secret, "ResourceNotFoundException", SecretId=arn)
+    assert "MasterUserSecret" not in region.describe_cluster(name)
+    expect_aws_error(secrets.describe_secret, "ResourceNotFoundException", SecretId=arn)
     sign_in("chosen-22")
 
 
 @pytest.mark.ci("long scenes")
 def test_it_rotates_when_its_days_are_over() -> None:
     """Here they are over while the region is not running."""
-    with local_region() as region:
-        name = region.cluster()
+    with start_local_region() as region:
+        name = region.create_cluster()
         region.rds.modify_db_cluster(DBClusterIdentifier=name, ManageMasterUserPassword=True)
         region.wait_available(name)
         first = login(region, name)
@@ -112,6 +125,6 @@ def test_it_rotates_when_its_days_are_over() -> None:
         region.start()
         region.wait_available(name)
         eventually(lambda: login(region, name) != first, "it has another password")
-        host, second = region.describe(name)["Endpoint"], login(region, name)
+        host, second = region.describe_cluster(name)["Endpoint"], login(region, name)
         region.wait_available(name)
-        assert region.ask(host, "SELECT 1", password=second["password"]) == [(1,)]
+        assert region.query(host, "SELECT 1", password=second["password"]) == [(1,)]

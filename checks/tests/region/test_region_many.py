@@ -7,7 +7,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.client import client
-from support.local_region import local_region
+from support.live.region import start_local_region
 from support.waiting import eventually
 
 QUOTA = 40
@@ -15,7 +15,7 @@ QUOTA = 40
 
 @pytest.mark.ci("forty clusters")
 def test_forty_clusters_come_back_after_a_kill_and_each_can_be_used() -> None:
-    with local_region(scale=25.0) as region:
+    with start_local_region(scale=25.0) as region:
         login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
         names = [f"many-{number:02}" for number in range(QUOTA)]
         for name in names:
@@ -42,4 +42,4 @@ def test_forty_clusters_come_back_after_a_kill_and_each_can_be_used() -> None:
         )
         region.wait_available(names[-1])
         endpoint = region.rds.describe_db_clusters(DBClusterIdentifier=names[-1])["DBClusters"][0]["Endpoint"]
-        assert region.ask(endpoint, "SELECT 40") == [(QUOTA,)]
+        assert region.query(endpoint, "SELECT 40") == [(QUOTA,)]

@@ -7,13 +7,13 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from aurora_lab.emulator.client import client
-from support.local_region import LocalRegion, eventually
+from support.live.region import LocalRegion, eventually
 
 
 def points(region: LocalRegion, metric: str, statistic: str, **dimensions: str) -> list[float]:
     """The values of a metric in the last minutes, a point for each real second."""
     now = datetime.now(UTC)
-    found = region.boto("cloudwatch").get_metric_statistics(
+    found = region.boto_client("cloudwatch").get_metric_statistics(
         Namespace="AWS/RDS",
         MetricName=metric,
         Dimensions=[{"Name": name, "Value": value} for name, value in dimensions.items()],
@@ -31,11 +31,11 @@ BURN = """
 """
 
 
-def test_instances_and_the_volume_are_measured(quick: LocalRegion) -> None:
-    region = quick
-    name = region.cluster(instances=2)
+def test_instances_and_the_volume_are_measured(fast_clock_region: LocalRegion) -> None:
+    region = fast_clock_region
+    name = region.create_cluster(instances=2)
     writer, reader = f"{name}-1", f"{name}-2"
-    endpoint = region.describe(name)["Endpoint"]
+    endpoint = region.describe_cluster(name)["Endpoint"]
 
     def busiest(**dimensions: str) -> float:
         return max(points(region, "CPUUtilization", "Maximum", **dimensions), default=0.0)
@@ -59,11 +59,11 @@ def test_instances_and_the_volume_are_measured(quick: LocalRegion) -> None:
 
 
 @pytest.mark.ci("long scenes")
-def test_io_is_counted_as_it_is_billed(quick: LocalRegion) -> None:
+def test_io_is_counted_as_it_is_billed(fast_clock_region: LocalRegion) -> None:
     """FACTS 8.30, 8.31, 8.33: pages that were not in memory, and log in units of 4 KB."""
-    region = quick
-    name = region.cluster(instances=1)
-    endpoint = region.describe(name)["Endpoint"]
+    region = fast_clock_region
+    name = region.create_cluster(instances=1)
+    endpoint = region.describe_cluster(name)["Endpoint"]
 
     def billed(which: str) -> int:
         (cluster,) = [each for each in client.region_status(region.home)["clusters"] if each["id"] == name]
@@ -71,7 +71,7 @@ def test_io_is_counted_as_it_is_billed(quick: LocalRegion) -> None:
 
     eventually(lambda: points(region, "VolumeWriteIOPs", "Sum", DBClusterIdentifier=name), "it is counted")
     writes = billed("writes")
-    region.ask(endpoint, "CREATE TABLE big (i int, filling text)")
+    region.query(endpoint, "CREATE TABLE big (i int, filling text)")
     with region.connect(endpoint) as connection:
         for number in range(200):
             connection.execute("INSERT INTO big VALUES (%s, '')", (number,))
@@ -79,16 +79,16 @@ def test_io_is_counted_as_it_is_billed(quick: LocalRegion) -> None:
 
     writes = billed("writes")
     wal = "SELECT wal_bytes FROM pg_stat_wal"
-    (before,) = region.ask(endpoint, wal)[0]
-    region.ask(endpoint, "INSERT INTO big SELECT i, repeat('x', 500) FROM generate_series(1, 40000) AS i")
+    (before,) = region.query(endpoint, wal)[0]
+    region.query(endpoint, "INSERT INTO big SELECT i, repeat('x', 500) FROM generate_series(1, 40000) AS i")
     (after,) = eventually(
-        lambda: [row for row in region.ask(endpoint, wal) if row[0] > before + 15_000_000], "log"
+        lambda: [row for row in region.query(endpoint, wal) if row[0] > before + 15_000_000], "log"
     )[0]
     eventually(lambda: billed("writes") >= writes + (after - before) // 4096, "long log is counted in 4 KB")
 
     reads = billed("reads")
     pages = 40000 // 15
-    region.ask(endpoint, "SELECT sum(length(filling)) FROM big")
+    region.query(endpoint, "SELECT sum(length(filling)) FROM big")
     eventually(lambda: billed("reads") > reads + pages * 0.4, "what did not fit the memory was read")
     total = billed("writes")
     eventually(

@@ -13,7 +13,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane import home_lock
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.processes import is_alive
-from support.local_region import LocalRegion, eventually, short_folder, template_folder
+from support.live.region import LocalRegion, eventually, make_short_temp_folder, template_folder
 
 pytestmark = pytest.mark.user
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.user
 @pytest.fixture
 def folder() -> Iterator[Path]:
     """Every region below it is stopped in the end."""
-    folder = short_folder()
+    folder = make_short_temp_folder()
     yield folder
     for home in folder.iterdir():
         client.stop_region(Home(home))
@@ -44,9 +44,9 @@ def servers(below: Path) -> list[psutil.Process]:
 
 def test_a_region_whose_folder_is_renamed_ends_and_goes_on_in_the_new_place(folder: Path) -> None:
     old, process = begun(folder / "home")
-    name = old.cluster()
-    endpoint = old.describe(name)["Endpoint"]
-    old.ask(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
+    name = old.create_cluster()
+    endpoint = old.describe_cluster(name)["Endpoint"]
+    old.query(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
     (folder / "home").rename(folder / "moved")
     newer, _ = begun(folder / "home")
     eventually(lambda: not is_alive(process), "the region has ended")
@@ -58,13 +58,13 @@ def test_a_region_whose_folder_is_renamed_ends_and_goes_on_in_the_new_place(fold
     client.stop_region(newer.home)
 
     moved, _ = begun(folder / "moved")
-    eventually(lambda: not moved.refusal(endpoint), "its server is back")
-    assert moved.ask(endpoint, "SELECT answer FROM kept") == [(42,)]
+    eventually(lambda: not moved.connection_error(endpoint), "its server is back")
+    assert moved.query(endpoint, "SELECT answer FROM kept") == [(42,)]
 
 
 def test_a_region_whose_folder_is_deleted_ends_with_its_servers(folder: Path) -> None:
     region, process = begun(folder / "home")
-    region.cluster()
+    region.create_cluster()
     data = region.home.data
     assert servers(data)
     shutil.rmtree(folder / "home", ignore_errors=True)

@@ -10,9 +10,15 @@ import pytest
 
 from aurora_lab.course.kernel_connection import find_psql_folder
 from aurora_lab.emulator.controlplane.home import Home
-from support.another_user import printed_by
-from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, short_folder
-from support.running import ran
+from support.commands import run_command
+from support.live.region import (
+    MASTER_USERNAME,
+    PASSWORD,
+    LocalRegion,
+    make_short_temp_folder,
+    start_local_region,
+)
+from support.other_user import run_as_user
 
 ROOT = os.geteuid() == 0
 NEIGHBOUR = 4711
@@ -60,10 +66,10 @@ def password_at_the_server(region: LocalRegion, user: int | None = None) -> str:
     (file,) = region.home.data.glob("clusters/*/instances/*/postmaster.pid")
     port = file.read_text().splitlines()[3]
     psql = f"{find_psql_folder()}/psql"
-    where = f"host=127.0.0.1 port={port} user={MASTER} dbname=postgres sslmode=require"
+    where = f"host=127.0.0.1 port={port} user={MASTER_USERNAME} dbname=postgres sslmode=require"
     command = [psql, "--no-psqlrc", "-Atc", "SELECT 'in'", where]
     environment = {"PGPASSWORD": PASSWORD, "PATH": os.environ["PATH"]}
-    done = ran(
+    done = run_command(
         command, env=environment, cwd="/", user=user, group=user, extra_groups=None if user is None else []
     )
     return done.stdout.strip() or done.stderr
@@ -72,7 +78,7 @@ def password_at_the_server(region: LocalRegion, user: int | None = None) -> str:
 def open_to_neighbours(folder: Path) -> set[str]:
     """What another user can read or write below a folder, by its path there."""
     names = "\n".join(str(path) for path in folder.rglob("*") if path.is_file())
-    seen = printed_by(NEIGHBOUR, LOOK, str(folder), given=names)
+    seen = run_as_user(NEIGHBOUR, LOOK, str(folder), stdin=names)
     return {str(Path(line).relative_to(folder)) for line in seen.splitlines()}
 
 
@@ -83,28 +89,28 @@ def without_secrets(name: str) -> bool:
 
 @pytest.mark.root
 def test_a_neighbour_reads_nothing_of_a_region_at_work() -> None:
-    with local_region() as region:
-        name = region.cluster()
-        region.boto("rds", "eu-west-1").describe_db_clusters()
+    with start_local_region() as region:
+        name = region.create_cluster()
+        region.boto_client("rds", "eu-west-1").describe_db_clusters()
         assert {name for name in open_to_neighbours(region.home.folder) if not without_secrets(name)} == set()
         assert open_to_neighbours(region.home.data) == set()
 
-        endpoint = region.describe(name)["Endpoint"]
+        endpoint = region.describe_cluster(name)["Endpoint"]
         door = (region.info.address, str(region.info.port))
         refused = "belongs to another user of this machine"
-        assert f"{refused}, root" in printed_by(NEIGHBOUR, CONNECT, *door, endpoint)
+        assert f"{refused}, root" in run_as_user(NEIGHBOUR, CONNECT, *door, endpoint)
         assert refused in password_at_the_server(region, NEIGHBOUR)
         assert password_at_the_server(region) == "in"
-        assert refused in printed_by(NEIGHBOUR, FETCH, region.info.url.rpartition(":")[2])
+        assert refused in run_as_user(NEIGHBOUR, FETCH, region.info.url.rpartition(":")[2])
         region.home.guests_file.write_text("user 4711\n")
-        assert "SCRAM-SHA-256" in printed_by(NEIGHBOUR, CONNECT, *door, endpoint)
-        certificate = printed_by(NEIGHBOUR, FETCH, region.info.url.rpartition(":")[2])
+        assert "SCRAM-SHA-256" in run_as_user(NEIGHBOUR, CONNECT, *door, endpoint)
+        certificate = run_as_user(NEIGHBOUR, FETCH, region.info.url.rpartition(":")[2])
         assert certificate == region.home.ca_file.read_text()
 
 
 @pytest.mark.user
 def test_a_home_that_was_open_is_closed_at_the_next_start() -> None:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     region = LocalRegion(folder / "home")
     home = region.home
     try:
@@ -130,7 +136,7 @@ def test_a_home_that_was_open_is_closed_at_the_next_start() -> None:
 
 @pytest.mark.user
 def test_in_a_folder_with_other_things_only_the_regions_own_are_closed() -> None:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     try:
         (folder / "index.html").touch()
         (folder / "index.html").chmod(0o644)
@@ -145,7 +151,7 @@ def test_in_a_folder_with_other_things_only_the_regions_own_are_closed() -> None
 
 @pytest.mark.root
 def test_memory_that_a_neighbour_has_taken_first_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     taken = folder / f"aurora-lab-{os.geteuid()}"
     try:
         taken.mkdir()

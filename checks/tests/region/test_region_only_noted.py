@@ -7,21 +7,26 @@ from typing import Any
 
 import psutil
 
-from support import further
-from support.local_databases import available, host, make, shown
-from support.local_region import LocalRegion, unique
+from support import marks
+from support.live.rds_instances import (
+    create_rds_instance,
+    describe_rds_instance,
+    instance_host,
+    wait_for_instance,
+)
+from support.live.region import LocalRegion, unique_name
 
 POSTMASTER = "SELECT pg_read_file('postmaster.pid')"
 STARTED = "SELECT pg_postmaster_start_time()"
 
 
-@further.clusters
+@marks.clusters
 def test_an_instance_class_gives_and_takes_no_processor(region: LocalRegion) -> None:
-    name = region.cluster(
+    name = region.create_cluster(
         instances=0, ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8}
     )
     for number, size in enumerate(("db.t4g.medium", "db.r6g.16xlarge", "db.serverless")):
-        region.instance(name, f"{name}-{number}", wait=False, DBInstanceClass=size)
+        region.add_instance(name, f"{name}-{number}", wait=False, DBInstanceClass=size)
     region.wait_available(name)
     servers = _postmasters(region.home.data)
     assert len(servers) >= 3
@@ -30,13 +35,13 @@ def test_an_instance_class_gives_and_takes_no_processor(region: LocalRegion) -> 
     assert {server.nice() for server in servers} == {own.nice()}
 
 
-@further.clusters
+@marks.clusters
 def test_encryption_changes_nothing_on_the_disk(region: LocalRegion) -> None:
-    name = region.cluster(instances=1, StorageEncrypted=True)
-    found = region.describe(name)
+    name = region.create_cluster(instances=1, StorageEncrypted=True)
+    found = region.describe_cluster(name)
     assert found["StorageEncrypted"] is True
     assert found["KmsKeyId"].startswith("arn:aws:kms:")
-    word = unique("readable")
+    word = unique_name("readable")
     with region.connect(found["Endpoint"]) as connection:
         connection.execute("CREATE TABLE diary (line text)")
         connection.execute("INSERT INTO diary VALUES (%s)", (word,))
@@ -44,15 +49,15 @@ def test_encryption_changes_nothing_on_the_disk(region: LocalRegion) -> None:
     assert any(word.encode() in file.read_bytes() for file in _pages(region.home.data))
 
 
-@further.clusters
+@marks.clusters
 def test_a_larger_disk_is_a_larger_number(region: LocalRegion) -> None:
-    name = make(region, AllocatedStorage=20)
-    address = host(region, name)
-    before = region.ask(address, STARTED)
+    name = create_rds_instance(region, AllocatedStorage=20)
+    address = instance_host(region, name)
+    before = region.query(address, STARTED)
     region.rds.modify_db_instance(DBInstanceIdentifier=name, AllocatedStorage=40_000, ApplyImmediately=True)
-    available(region, name)
-    assert shown(region, name)["AllocatedStorage"] == 40_000
-    assert region.ask(address, STARTED) == before
+    wait_for_instance(region, name)
+    assert describe_rds_instance(region, name)["AllocatedStorage"] == 40_000
+    assert region.query(address, STARTED) == before
     assert sum(map(_bytes, _pages(region.home.data))) < 2**30
 
 

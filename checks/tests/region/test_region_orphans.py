@@ -15,7 +15,7 @@ import pytest
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.fresh_region import fresh_region
-from support import further
+from support import marks
 
 MAKES = (
     "import tempfile; from aurora_lab.emulator.runtime import ownership; "
@@ -55,7 +55,7 @@ def test_sweep_ends_servers_in_folders_of_dead_owners(
     assert (dead.exists(), living.exists()) == (False, True)
 
 
-@further.grading
+@marks.grading
 def test_servers_of_a_crashed_temporary_region_end_with_it(fake_mysqld: Start) -> None:
     with fresh_region(runtime="embedded") as region:
         server = fake_mysqld(region.home.data / "clusters" / "c" / "volume" / "seed")

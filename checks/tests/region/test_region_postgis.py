@@ -7,9 +7,9 @@ import pytest
 
 from aurora_lab.emulator.runtime import postgis, rdsutils
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
-from support.local_region import MASTER, PASSWORD, LocalRegion, delete_cluster, unique
-from support.local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
-from support.running import ran
+from support.commands import run_command
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, delete_cluster, unique_name
+from support.live.upgrades import NEWEST_VERSION, UPGRADE_SECONDS, start_upgrade
 from support.waiting import eventually
 
 pytestmark = [
@@ -54,11 +54,11 @@ def answers(region: LocalRegion, host: str, **options: str) -> dict[str, object]
 
 
 def test_the_steps_of_the_guide_and_a_dump(region: LocalRegion) -> None:
-    host = region.describe(region.cluster())["Endpoint"]
-    region.ask(host, f"CREATE ROLE gis_admin LOGIN PASSWORD '{PASSWORD}'; GRANT rds_superuser TO gis_admin")
+    host = region.describe_cluster(region.create_cluster())["Endpoint"]
+    region.query(host, f"CREATE ROLE gis_admin LOGIN PASSWORD '{PASSWORD}'; GRANT rds_superuser TO gis_admin")
     for database in ("maps", "again"):
-        region.ask(host, f"CREATE DATABASE {database}")
-    region.ask(host, "GRANT ALL ON DATABASE maps TO gis_admin")
+        region.query(host, f"CREATE DATABASE {database}")
+    region.query(host, "GRANT ALL ON DATABASE maps TO gis_admin")
     with region.connect(host, user="gis_admin", dbname="maps") as admin:
         for name in sorted(postgis.EXTENSIONS, reverse=True):
             admin.execute(f"CREATE EXTENSION IF NOT EXISTS {name} CASCADE".encode())
@@ -77,34 +77,34 @@ def test_the_steps_of_the_guide_and_a_dump(region: LocalRegion) -> None:
         hidden = "SELECT proname FROM pg_proc WHERE probin ~ 'postgis|address' AND (prosecdef OR proconfig IS NOT NULL)"
         assert admin.execute(hidden.encode()).fetchall() == []
 
-    region.ask(host, PLACES)
+    region.query(host, PLACES)
     assert answers(region, host) == ANSWERS
-    way = ("--host", host, "--username", MASTER, "--dbname")
-    dump = ran(
+    way = ("--host", host, "--username", MASTER_USERNAME, "--dbname")
+    dump = run_command(
         [client_bin_folder() / "pg_dump", *way, "postgres"], env=region.environment(), check=True
     ).stdout
     psql = [client_bin_folder() / "psql", "--set=ON_ERROR_STOP=1", *way, "again"]
-    restored = ran(psql, input=dump, env=region.environment())
+    restored = run_command(psql, input=dump, env=region.environment())
     assert (restored.returncode, restored.stderr) == (0, "")
     assert answers(region, host, dbname="again") == ANSWERS
 
 
 def test_it_is_there_on_readers_and_after_a_failover_copies_and_upgrades(region: LocalRegion) -> None:
-    name = region.cluster(2, EngineVersion="17.10")
-    host, readers = (region.describe(name)[each] for each in ("Endpoint", "ReaderEndpoint"))
-    region.ask(host, PLACES)
+    name = region.create_cluster(2, EngineVersion="17.10")
+    host, readers = (region.describe_cluster(name)[each] for each in ("Endpoint", "ReaderEndpoint"))
+    region.query(host, PLACES)
     with pytest.raises(psycopg.Error, match="protobuf"):  # as the README says
-        region.ask(host, "SELECT ST_AsMVT(place) FROM place")
-    eventually(lambda: region.ask(readers, "SELECT to_regclass('place')")[0][0], "the reader has the table")
+        region.query(host, "SELECT ST_AsMVT(place) FROM place")
+    eventually(lambda: region.query(readers, "SELECT to_regclass('place')")[0][0], "the reader has the table")
     assert answers(region, readers) == ANSWERS
 
-    before = region.writer(name)
+    before = region.writer_id(name)
     region.rds.failover_db_cluster(DBClusterIdentifier=name)
-    eventually(lambda: region.writer(name) != before, "the reader is the writer")
+    eventually(lambda: region.writer_id(name) != before, "the reader is the writer")
     region.wait_available(name)
-    region.eventually_ask(host, "UPDATE place SET at = ST_SnapToGrid(at, 0.0001) RETURNING name")
+    region.query_with_retry(host, "UPDATE place SET at = ST_SnapToGrid(at, 0.0001) RETURNING name")
 
-    clone, restored = unique("clone"), unique("restored")
+    clone, restored = unique_name("clone"), unique_name("restored")
     region.rds.restore_db_cluster_to_point_in_time(
         DBClusterIdentifier=clone,
         SourceDBClusterIdentifier=name,
@@ -112,31 +112,33 @@ def test_it_is_there_on_readers_and_after_a_failover_copies_and_upgrades(region:
         UseLatestRestorableTime=True,
     )
     region.rds.restore_db_cluster_from_snapshot(
-        DBClusterIdentifier=restored, SnapshotIdentifier=region.snapshot(name), Engine="aurora-postgresql"
+        DBClusterIdentifier=restored,
+        SnapshotIdentifier=region.create_snapshot(name),
+        Engine="aurora-postgresql",
     )
     for copy in (clone, restored):
-        assert answers(region, region.with_instance(copy)) == ANSWERS
+        assert answers(region, region.finish_restore(copy)) == ANSWERS
         delete_cluster(region, copy)
 
-    for version in ("17.11", NEWEST):
-        upgrade(region, name, version, AllowMajorVersionUpgrade=True)
+    for version in ("17.11", NEWEST_VERSION):
+        start_upgrade(region, name, version, AllowMajorVersionUpgrade=True)
         region.wait_available(name, UPGRADE_SECONDS)
-        assert region.describe(name)["EngineVersion"] == version, region.messages(name)
+        assert region.describe_cluster(name)["EngineVersion"] == version, region.event_messages(name)
         assert answers(region, host) == ANSWERS
-    region.ask(host, "SELECT postgis_extensions_upgrade()")
-    versions = region.ask(host, "SELECT DISTINCT extversion FROM pg_extension WHERE extname ~ 'postgis'")
+    region.query(host, "SELECT postgis_extensions_upgrade()")
+    versions = region.query(host, "SELECT DISTINCT extversion FROM pg_extension WHERE extname ~ 'postgis'")
     assert versions == [(postgis.VERSIONS[18],)]
     assert answers(region, host) == ANSWERS
-    assert region.ask(host, "SELECT length(ST_AsMVT(place)) > 0 FROM place") == [(True,)]
-    region.ask(host, "DROP EXTENSION fuzzystrmatch CASCADE")  # any extension keeps its owner
+    assert region.query(host, "SELECT length(ST_AsMVT(place)) > 0 FROM place") == [(True,)]
+    region.query(host, "DROP EXTENSION fuzzystrmatch CASCADE")  # any extension keeps its owner
 
 
 def test_a_green_cluster_of_the_next_version_follows_it(region: LocalRegion) -> None:
-    old, new = (region.parameter_group(major, rds__logical_replication="1") for major in (17, 18))
-    blue = region.describe(region.cluster(DBClusterParameterGroupName=old))
-    region.ask(blue["Endpoint"], PLACES)
+    old, new = (region.create_parameter_group(major, rds__logical_replication="1") for major in (17, 18))
+    blue = region.describe_cluster(region.create_cluster(DBClusterParameterGroupName=old))
+    region.query(blue["Endpoint"], PLACES)
     made = region.rds.create_blue_green_deployment(
-        BlueGreenDeploymentName=unique("bg"),
+        BlueGreenDeploymentName=unique_name("bg"),
         Source=blue["DBClusterArn"],
         TargetEngineVersion="18",
         TargetDBClusterParameterGroupName=new,
@@ -148,9 +150,9 @@ def test_a_green_cluster_of_the_next_version_follows_it(region: LocalRegion) -> 
 
     eventually(lambda: deployment()["Status"] != "PROVISIONING", "it is provisioned", UPGRADE_SECONDS)
     assert deployment()["Status"] == "AVAILABLE", deployment()
-    green = region.describe(deployment()["Target"].split(":")[-1])["Endpoint"]
-    region.ask(blue["Endpoint"], "INSERT INTO place VALUES ('Quito', 'SRID=4326;POINT(-78.5 -0.2)')")
-    eventually(lambda: region.ask(green, "SELECT 1 FROM place WHERE ST_X(at) < 0"), "the row has arrived")
+    green = region.describe_cluster(deployment()["Target"].split(":")[-1])["Endpoint"]
+    region.query(blue["Endpoint"], "INSERT INTO place VALUES ('Quito', 'SRID=4326;POINT(-78.5 -0.2)')")
+    eventually(lambda: region.query(green, "SELECT 1 FROM place WHERE ST_X(at) < 0"), "the row has arrived")
     assert answers(region, green) == ANSWERS
     region.rds.delete_blue_green_deployment(**named)
     eventually(lambda: not region.rds.describe_blue_green_deployments()["BlueGreenDeployments"], "it is gone")

@@ -9,10 +9,17 @@ import pytest
 
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.controlplane.proxies.pinning import find_pin_reason
-from support import further
-from support.local_databases import available, make
-from support.local_proxies import NETWORK, proxy_before, server_of
-from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, refused, unique
+from support import marks
+from support.live.proxies import PROXY_NETWORK_PARAMS, backend_pid, temporary_proxy
+from support.live.rds_instances import create_rds_instance, wait_for_instance
+from support.live.region import (
+    MASTER_USERNAME,
+    PASSWORD,
+    LocalRegion,
+    eventually,
+    expect_aws_error,
+    unique_name,
+)
 
 
 @pytest.mark.parametrize(
@@ -55,23 +62,23 @@ def test_clients_share_connections_until_one_is_pinned(region: LocalRegion, prox
         region.connect(host, options="-c work_mem=8MB")
 
     clients = [region.connect(host, prepare_threshold=0) for _ in range(5)]
-    assert len({server_of(client) for client in clients}) == 1
+    assert len({backend_pid(client) for client in clients}) == 1
     first, second, *_ = clients
     with first.transaction():
-        busy = server_of(first)
-        assert server_of(second) != busy, "a transaction keeps its own"
-        assert server_of(first) == busy
+        busy = backend_pid(first)
+        assert backend_pid(second) != busy, "a transaction keeps its own"
+        assert backend_pid(first) == busy
     # A statement that was prepared on one connection works on another.
     for client in clients * 2:
         assert client.execute("select %s::int + 1", [41]).fetchall() == [(42,)]
     first.execute("set work_mem = '8MB'")
-    pinned = server_of(first)
-    assert pinned not in {server_of(client) for client in clients[1:]}
+    pinned = backend_pid(first)
+    assert pinned not in {backend_pid(client) for client in clients[1:]}
     assert first.execute("show work_mem").fetchall() == [("8MB",)]
     assert {client.execute("show work_mem").fetchone() for client in clients[1:]} == {("4MB",)}
 
     def line() -> str:
-        logs = region.boto("logs")
+        logs = region.boto_client("logs")
         group = f"/aws/rds/proxy/{host.partition('.')[0]}"
         events = logs.filter_log_events(logGroupName=group)["events"]
         return str(events[-1]["message"]) if events else ""
@@ -81,7 +88,7 @@ def test_clients_share_connections_until_one_is_pinned(region: LocalRegion, prox
         client.close()
 
 
-@further.proxies
+@marks.proxies
 def test_copying_and_errors_go_through(region: LocalRegion, proxied: tuple[str, str]) -> None:
     _, host = proxied
     with region.connect(host) as client:
@@ -105,29 +112,29 @@ def test_an_idle_client_survives_a_failover(region: LocalRegion, proxied: tuple[
     (cluster, host) = proxied
     client = region.connect(host)
     client.execute("create table paid (n int)")
-    before = region.writer(cluster)
+    before = region.writer_id(cluster)
     region.rds.failover_db_cluster(DBClusterIdentifier=cluster)
     # Not before: a statement that is under way when its writer ends fails, as on a connection of one's own.
-    eventually(lambda: region.writer(cluster) != before, "another one writes")
+    eventually(lambda: region.writer_id(cluster) != before, "another one writes")
     client.execute("insert into paid values (1)")
     assert client.execute("select count(*) from paid").fetchall() == [(1,)]
     client.close()
 
 
-@further.proxies
+@marks.proxies
 def test_a_reading_endpoint_and_a_pool_that_is_full(region: LocalRegion, proxied: tuple[str, str]) -> None:
     rds, (cluster, host) = region.rds, proxied
     name = host.partition(".")[0]
     made = rds.create_db_proxy_endpoint(
         DBProxyName=name,
         DBProxyEndpointName=f"{name}-ro",
-        VpcSubnetIds=NETWORK["VpcSubnetIds"],
+        VpcSubnetIds=PROXY_NETWORK_PARAMS["VpcSubnetIds"],
         TargetRole="READ_ONLY",
     )["DBProxyEndpoint"]
     endpoints = rds.describe_db_proxy_endpoints(DBProxyName=name)["DBProxyEndpoints"]
     assert [item["IsDefault"] for item in endpoints] == [True, False]
-    eventually(lambda: region.ask(made["Endpoint"], "select pg_is_in_recovery()") == [(True,)], "it reads")
-    assert region.ask(host, "select pg_is_in_recovery()") == [(False,)]
+    eventually(lambda: region.query(made["Endpoint"], "select pg_is_in_recovery()") == [(True,)], "it reads")
+    assert region.query(host, "select pg_is_in_recovery()") == [(False,)]
     with pytest.raises(
         psycopg.OperationalError, match='Request returned an error: database "none" does not exist'
     ):
@@ -137,7 +144,7 @@ def test_a_reading_endpoint_and_a_pool_that_is_full(region: LocalRegion, proxied
         TargetGroupName="default",
         ConnectionPoolConfig={"MaxConnectionsPercent": 1, "ConnectionBorrowTimeout": 5},
     )
-    ((most,),) = region.ask(host, "show max_connections")
+    ((most,),) = region.query(host, "show max_connections")
     sessions = [region.connect(host) for _ in range(max(1, int(most) // 100) + 1)]
     for session in sessions[:-1]:
         session.execute("begin")
@@ -146,7 +153,7 @@ def test_a_reading_endpoint_and_a_pool_that_is_full(region: LocalRegion, proxied
         sessions[-1].execute("select 1")
     for session in sessions:
         session.close()
-    refused(
+    expect_aws_error(
         rds.register_db_proxy_targets,
         "DBProxyTargetAlreadyRegisteredFault",
         DBProxyName=name,
@@ -154,7 +161,7 @@ def test_a_reading_endpoint_and_a_pool_that_is_full(region: LocalRegion, proxied
     )
 
 
-@further.proxies
+@marks.proxies
 def test_a_new_first_query_holds_for_every_connection(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (_, host) = proxied
     for zone in ("Europe/Paris", "Asia/Tokyo"):
@@ -163,37 +170,37 @@ def test_a_new_first_query_holds_for_every_connection(region: LocalRegion, proxi
             TargetGroupName="default",
             ConnectionPoolConfig={"InitQuery": f"set timezone = '{zone}'"},
         )
-        assert region.ask(host, "show timezone") == [(zone,)]
+        assert region.query(host, "show timezone") == [(zone,)]
 
 
-@further.proxies
+@marks.proxies
 def test_a_password_hashed_in_too_few_rounds_is_named(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (cluster, host) = proxied
-    writer = region.describe(cluster)["Endpoint"]
-    region.ask(writer, f"set scram_iterations = 1; alter role {MASTER} password '{PASSWORD}'")
+    writer = region.describe_cluster(cluster)["Endpoint"]
+    region.query(writer, f"set scram_iterations = 1; alter role {MASTER_USERNAME} password '{PASSWORD}'")
     with pytest.raises(psycopg.OperationalError, match=r"(?s)refused: .*4096.*scram_iterations"):
-        region.ask(host, "select 1")
-    region.ask(writer, f"alter role {MASTER} password '{PASSWORD}'")
-    assert region.ask(host, "select 1") == [(1,)]
+        region.query(host, "select 1")
+    region.query(writer, f"alter role {MASTER_USERNAME} password '{PASSWORD}'")
+    assert region.query(host, "select 1") == [(1,)]
 
 
-@further.proxies
+@marks.proxies
 def test_before_an_rds_instance(region: LocalRegion) -> None:
-    database = make(region)
-    with proxy_before(region, DBInstanceIdentifiers=[database]) as endpoint:
+    database = create_rds_instance(region)
+    with temporary_proxy(region, DBInstanceIdentifiers=[database]) as endpoint:
         targets = region.rds.describe_db_proxy_targets(DBProxyName=endpoint.partition(".")[0])["Targets"]
         assert [(item["Type"], item["Role"]) for item in targets] == [("RDS_INSTANCE", "READ_WRITE")]
         assert "TrackedClusterId" not in targets[0]
         reader = region.rds.create_db_proxy_endpoint(
             DBProxyName=endpoint.partition(".")[0],
-            DBProxyEndpointName=unique("ro"),
-            VpcSubnetIds=NETWORK["VpcSubnetIds"],
+            DBProxyEndpointName=unique_name("ro"),
+            VpcSubnetIds=PROXY_NETWORK_PARAMS["VpcSubnetIds"],
             TargetRole="READ_ONLY",
         )["DBProxyEndpoint"]["Endpoint"]
-        assert "has no reader behind it" in region.refusal(reader)
+        assert "has no reader behind it" in region.connection_error(reader)
         assert {endpoint, targets[0]["Endpoint"]} <= endpoint_ip_addresses(region.home).keys()
         with region.connect(endpoint) as one, region.connect(endpoint) as other:
-            assert server_of(one) == server_of(other)
+            assert backend_pid(one) == backend_pid(other)
             region.rds.reboot_db_instance(DBInstanceIdentifier=database)
-            available(region, database)
+            wait_for_instance(region, database)
             assert one.execute("select 1").fetchall() == other.execute("select 1").fetchall() == [(1,)]

@@ -12,9 +12,9 @@ from psycopg import pq
 
 from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel
-from support import further
-from support.local_proxies import server_of
-from support.local_region import MASTER, PASSWORD, LocalRegion, eventually
+from support import marks
+from support.live.proxies import backend_pid
+from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, eventually
 
 BIG = 60
 """Megabytes of an answer: more than all buffers on the way hold."""
@@ -34,7 +34,7 @@ def test_a_pipeline_with_an_error_inside(region: LocalRegion, proxied: tuple[str
         assert client.execute("select count(*) from seats").fetchall() == [(300,)]
 
 
-@further.proxies
+@marks.proxies
 def test_names_of_statements(region: LocalRegion, proxied: tuple[str, str]) -> None:
     """In drivers that prepare and describe first, and execute later, or get their names wrong."""
     _, host = proxied
@@ -59,7 +59,7 @@ def test_names_of_statements(region: LocalRegion, proxied: tuple[str, str]) -> N
         assert raw.exec_prepared(b"wrong", []).get_value(0, 0) == b"5"
 
 
-@further.proxies
+@marks.proxies
 def test_a_table_that_changes_under_prepared_statements(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -74,7 +74,7 @@ def test_a_table_that_changes_under_prepared_statements(
         assert newcomer.execute("select * from seats").fetchall() == [(1, "A")]
 
 
-@further.proxies
+@marks.proxies
 def test_one_who_reads_slowly_holds_up_nobody(region: LocalRegion, proxied: tuple[str, str]) -> None:
     _, host = proxied
     with region.connect(host) as slow, region.connect(host) as quick:
@@ -88,14 +88,14 @@ def test_one_who_reads_slowly_holds_up_nobody(region: LocalRegion, proxied: tupl
         assert slow.execute("select length(%s)", ["y" * BIG * 1_000_000]).fetchall() == [(BIG * 1_000_000,)]
 
 
-@further.proxies
+@marks.proxies
 def test_a_server_that_ends_takes_no_idle_client_along(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (cluster, host) = proxied
     writer = region.rds.describe_db_clusters(DBClusterIdentifier=cluster)["DBClusters"][0]["Endpoint"]
     clients: list[psycopg.Connection[Any]] = [region.connect(host) for _ in range(3)]
     busy = clients[0]
     busy.execute("begin")
-    ends = [server_of(busy), server_of(clients[1])]
+    ends = [backend_pid(busy), backend_pid(clients[1])]
     assert len(set(ends)) == 2
     with region.connect(writer) as administrator:
         for pid in ends:
@@ -134,14 +134,14 @@ def test_who_speaks_no_protocol_is_hung_up_on(region: LocalRegion, proxied: tupl
             assert plain.recv(1) == b"S"
             context = ssl.create_default_context(cafile=region.home.ca_file)
             with context.wrap_socket(plain, server_hostname=host) as client:
-                log_in(Channel(client), {"user": MASTER, "database": "postgres"}, PASSWORD)
+                log_in(Channel(client), {"user": MASTER_USERNAME, "database": "postgres"}, PASSWORD)
                 client.sendall(nonsense)
                 while client.recv(4096):
                     pass
         assert bystander.execute("select 1").fetchall() == [(1,)]
 
 
-@further.proxies
+@marks.proxies
 def test_a_client_that_is_silent_for_too_long_is_hung_up_on(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:

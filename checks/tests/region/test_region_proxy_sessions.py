@@ -10,9 +10,9 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 from psycopg.pq import TransactionStatus
 
-from support import further
-from support.local_proxies import server_of
-from support.local_region import LocalRegion, unique
+from support import marks
+from support.live.proxies import backend_pid
+from support.live.region import LocalRegion, unique_name
 
 FREE = (
     "select 6 * 7",
@@ -90,7 +90,7 @@ def outcome(session: psycopg.Connection[Any], sql: str, number: int) -> tuple[An
     return rows, session.info.transaction_status
 
 
-@further.proxies
+@marks.proxies
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(program=st.lists(steps, min_size=4, max_size=25), prepares=st.sampled_from((None, 0, 2)))
 @example(program=[(0, sql, 1) for sql in FREE] + [(1, sql, 2) for sql in FREE], prepares=0)
@@ -106,7 +106,7 @@ def test_sessions_get_what_they_would_get_alone(
     with region.connect(writer) as administrator:
         pairs = []
         for _ in range(2):
-            tables = (unique("a").replace("-", "_"), unique("b").replace("-", "_"))
+            tables = (unique_name("a").replace("-", "_"), unique_name("b").replace("-", "_"))
             for table in tables:
                 administrator.execute(
                     cast("Any", f"create table {table} (n int); create sequence {table}_numbers")
@@ -119,9 +119,9 @@ def test_sessions_get_what_they_would_get_alone(
         for pair in pairs:
             pair.do("rollback", 0)
         with region.connect(host) as newcomer:
-            shared = server_of(newcomer)
+            shared = backend_pid(newcomer)
             for pair in pairs:
-                stays = server_of(pair.proxied) != shared
+                stays = backend_pid(pair.proxied) != shared
                 # psycopg itself says DEALLOCATE ALL after a ROLLBACK when it has prepared statements.
                 assert stays == pair.pinned or (stays and prepares is not None), pair.done
     finally:

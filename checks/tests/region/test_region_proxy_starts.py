@@ -16,11 +16,18 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, parse_error_fields
 from aurora_lab.emulator.endpoints.addresses import hash_to_loopback_address
-from support import further
-from support.local_proxies import NETWORK, proxy_before
-from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, local_region, unique
+from support import marks
+from support.live.proxies import PROXY_NETWORK_PARAMS, temporary_proxy
+from support.live.region import (
+    MASTER_USERNAME,
+    PASSWORD,
+    LocalRegion,
+    eventually,
+    start_local_region,
+    unique_name,
+)
 
-pytestmark = further.slow("aurora_lab/emulator/controlplane/proxies/")
+pytestmark = marks.slow("aurora_lab/emulator/controlplane/proxies/")
 
 
 @contextmanager
@@ -40,13 +47,13 @@ def begin(region: LocalRegion, host: str, *, direct: bool = False, **said: str) 
     """Log in by the protocol alone; the settings that the server tells of, or what it refuses."""
     with secured(region, host, direct=direct) as client:
         try:
-            answer = log_in(client, {"user": MASTER, "database": "postgres", **said}, PASSWORD)
+            answer = log_in(client, {"user": MASTER_USERNAME, "database": "postgres", **said}, PASSWORD)
         except RefusedError as refused:
             return {refused.sqlstate: refused.message}
     return dict(each.decode().split("\0")[:2] for each in answer[b"S"])
 
 
-@further.proxies
+@marks.proxies
 def test_what_a_client_may_ask_for_at_the_start(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (_, host) = proxied
     usual = {"TimeZone": "Asia/Tokyo", "DateStyle": "ISO, DMY", "client_encoding": "LATIN1"}
@@ -79,7 +86,7 @@ def parameters(region: LocalRegion, host: str, **more: Any) -> dict[str, Any]:
     return {
         "host": hash_to_loopback_address(host),
         "port": region.info.port,
-        "user": MASTER,
+        "user": MASTER_USERNAME,
         "password": PASSWORD,
         "dbname": "postgres",
         "sslmode": "require",
@@ -96,13 +103,13 @@ def test_a_proxy_may_want_tls(region: LocalRegion, proxied: tuple[str, str]) -> 
     region.rds.modify_db_proxy(DBProxyName=host.partition(".")[0], RequireTLS=True)
     with pytest.raises(psycopg.OperationalError, match="This RDS Proxy requires TLS connections"):
         psycopg.connect(**parameters(region, host, sslmode="disable"))
-    assert region.ask(host, "select 1") == [(1,)]
+    assert region.query(host, "select 1") == [(1,)]
 
 
 def test_a_secret_that_lets_the_proxy_in_nowhere(region: LocalRegion) -> None:
-    rds, secrets = region.rds, region.boto("secretsmanager")
-    cluster = region.cluster()
-    with proxy_before(region, DBClusterIdentifiers=[cluster]) as host:
+    rds, secrets = region.rds, region.boto_client("secretsmanager")
+    cluster = region.create_cluster()
+    with temporary_proxy(region, DBClusterIdentifiers=[cluster]) as host:
         name = host.partition(".")[0]
         secret = rds.describe_db_proxies(DBProxyName=name)["DBProxies"][0]["Auth"][0]["SecretArn"]
 
@@ -115,24 +122,27 @@ def test_a_secret_that_lets_the_proxy_in_nowhere(region: LocalRegion) -> None:
         assert health() == {"State": "AVAILABLE"}
         for text, words in (
             (
-                {"username": MASTER, "password": "wrong-one-1"},
-                f'password authentication failed for user "{MASTER}"',
+                {"username": MASTER_USERNAME, "password": "wrong-one-1"},
+                f'password authentication failed for user "{MASTER_USERNAME}"',
             ),
-            ({"Username": MASTER, "password": PASSWORD}, "Proxy does not have any registered credentials"),
+            (
+                {"Username": MASTER_USERNAME, "password": PASSWORD},
+                "Proxy does not have any registered credentials",
+            ),
         ):
             secrets.put_secret_value(SecretId=secret, SecretString=json.dumps(text))
             assert health() == {"State": "UNAVAILABLE", "Reason": "AUTH_FAILURE", "Description": words}
         secrets.put_secret_value(
-            SecretId=secret, SecretString=json.dumps({"username": MASTER, "password": PASSWORD})
+            SecretId=secret, SecretString=json.dumps({"username": MASTER_USERNAME, "password": PASSWORD})
         )
         assert health() == {"State": "AVAILABLE"}
 
 
-@further.proxies
+@marks.proxies
 def test_what_rds_tells_of_a_proxy(region: LocalRegion) -> None:
     rds = region.rds
-    cluster, other = region.cluster(), region.cluster(instances=0)
-    with proxy_before(region, DBClusterIdentifiers=[cluster]) as host:
+    cluster, other = region.create_cluster(), region.create_cluster(instances=0)
+    with temporary_proxy(region, DBClusterIdentifiers=[cluster]) as host:
         name = host.partition(".")[0]
 
         def told() -> list[str]:
@@ -142,14 +152,16 @@ def test_what_rds_tells_of_a_proxy(region: LocalRegion) -> None:
 
         assert told() == ["RDS created DB proxy NAME."]
         rds.create_db_proxy_endpoint(
-            DBProxyName=name, DBProxyEndpointName=f"{unique('e')}", VpcSubnetIds=NETWORK["VpcSubnetIds"]
+            DBProxyName=name,
+            DBProxyEndpointName=f"{unique_name('e')}",
+            VpcSubnetIds=PROXY_NETWORK_PARAMS["VpcSubnetIds"],
         )
         rds.modify_db_proxy(DBProxyName=name, IdleClientTimeout=60)
         assert told()[1].startswith("RDS created endpoint e-")
         assert told()[2:] == ["RDS modified DB proxy NAME."]
-        region.instance(cluster, f"{cluster}-2")
+        region.add_instance(cluster, f"{cluster}-2")
         eventually(lambda: len(told()) == 4, "it has seen the new instance")
-        for instance in region.instances(cluster):
+        for instance in region.describe_instances(cluster):
             rds.delete_db_instance(DBInstanceIdentifier=instance)
         rds.delete_db_cluster(DBClusterIdentifier=cluster, SkipFinalSnapshot=True)
         eventually(lambda: "deletion of DB cluster" in told()[-1], "it has seen that the cluster is gone")
@@ -159,9 +171,9 @@ def test_what_rds_tells_of_a_proxy(region: LocalRegion) -> None:
 
 
 def test_clients_get_in_after_the_region_has_stopped_and_started() -> None:
-    with local_region() as region:
-        cluster = region.cluster()
-        with proxy_before(region, DBClusterIdentifiers=[cluster]) as host:
+    with start_local_region() as region:
+        cluster = region.create_cluster()
+        with temporary_proxy(region, DBClusterIdentifiers=[cluster]) as host:
             client.stop_region(region.home)
             region.start()
 

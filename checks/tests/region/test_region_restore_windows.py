@@ -7,8 +7,14 @@ from typing import Any
 
 import pytest
 
-from support.local_databases import available, host, make, replicate, shown
-from support.local_region import LocalRegion, eventually, unique
+from support.live.rds_instances import (
+    create_rds_instance,
+    create_read_replica,
+    describe_rds_instance,
+    instance_host,
+    wait_for_instance,
+)
+from support.live.region import LocalRegion, eventually, unique_name
 
 pytestmark = pytest.mark.ci("long scenes")
 
@@ -21,12 +27,14 @@ def window(region: LocalRegion, name: str) -> dict[str, datetime]:
 
 
 def restored(region: LocalRegion, source: str, **when: Any) -> list[int]:
-    name = unique("copy")
+    name = unique_name("copy")
     region.rds.restore_db_instance_to_point_in_time(
         SourceDBInstanceIdentifier=source, TargetDBInstanceIdentifier=name, **when
     )
-    available(region, name)
-    return [n for (n,) in region.eventually_ask(host(region, name), "SELECT n FROM kept ORDER BY n")]
+    wait_for_instance(region, name)
+    return [
+        n for (n,) in region.query_with_retry(instance_host(region, name), "SELECT n FROM kept ORDER BY n")
+    ]
 
 
 def messages(region: LocalRegion, name: str) -> list[str]:
@@ -36,13 +44,13 @@ def messages(region: LocalRegion, name: str) -> list[str]:
 
 def stop(region: LocalRegion, name: str) -> None:
     region.rds.stop_db_instance(DBInstanceIdentifier=name)
-    eventually(lambda: shown(region, name)["DBInstanceStatus"] == "stopped", "it has stopped")
+    eventually(lambda: describe_rds_instance(region, name)["DBInstanceStatus"] == "stopped", "it has stopped")
 
 
 def test_a_stopped_instance_is_restored_with_its_last_commit(embedded_region: LocalRegion) -> None:
     region = embedded_region
-    name = make(region, BackupRetentionPeriod=7)
-    region.ask(host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
+    name = create_rds_instance(region, BackupRetentionPeriod=7)
+    region.query(instance_host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
     committed = datetime.now(UTC)
     stop(region, name)
     assert window(region, name)["LatestTime"] >= committed
@@ -51,13 +59,13 @@ def test_a_stopped_instance_is_restored_with_its_last_commit(embedded_region: Lo
 
 def test_a_promoted_replica_has_a_backup_of_its_own(embedded_region: LocalRegion) -> None:
     region = embedded_region
-    source = make(region, BackupRetentionPeriod=7)
-    region.ask(host(region, source), "CREATE TABLE kept AS SELECT 1 AS n")
-    name = replicate(region, source)
+    source = create_rds_instance(region, BackupRetentionPeriod=7)
+    region.query(instance_host(region, source), "CREATE TABLE kept AS SELECT 1 AS n")
+    name = create_read_replica(region, source)
     region.rds.promote_read_replica(DBInstanceIdentifier=name, BackupRetentionPeriod=7)
-    eventually(lambda: "LatestRestorableTime" in shown(region, name), "it has a backup")
-    available(region, name)
-    region.eventually_ask(host(region, name), "INSERT INTO kept VALUES (2) RETURNING n")
+    eventually(lambda: "LatestRestorableTime" in describe_rds_instance(region, name), "it has a backup")
+    wait_for_instance(region, name)
+    region.query_with_retry(instance_host(region, name), "INSERT INTO kept VALUES (2) RETURNING n")
     stop(region, name)
     assert restored(region, name, UseLatestRestorableTime=True) == [1, 2]
 
@@ -65,11 +73,11 @@ def test_a_promoted_replica_has_a_backup_of_its_own(embedded_region: LocalRegion
 @pytest.mark.timeout(600)
 def test_a_load_that_fills_the_backup_is_reported(embedded_region: LocalRegion) -> None:
     region = embedded_region
-    name = make(region, BackupRetentionPeriod=7)
-    address = host(region, name)
-    region.ask(address, "CREATE TABLE kept AS SELECT 1 AS n")
+    name = create_rds_instance(region, BackupRetentionPeriod=7)
+    address = instance_host(region, name)
+    region.query(address, "CREATE TABLE kept AS SELECT 1 AS n")
     first = window(region, name)["EarliestTime"]
-    region.ask(
+    region.query(
         address,
         "SELECT pg_logical_emit_message(true, '', repeat('x', 1 << 20)) FROM generate_series(1, 1100)",
     )

@@ -11,8 +11,8 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from botocore.parsers import ResponseParserError
 
-from support.chance import seeded
-from support.local_region import LocalRegion, delete_cluster, eventually, local_region, unique
+from support.live.region import LocalRegion, delete_cluster, eventually, start_local_region, unique_name
+from support.random_seed import seeded_random
 
 MOMENTS = int(os.environ.get("AURORA_LAB_KILLS", "12")) // 4
 """How many moments are tried."""
@@ -20,17 +20,17 @@ MOMENTS = int(os.environ.get("AURORA_LAB_KILLS", "12")) // 4
 
 @pytest.mark.ci("servers and regions killed at random moments")
 def test_killed_in_the_middle_it_finishes_its_snapshots_and_restores() -> None:
-    moments = seeded()
-    with local_region() as region:
-        name = region.cluster(instances=1)
-        endpoint = region.describe(name)["Endpoint"]
-        region.ask(endpoint, "CREATE TABLE t AS SELECT generate_series(1, 20000) AS i")
+    moments = seeded_random()
+    with start_local_region() as region:
+        name = region.create_cluster(instances=1)
+        endpoint = region.describe_cluster(name)["Endpoint"]
+        region.query(endpoint, "CREATE TABLE t AS SELECT generate_series(1, 20000) AS i")
         for moment in range(MOMENTS):
             promised: list[str] = []
 
             def ask_for_much(promised: list[str] = promised) -> None:
                 try:
-                    made, restored, clone = unique("s"), unique("r"), unique("c")
+                    made, restored, clone = unique_name("s"), unique_name("r"), unique_name("c")
                     region.rds.create_db_cluster_snapshot(
                         DBClusterSnapshotIdentifier=made, DBClusterIdentifier=name
                     )
@@ -57,16 +57,16 @@ def test_killed_in_the_middle_it_finishes_its_snapshots_and_restores() -> None:
             check(region, promised, f"moment {moment}")
         # The backup itself has gone on.
         region.wait_available(name)
-        region.ask(endpoint, "INSERT INTO t VALUES (0)")
-        last = unique("last")
+        region.query(endpoint, "INSERT INTO t VALUES (0)")
+        last = unique_name("last")
         region.rds.restore_db_cluster_to_point_in_time(
             DBClusterIdentifier=last, SourceDBClusterIdentifier=name, UseLatestRestorableTime=True
         )
         region.wait_available(last)
-        region.instance(last, f"{last}-1")
-        assert region.eventually_ask(region.describe(last)["Endpoint"], "SELECT count(*) FROM t") == [
-            (20001,)
-        ]
+        region.add_instance(last, f"{last}-1")
+        assert region.query_with_retry(
+            region.describe_cluster(last)["Endpoint"], "SELECT count(*) FROM t"
+        ) == [(20001,)]
 
 
 def check(region: LocalRegion, promised: list[str], what: str) -> None:
@@ -84,11 +84,11 @@ def check(region: LocalRegion, promised: list[str], what: str) -> None:
     for cluster in clusters:
         region.wait_available(cluster)
         if cluster.startswith(("r-", "c-")) and cluster in promised:
-            region.instance(cluster, f"{cluster}-1")
-            endpoint = region.describe(cluster)["Endpoint"]
-            assert region.eventually_ask(endpoint, "SELECT count(*) FROM t") == [(20000,)], what
+            region.add_instance(cluster, f"{cluster}-1")
+            endpoint = region.describe_cluster(cluster)["Endpoint"]
+            assert region.query_with_retry(endpoint, "SELECT count(*) FROM t") == [(20000,)], what
     for cluster in clusters:
-        if region.describe(cluster)["DBClusterMembers"] == [] or cluster in promised:
+        if region.describe_cluster(cluster)["DBClusterMembers"] == [] or cluster in promised:
             delete_cluster(region, cluster)
             rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=cluster)
     for snapshot in snapshots():

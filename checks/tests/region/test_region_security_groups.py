@@ -10,7 +10,7 @@ import pytest
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.security_groups.rules import USER_PROGRAMS, port_blocked_reason
-from support.local_region import LocalRegion, eventually, unique
+from support.live.region import LocalRegion, eventually, unique_name
 
 
 def rule(**named: Any) -> dict[str, Any]:
@@ -45,15 +45,15 @@ def test_which_rules_let_a_program_in(ingress: list[dict[str, Any]], is_open: bo
 
 def test_a_group_without_the_port_times_the_client_out(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (cluster, proxy) = proxied
-    ec2, rds = region.boto("ec2"), region.rds
+    ec2, rds = region.boto_client("ec2"), region.rds
     network = rds.describe_db_subnet_groups(DBSubnetGroupName="default")["DBSubnetGroups"][0]
     found = ec2.describe_subnets(SubnetIds=[item["SubnetIdentifier"] for item in network["Subnets"]])
     assert {item["VpcId"] for item in found["Subnets"]} == {network["VpcId"]}
     host = rds.describe_db_clusters(DBClusterIdentifier=cluster)["DBClusters"][0]["Endpoint"]
     # The default group, which the cluster has, lets its own members in; programs are one.
-    assert region.ask(host, "select 1") == [(1,)]
+    assert region.query(host, "select 1") == [(1,)]
 
-    made = ec2.create_security_group(GroupName=unique("db"), Description="shop", VpcId=network["VpcId"])
+    made = ec2.create_security_group(GroupName=unique_name("db"), Description="shop", VpcId=network["VpcId"])
     group = made["GroupId"]
     rds.modify_db_cluster(DBClusterIdentifier=cluster, VpcSecurityGroupIds=[group], ApplyImmediately=True)
     with pytest.raises(psycopg.errors.ConnectionTimeout):
@@ -79,7 +79,7 @@ def test_a_group_without_the_port_times_the_client_out(region: LocalRegion, prox
         IpPermissions=[{"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "UserIdGroupPairs": [pair]}],
     )
     eventually(lambda: problem() == "", "the rule counts")
-    assert region.ask(host, "select 1") == [(1,)] == region.ask(proxy, "select 1")
+    assert region.query(host, "select 1") == [(1,)] == region.query(proxy, "select 1")
     ec2.revoke_security_group_ingress(
         GroupId=group,
         IpPermissions=[{"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "UserIdGroupPairs": [pair]}],
@@ -89,9 +89,9 @@ def test_a_group_without_the_port_times_the_client_out(region: LocalRegion, prox
 
 
 def test_groups_are_kept_when_the_region_ends(region: LocalRegion) -> None:
-    ec2 = region.boto("ec2")
+    ec2 = region.boto_client("ec2")
     group = ec2.create_security_group(
-        GroupName=unique("kept"),
+        GroupName=unique_name("kept"),
         Description="kept",
         TagSpecifications=[{"ResourceType": "security-group", "Tags": [{"Key": "team", "Value": "shop"}]}],
     )["GroupId"]
@@ -103,7 +103,7 @@ def test_groups_are_kept_when_the_region_ends(region: LocalRegion) -> None:
         )
 
     def shown() -> Any:
-        asked = region.boto("ec2")
+        asked = region.boto_client("ec2")
         groups = asked.describe_security_groups(GroupIds=[group])["SecurityGroups"]
         rules = asked.describe_security_group_rules(Filters=[{"Name": "group-id", "Values": [group]}])
         return groups, rules["SecurityGroupRules"]
@@ -113,13 +113,13 @@ def test_groups_are_kept_when_the_region_ends(region: LocalRegion) -> None:
     client.stop_region(region.home)
     region.start()
     assert shown() == before
-    region.boto("ec2").delete_security_group(GroupId=group)
+    region.boto_client("ec2").delete_security_group(GroupId=group)
 
 
 def test_a_proxy_has_groups_of_its_own(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (_, proxy) = proxied
-    ec2, name = region.boto("ec2"), proxy.partition(".")[0]
-    group = ec2.create_security_group(GroupName=unique("px"), Description="nobody")["GroupId"]
+    ec2, name = region.boto_client("ec2"), proxy.partition(".")[0]
+    group = ec2.create_security_group(GroupName=unique_name("px"), Description="nobody")["GroupId"]
     region.rds.modify_db_proxy(DBProxyName=name, SecurityGroups=[group])
     with pytest.raises(psycopg.errors.ConnectionTimeout):
         region.connect(proxy, connect_timeout=2)

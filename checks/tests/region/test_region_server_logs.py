@@ -23,7 +23,7 @@ from aurora_lab.emulator.controlplane.server_logs.files import (
     read_last_lines,
     split_by_hour,
 )
-from support.local_region import LocalRegion, eventually, refused
+from support.live.region import LocalRegion, eventually, expect_aws_error
 
 LOG = b"""\
 2026-12-21 10:59:59 UTC::@:[12]:LOG:  starting
@@ -172,12 +172,12 @@ def test_a_csvlog_says_the_same_as_a_table(tmp_path: Path) -> None:
 
 def test_errors_are_in_the_files_and_in_cloudwatch(region: LocalRegion) -> None:
     rds = region.rds
-    cluster = region.cluster(EnableCloudwatchLogsExports=["postgresql"])
-    instance = region.writer(cluster)
-    host = region.describe(cluster)["Endpoint"]
+    cluster = region.create_cluster(EnableCloudwatchLogsExports=["postgresql"])
+    instance = region.writer_id(cluster)
+    host = region.describe_cluster(cluster)["Endpoint"]
     for number in range(3):
         with pytest.raises(psycopg.errors.UndefinedTable):
-            region.ask(host, f"select * from nowhere_{number}")
+            region.query(host, f"select * from nowhere_{number}")
 
     def whole() -> str:
         files = rds.describe_db_log_files(DBInstanceIdentifier=instance)["DescribeDBLogFiles"]
@@ -201,7 +201,7 @@ def test_errors_are_in_the_files_and_in_cloudwatch(region: LocalRegion) -> None:
     assert not end["AdditionalDataPending"]
     of_another_day = {"DBInstanceIdentifier": instance, "FilenameContains": "1999"}
     assert rds.describe_db_log_files(**of_another_day)["DescribeDBLogFiles"] == []
-    refused(
+    expect_aws_error(
         rds.download_db_log_file_portion,
         "DBLogFileNotFoundFault",
         DBInstanceIdentifier=instance,
@@ -210,7 +210,7 @@ def test_errors_are_in_the_files_and_in_cloudwatch(region: LocalRegion) -> None:
 
     group = f"/aws/rds/cluster/{cluster}/postgresql"
     for _ in range(2):  # each entry once, however often it is asked for
-        events = region.boto("logs").filter_log_events(
+        events = region.boto_client("logs").filter_log_events(
             logGroupName=group, logStreamNames=[f"{instance}.0"], filterPattern="nowhere_1"
         )["events"]
         assert len([item for item in events if "does not exist" in item["message"]]) == 1

@@ -14,8 +14,8 @@ import pytest
 
 import docker
 from aurora_lab.emulator.client import client
-from support import further
-from support.local_region import QUICK, LocalRegion, eventually, refused, unique
+from support import marks
+from support.live.region import FAST_CLOCK_SCALE, LocalRegion, eventually, expect_aws_error, unique_name
 
 SERVERLESS = "db.serverless"
 PAUSES = {"MinCapacity": 0, "MaxCapacity": 4}
@@ -23,9 +23,11 @@ PAUSES = {"MinCapacity": 0, "MaxCapacity": 4}
 
 def serverless(region: LocalRegion, tiers: tuple[int, ...], **scaling: float) -> str:
     """A cluster of serverless instances NAME-1 (the writer), NAME-2 … with these promotion tiers."""
-    name = region.cluster(instances=0, ServerlessV2ScalingConfiguration=scaling)
+    name = region.create_cluster(instances=0, ServerlessV2ScalingConfiguration=scaling)
     for number, tier in enumerate(tiers, 1):
-        region.instance(name, f"{name}-{number}", wait=False, DBInstanceClass=SERVERLESS, PromotionTier=tier)
+        region.add_instance(
+            name, f"{name}-{number}", wait=False, DBInstanceClass=SERVERLESS, PromotionTier=tier
+        )
     region.wait_available(name)
     return name
 
@@ -74,12 +76,12 @@ def clock(region: LocalRegion, scale: float) -> Iterator[None]:
     try:
         yield
     finally:
-        client.call_lab_api(region.home, "scale", {"scale": QUICK})
+        client.call_lab_api(region.home, "scale", {"scale": FAST_CLOCK_SCALE})
 
 
 def values(region: LocalRegion, metric: str, statistic: str, instance: str) -> list[float]:
     now = datetime.now(UTC)
-    found = region.boto("cloudwatch").get_metric_statistics(
+    found = region.boto_client("cloudwatch").get_metric_statistics(
         Namespace="AWS/RDS",
         MetricName=metric,
         Dimensions=[{"Name": "DBInstanceIdentifier", "Value": instance}],
@@ -91,19 +93,19 @@ def values(region: LocalRegion, metric: str, statistic: str, instance: str) -> l
     return [float(point[statistic]) for point in found] or [0.0]
 
 
-def test_what_is_shown_and_what_changes_of_a_range(quick: LocalRegion) -> None:
+def test_what_is_shown_and_what_changes_of_a_range(fast_clock_region: LocalRegion) -> None:
     """FACTS 5.1, 5.4, 5.11, 5.14."""
-    rds = quick.rds
-    plain = quick.cluster(instances=1)
-    assert "ServerlessV2PlatformVersion" not in quick.describe(plain)
-    refused(
+    rds = fast_clock_region.rds
+    plain = fast_clock_region.create_cluster(instances=1)
+    assert "ServerlessV2PlatformVersion" not in fast_clock_region.describe_cluster(plain)
+    expect_aws_error(
         rds.modify_db_instance,
         "InvalidParameterCombination",
         DBInstanceIdentifier=f"{plain}-1",
         DBInstanceClass=SERVERLESS,
     )
-    name = serverless(quick, (1,), MinCapacity=0, MaxCapacity=4)
-    found = quick.describe(name)
+    name = serverless(fast_clock_region, (1,), MinCapacity=0, MaxCapacity=4)
+    found = fast_clock_region.describe_cluster(name)
     assert found["ServerlessV2ScalingConfiguration"] == {
         "MinCapacity": 0.0,
         "MaxCapacity": 4.0,
@@ -111,26 +113,30 @@ def test_what_is_shown_and_what_changes_of_a_range(quick: LocalRegion) -> None:
     }
     assert (found["EngineMode"], found["ServerlessV2PlatformVersion"]) == ("provisioned", "4")
     shown = "SHOW max_connections"
-    assert quick.ask(found["Endpoint"], shown) == [("823",)]
+    assert fast_clock_region.query(found["Endpoint"], shown) == [("823",)]
 
-    wait_paused(quick, f"{name}-1")
+    wait_paused(fast_clock_region, f"{name}-1")
     rds.modify_db_cluster(
         DBClusterIdentifier=name, ServerlessV2ScalingConfiguration={"MinCapacity": 1, "MaxCapacity": 16}
     )
-    assert quick.describe(name)["ServerlessV2ScalingConfiguration"] == {
+    assert fast_clock_region.describe_cluster(name)["ServerlessV2ScalingConfiguration"] == {
         "MinCapacity": 1.0,
         "MaxCapacity": 16.0,
     }
-    assert quick.ask(found["Endpoint"], shown) == [("823",)], "to resume is no reboot"
+    assert fast_clock_region.query(found["Endpoint"], shown) == [("823",)], "to resume is no reboot"
 
     def group() -> str:
-        return str(quick.instances(name)[f"{name}-1"]["DBParameterGroups"][0]["ParameterApplyStatus"])
+        return str(
+            fast_clock_region.describe_instances(name)[f"{name}-1"]["DBParameterGroups"][0][
+                "ParameterApplyStatus"
+            ]
+        )
 
     eventually(lambda: group() == "pending-reboot", "a reboot is pending")
-    eventually(lambda: acus(quick, f"{name}-1") >= 1, "it has the new minimum")
+    eventually(lambda: acus(fast_clock_region, f"{name}-1") >= 1, "it has the new minimum")
     rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
-    quick.wait_available(name)
-    assert quick.ask(found["Endpoint"], shown) == [("3360",)]
+    fast_clock_region.wait_available(name)
+    assert fast_clock_region.query(found["Endpoint"], shown) == [("3360",)]
     eventually(lambda: group() == "in-sync", "nothing is pending")
 
 
@@ -159,134 +165,174 @@ def busy(region: LocalRegion, host: str) -> Iterator[None]:
         thread.join(60)
 
 
-@further.clusters
-def test_capacity_follows_the_load_and_low_tiers_the_writer(quick: LocalRegion) -> None:
+@marks.clusters
+def test_capacity_follows_the_load_and_low_tiers_the_writer(fast_clock_region: LocalRegion) -> None:
     """FACTS 5.6, 5.8, 5.21."""
-    name = serverless(quick, (1, 1, 9), MinCapacity=0.5, MaxCapacity=8)
+    name = serverless(fast_clock_region, (1, 1, 9), MinCapacity=0.5, MaxCapacity=8)
     writer, follower, other = (f"{name}-{number}" for number in (1, 2, 3))
-    with busy(quick, endpoint(quick, writer)):
+    with busy(fast_clock_region, endpoint(fast_clock_region, writer)):
         eventually(
-            lambda: acus(quick, writer) >= 1.5 and acus(quick, follower) >= 1.5,
+            lambda: acus(fast_clock_region, writer) >= 1.5 and acus(fast_clock_region, follower) >= 1.5,
             "it has grown, and the reader of tier 1 with it",
         )
-    eventually(lambda: {acus(quick, each) for each in (writer, follower, other)} == {0.5}, "all have shrunk")
+    eventually(
+        lambda: {acus(fast_clock_region, each) for each in (writer, follower, other)} == {0.5},
+        "all have shrunk",
+    )
 
-    curves = client.call_lab_api(quick.home, f"capacity?cluster={name}")["instances"]
+    curves = client.call_lab_api(fast_clock_region.home, f"capacity?cluster={name}")["instances"]
     highest = {curve["instance"]: max(point["acus"] for point in curve["points"]) for curve in curves}
     assert highest[writer] >= 1.5
     assert highest[follower] >= 1.5
     assert highest[other] < highest[writer], "a reader of tier 9 follows its own load"
 
     eventually(
-        lambda: max(values(quick, "ServerlessDatabaseCapacity", "Maximum", writer)) == highest[writer],
+        lambda: (
+            max(values(fast_clock_region, "ServerlessDatabaseCapacity", "Maximum", writer)) == highest[writer]
+        ),
         "CloudWatch has the peak",
     )
-    assert max(values(quick, "ACUUtilization", "Maximum", writer)) == pytest.approx(100 * highest[writer] / 8)
+    assert max(values(fast_clock_region, "ACUUtilization", "Maximum", writer)) == pytest.approx(
+        100 * highest[writer] / 8
+    )
 
 
 @pytest.mark.ci("long scenes")
-def test_it_pauses_when_idle_and_a_connection_wakes_it(quick: LocalRegion) -> None:
+def test_it_pauses_when_idle_and_a_connection_wakes_it(fast_clock_region: LocalRegion) -> None:
     """FACTS 5.15–5.20."""
-    name = serverless(quick, (1, 1, 9), **PAUSES)
+    name = serverless(fast_clock_region, (1, 1, 9), **PAUSES)
     writer, follower, other = (f"{name}-{number}" for number in (1, 2, 3))
-    host = endpoint(quick, writer)
-    with quick.connect(host):
-        wait_paused(quick, other)
-        eventually(lambda: seen(quick, follower)["serverless"]["idle_lab_seconds"] > 600, "it is idle")
-        assert (pause(quick, writer), pause(quick, follower)) == (None, None), "an idle connection is one"
-    wait_paused(quick, writer, follower)
-    assert told(quick, writer) == [(writer, "0370"), (writer, "0372")]
-    assert {item["DBInstanceStatus"] for item in quick.instances(name).values()} == {"available"}
-    assert seen(quick, writer)["server"] == "paused"
-    eventually(lambda: acus(quick, writer) == 0, "it has no capacity")
-    curves = client.call_lab_api(quick.home, f"capacity?cluster={name}")["instances"]
+    host = endpoint(fast_clock_region, writer)
+    with fast_clock_region.connect(host):
+        wait_paused(fast_clock_region, other)
+        eventually(
+            lambda: seen(fast_clock_region, follower)["serverless"]["idle_lab_seconds"] > 600, "it is idle"
+        )
+        assert (pause(fast_clock_region, writer), pause(fast_clock_region, follower)) == (None, None), (
+            "an idle connection is one"
+        )
+    wait_paused(fast_clock_region, writer, follower)
+    assert told(fast_clock_region, writer) == [(writer, "0370"), (writer, "0372")]
+    assert {item["DBInstanceStatus"] for item in fast_clock_region.describe_instances(name).values()} == {
+        "available"
+    }
+    assert seen(fast_clock_region, writer)["server"] == "paused"
+    eventually(lambda: acus(fast_clock_region, writer) == 0, "it has no capacity")
+    curves = client.call_lab_api(fast_clock_region.home, f"capacity?cluster={name}")["instances"]
     [billed] = [curve["acu_seconds"] for curve in curves if curve["instance"] == writer]
     eventually(
         lambda: (
-            sum(values(quick, "ServerlessDatabaseCapacity", "Sum", writer)) == pytest.approx(billed, rel=0.01)
+            sum(values(fast_clock_region, "ServerlessDatabaseCapacity", "Sum", writer))
+            == pytest.approx(billed, rel=0.01)
         ),
         "CloudWatch's sum over the seconds is what is billed",
         seconds=20,
     )
 
-    snapshot = unique("s")
-    quick.rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier=snapshot, DBClusterIdentifier=name)
-    quick.rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier=snapshot)
-    assert pause(quick, writer) == "paused", "a snapshot does not wake it"
+    snapshot = unique_name("s")
+    fast_clock_region.rds.create_db_cluster_snapshot(
+        DBClusterSnapshotIdentifier=snapshot, DBClusterIdentifier=name
+    )
+    fast_clock_region.rds.get_waiter("db_cluster_snapshot_available").wait(
+        DBClusterSnapshotIdentifier=snapshot
+    )
+    assert pause(fast_clock_region, writer) == "paused", "a snapshot does not wake it"
 
-    with clock(quick, 10.0):
+    with clock(fast_clock_region, 10.0):
         began = time.monotonic()
-        assert "password authentication failed" in quick.refusal(host, password="wrong")
+        assert "password authentication failed" in fast_clock_region.connection_error(host, password="wrong")
         assert 1.5 <= time.monotonic() - began < 30, "the client has waited 15 seconds of the lab clock"
-        eventually(lambda: pause(quick, follower) is None, "the reader of tier 1 resumes too")
-        assert pause(quick, other) == "paused", "the reader of tier 9 does not"
-        assert quick.ask(host, "SELECT 1") == [(1,)]
-        assert told(quick, writer)[2:] == [(writer, "0373"), (writer, "0374")]
-    wait_paused(quick, writer, other)
+        eventually(lambda: pause(fast_clock_region, follower) is None, "the reader of tier 1 resumes too")
+        assert pause(fast_clock_region, other) == "paused", "the reader of tier 9 does not"
+        assert fast_clock_region.query(host, "SELECT 1") == [(1,)]
+        assert told(fast_clock_region, writer)[2:] == [(writer, "0373"), (writer, "0374")]
+    wait_paused(fast_clock_region, writer, other)
 
-    assert quick.ask(endpoint(quick, other), "SELECT pg_is_in_recovery()") == [(True,)]
-    events = told(quick, writer, other)
+    assert fast_clock_region.query(endpoint(fast_clock_region, other), "SELECT pg_is_in_recovery()") == [
+        (True,)
+    ]
+    events = told(fast_clock_region, writer, other)
     last = len(events) - 1 - events[::-1].index((other, "0374"))
     assert (writer, "0373") in events[last - 4 : last], "waking a reader wakes the writer"
 
 
 @pytest.mark.ci("long scenes")
-def test_killed_while_it_is_paused_and_failed_over_while_it_is_paused(quick: LocalRegion) -> None:
-    name = serverless(quick, (1, 1), **PAUSES)
+def test_killed_while_it_is_paused_and_failed_over_while_it_is_paused(fast_clock_region: LocalRegion) -> None:
+    name = serverless(fast_clock_region, (1, 1), **PAUSES)
     writer, reader = f"{name}-1", f"{name}-2"
-    host = quick.describe(name)["Endpoint"]
-    quick.ask(host, "CREATE TABLE kept AS SELECT 6 AS n")
-    wait_paused(quick, writer, reader)
-    quick.kill()
-    quick.start()
-    assert (pause(quick, writer), seen(quick, writer)["server"]) == ("paused", "paused")
-    assert quick.ask(host, "SELECT n FROM kept") == [(6,)]
+    host = fast_clock_region.describe_cluster(name)["Endpoint"]
+    fast_clock_region.query(host, "CREATE TABLE kept AS SELECT 6 AS n")
+    wait_paused(fast_clock_region, writer, reader)
+    fast_clock_region.kill()
+    fast_clock_region.start()
+    assert (pause(fast_clock_region, writer), seen(fast_clock_region, writer)["server"]) == (
+        "paused",
+        "paused",
+    )
+    assert fast_clock_region.query(host, "SELECT n FROM kept") == [(6,)]
 
-    wait_paused(quick, writer, reader)
-    with clock(quick, 20.0):
-        quick.rds.failover_db_cluster(DBClusterIdentifier=name)
-        quick.wait_available(name)
-        eventually(lambda: (pause(quick, writer), pause(quick, reader)) == (None, None), "both are awake")
-        assert quick.writer(name) == reader
-        assert "administrative" in "; ".join(seen(quick, reader)["serverless"]["not_paused_because"])
-    assert quick.ask(host, "SELECT n FROM kept") == [(6,)]
-    quick.kill()
-    quick.start()
-    eventually(lambda: seen(quick, writer)["server"] == "running", "running ones are taken over")
-    assert quick.ask(host, "SELECT n FROM kept") == [(6,)]
+    wait_paused(fast_clock_region, writer, reader)
+    with clock(fast_clock_region, 20.0):
+        fast_clock_region.rds.failover_db_cluster(DBClusterIdentifier=name)
+        fast_clock_region.wait_available(name)
+        eventually(
+            lambda: (pause(fast_clock_region, writer), pause(fast_clock_region, reader)) == (None, None),
+            "both are awake",
+        )
+        assert fast_clock_region.writer_id(name) == reader
+        assert "administrative" in "; ".join(
+            seen(fast_clock_region, reader)["serverless"]["not_paused_because"]
+        )
+    assert fast_clock_region.query(host, "SELECT n FROM kept") == [(6,)]
+    fast_clock_region.kill()
+    fast_clock_region.start()
+    eventually(lambda: seen(fast_clock_region, writer)["server"] == "running", "running ones are taken over")
+    assert fast_clock_region.query(host, "SELECT n FROM kept") == [(6,)]
 
 
-@further.clusters
-def test_logical_replication_prevents_it_and_so_does_a_provisioned_writer(quick: LocalRegion) -> None:
+@marks.clusters
+def test_logical_replication_prevents_it_and_so_does_a_provisioned_writer(
+    fast_clock_region: LocalRegion,
+) -> None:
     """FACTS 5.18, 5.19."""
-    group = quick.parameter_group(rds__logical_replication="1")
-    name = quick.cluster(
+    group = fast_clock_region.create_parameter_group(rds__logical_replication="1")
+    name = fast_clock_region.create_cluster(
         instances=0, ServerlessV2ScalingConfiguration=PAUSES, DBClusterParameterGroupName=group
     )
     writer, low, high = (f"{name}-{number}" for number in (1, 2, 3))
-    quick.instance(name, writer, wait=False, DBInstanceClass=SERVERLESS)
-    quick.instance(name, low, wait=False, DBInstanceClass="db.r6g.large")
-    quick.instance(name, high, wait=False, DBInstanceClass=SERVERLESS, PromotionTier=15)
-    quick.wait_available(name)
-    wait_paused(quick, high)
-    eventually(lambda: seen(quick, writer)["serverless"]["idle_lab_seconds"] > 600, "the writer is idle")
-    why = seen(quick, writer)["serverless"]["not_paused_because"]
-    assert (pause(quick, writer), why) == (None, ["logical replication is on", f"reader {low} is awake"])
+    fast_clock_region.add_instance(name, writer, wait=False, DBInstanceClass=SERVERLESS)
+    fast_clock_region.add_instance(name, low, wait=False, DBInstanceClass="db.r6g.large")
+    fast_clock_region.add_instance(name, high, wait=False, DBInstanceClass=SERVERLESS, PromotionTier=15)
+    fast_clock_region.wait_available(name)
+    wait_paused(fast_clock_region, high)
+    eventually(
+        lambda: seen(fast_clock_region, writer)["serverless"]["idle_lab_seconds"] > 600, "the writer is idle"
+    )
+    why = seen(fast_clock_region, writer)["serverless"]["not_paused_because"]
+    assert (pause(fast_clock_region, writer), why) == (
+        None,
+        ["logical replication is on", f"reader {low} is awake"],
+    )
 
-    quick.rds.failover_db_cluster(DBClusterIdentifier=name, TargetDBInstanceIdentifier=low)
-    quick.wait_available(name)
-    eventually(lambda: acus(quick, writer) == 4, "a reader of tier 1 is as large as the provisioned writer")
-    why = "; ".join(seen(quick, writer)["serverless"]["not_paused_because"])
+    fast_clock_region.rds.failover_db_cluster(DBClusterIdentifier=name, TargetDBInstanceIdentifier=low)
+    fast_clock_region.wait_available(name)
+    eventually(
+        lambda: acus(fast_clock_region, writer) == 4,
+        "a reader of tier 1 is as large as the provisioned writer",
+    )
+    why = "; ".join(seen(fast_clock_region, writer)["serverless"]["not_paused_because"])
     assert "its tier follows a writer that is not serverless" in why
 
 
-def test_who_gives_up_has_woken_it_all_the_same(quick: LocalRegion) -> None:
-    name = serverless(quick, (1,), **PAUSES)
-    wait_paused(quick, f"{name}-1")
-    with clock(quick, 5.0):
+def test_who_gives_up_has_woken_it_all_the_same(fast_clock_region: LocalRegion) -> None:
+    name = serverless(fast_clock_region, (1,), **PAUSES)
+    wait_paused(fast_clock_region, f"{name}-1")
+    with clock(fast_clock_region, 5.0):
         with pytest.raises(psycopg.OperationalError):
-            quick.ask(quick.describe(name)["Endpoint"], "SELECT 1", connect_timeout=2)
-        eventually(lambda: (f"{name}-1", "0374") in told(quick, f"{name}-1"), "it has resumed")
+            fast_clock_region.query(
+                fast_clock_region.describe_cluster(name)["Endpoint"], "SELECT 1", connect_timeout=2
+            )
+        eventually(lambda: (f"{name}-1", "0374") in told(fast_clock_region, f"{name}-1"), "it has resumed")
 
 
 @pytest.mark.containers
@@ -295,7 +341,7 @@ def test_a_container_has_no_more_than_its_capacity(containers_region: LocalRegio
     name = serverless(region, (1,), MinCapacity=0.5, MaxCapacity=8)
     instance = f"{name}-1"
     eventually(lambda: seen(region, instance)["serverless"]["enforced"], "it is limited")
-    resource = region.instances(name)[instance]["DbiResourceId"].lower()
+    resource = region.describe_instances(name)[instance]["DbiResourceId"].lower()
     with closing(docker.from_env()) as engine:
 
         def limited_to() -> float:

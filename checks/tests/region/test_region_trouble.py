@@ -22,10 +22,10 @@ from aurora_lab.course.views import text_map
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
-from support import further
-from support.local_dsql import DsqlCluster
-from support.local_region import LocalRegion, eventually, local_region, short_folder
-from support.server_place import small_disk
+from support import marks
+from support.live.dsql import DsqlCluster
+from support.live.region import LocalRegion, eventually, make_short_temp_folder, start_local_region
+from support.temp_folders import mount_small_disk
 
 pytestmark = pytest.mark.user
 
@@ -39,7 +39,7 @@ def sentence(error: BaseException) -> str:
 
 
 def test_a_home_that_is_a_file() -> None:
-    folder = short_folder()
+    folder = make_short_temp_folder()
     try:
         (folder / "home").write_text("not a folder")
         with pytest.raises(RegionError) as caught:
@@ -52,7 +52,7 @@ def test_a_home_that_is_a_file() -> None:
 @pytest.mark.root
 def test_a_disk_that_is_full() -> None:
     """SQLite and PostgreSQL on a disk with no room, which /dev/full cannot show: a tiny tmpfs can."""
-    with small_disk(3) as disk, pytest.raises(RegionError) as caught:
+    with mount_small_disk(3) as disk, pytest.raises(RegionError) as caught:
         client.start_region(Home(disk / "home"), "embedded")
     assert "space" in sentence(caught.value).lower()
 
@@ -63,12 +63,12 @@ def test_a_port_that_is_taken_is_left_to_its_owner(region: LocalRegion) -> None:
         taken.listen()
         port = taken.getsockname()[1]
         with pytest.raises(region.rds.exceptions.ClientError) as caught:
-            region.cluster(instances=0, Port=port)
+            region.create_cluster(instances=0, Port=port)
         assert f"Port {port} is in use" in str(caught.value)
 
 
 def test_the_http_port_of_before_is_taken_by_somebody_else() -> None:
-    with local_region() as region:
+    with start_local_region() as region:
         port = region.info.http_port
         client.stop_region(region.home)
         with socket.socket() as taken:
@@ -94,17 +94,17 @@ def test_a_lag_that_no_reader_can_have_is_refused(region: LocalRegion) -> None:
 
 @pytest.mark.ci("long scenes")
 def test_the_lag_of_the_readers_outlives_the_region() -> None:
-    with local_region() as region:
-        name = region.cluster(instances=2)
-        reader, shown = region.describe(name)["ReaderEndpoint"], "SHOW recovery_min_apply_delay"
-        eventually(lambda: region.ask(reader, shown) == [("20ms",)], "the reader lags as on Aurora")
+    with start_local_region() as region:
+        name = region.create_cluster(instances=2)
+        reader, shown = region.describe_cluster(name)["ReaderEndpoint"], "SHOW recovery_min_apply_delay"
+        eventually(lambda: region.query(reader, shown) == [("20ms",)], "the reader lags as on Aurora")
         client.call_lab_api(region.home, "replica-lag", {"milliseconds": 700})
-        eventually(lambda: region.ask(reader, shown) == [("700ms",)], "the reader takes it up")
+        eventually(lambda: region.query(reader, shown) == [("700ms",)], "the reader takes it up")
         client.stop_region(region.home)
         region.start()
         region.wait_available(name)
         assert client.region_status(region.home)["replica_lag_ms"] == 700
-        eventually(lambda: region.ask(reader, shown) == [("700ms",)], "it lags again")
+        eventually(lambda: region.query(reader, shown) == [("700ms",)], "it lags again")
 
 
 def test_the_lab_interface_needs_its_token(region: LocalRegion) -> None:
@@ -134,15 +134,15 @@ def test_who_has_the_fault_key_alone_may_break_things_and_nothing_else(region: L
         client.call_lab_api(home, "fault", {**done, "action": "kill"})
 
 
-@further.clusters
+@marks.clusters
 def test_an_az_fails_and_comes_back_while_clusters_are_being_deleted(region: LocalRegion) -> None:
     rds = region.rds
     folders = region.home.data / "clusters"
     # A DSQL cluster may stay for other tests.
     others = set(folders.glob("dsql-*"))
-    names = [region.cluster(instances=0) for _ in range(3)]
+    names = [region.create_cluster(instances=0) for _ in range(3)]
     for name in names:
-        region.instance(name, f"{name}-1", wait=False)
+        region.add_instance(name, f"{name}-1", wait=False)
     for name in names:
         region.wait_available(name)
         rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
@@ -160,14 +160,16 @@ def test_an_az_fails_and_comes_back_while_clusters_are_being_deleted(region: Loc
 
 
 def test_what_keeps_a_server_from_starting_is_shown_where_people_look(region: LocalRegion) -> None:
-    name = region.cluster(1)
-    resource = region.instances(name)[f"{name}-1"]["DbiResourceId"].lower()
+    name = region.create_cluster(1)
+    resource = region.describe_instances(name)[f"{name}-1"]["DbiResourceId"].lower()
     (data,) = region.home.data.glob(f"clusters/*/instances/{resource}")
     (data / "pg_wal").rename(data / "elsewhere")  # as after a disk's failure
     try:
-        region.fault(f"{name}-1", "kill")
-        eventually(lambda: region.describe(name)["Status"] == "starting", "it is not shown as available")
-        assert region.instances(name)[f"{name}-1"]["DBInstanceStatus"] == "starting"
+        region.inject_fault(f"{name}-1", "kill")
+        eventually(
+            lambda: region.describe_cluster(name)["Status"] == "starting", "it is not shown as available"
+        )
+        assert region.describe_instances(name)[f"{name}-1"]["DBInstanceStatus"] == "starting"
         cause = f"The server of {name}-1 does not start: required WAL directory .*pg_wal.* does not exist"
         (event,) = (
             item for item in client.call_lab_api(region.home, "events") if "does not start" in item["Message"]
@@ -183,7 +185,7 @@ def test_what_keeps_a_server_from_starting_is_shown_where_people_look(region: Lo
     finally:
         (data / "elsewhere").rename(data / "pg_wal")
     region.wait_available(name)
-    assert region.ask(region.describe(name)["Endpoint"], "SELECT 1") == [(1,)]
+    assert region.query(region.describe_cluster(name)["Endpoint"], "SELECT 1") == [(1,)]
     assert client.call_lab_api(region.home, "problems") == {"problems": []}
 
 
@@ -202,7 +204,7 @@ def test_a_dsql_cluster_whose_server_cannot_start_is_not_active(region: LocalReg
     finally:
         (data / "elsewhere").rename(data / "pg_wal")
     eventually(lambda: status() == "ACTIVE", "it is back")
-    assert cluster.ask("SELECT 1") == [(1,)]
+    assert cluster.query("SELECT 1") == [(1,)]
 
 
 def status_text(home: Home) -> str:

@@ -32,7 +32,7 @@ from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.ports import SERVER_PORTS, NoFreePortError, find_free_port, is_port_free
 from aurora_lab.models.promotion import MAX_ATTEMPTS_BY_TIER, PromotionCandidate, promotion_order
-from support.local_region import short_folder
+from support.live.region import make_short_temp_folder
 
 CANDIDATES = st.lists(
     st.builds(
@@ -243,7 +243,7 @@ def test_a_home_says_where_its_clusters_files_lie_if_not_where_they_are_looked_f
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("os.geteuid", lambda: 0)
-    folder = short_folder()
+    folder = make_short_temp_folder()
     home = Home(folder / "closed" / "home")
     try:
         (home.folder / "data" / "clusters" / "cluster-1").mkdir(parents=True)

@@ -6,9 +6,9 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.client import client
-from support import further
-from support.local_databases import out, rows, writes
-from support.local_region import LocalRegion, eventually
+from support import marks
+from support.live.rds_instances import az_outage, can_write, count_rows
+from support.live.region import LocalRegion, eventually
 
 
 def zone(region: LocalRegion, letter: str, action: str) -> None:
@@ -26,76 +26,78 @@ def server(region: LocalRegion, cluster: str, instance: str) -> str:
 def test_the_only_reader_comes_back_while_the_az_of_the_writer_is_out(
     region: LocalRegion, restarted: bool
 ) -> None:
-    cluster = region.cluster(instances=2)
-    address = region.describe(cluster)["Endpoint"]
-    region.ask(address, "CREATE TABLE kept (at timestamptz DEFAULT now())")
+    cluster = region.create_cluster(instances=2)
+    address = region.describe_cluster(cluster)["Endpoint"]
+    region.query(address, "CREATE TABLE kept (at timestamptz DEFAULT now())")
     zone(region, "b", "kill")
     try:
         # The reader knows nothing of this row.
-        assert writes(region, address)
-        with out(region, "a"):
+        assert can_write(region, address)
+        with az_outage(region, "a"):
             if restarted:
                 # A region that has just started has never seen the writer live.
                 region.kill()
                 region.start()
             eventually(lambda: server(region, cluster, f"{cluster}-1") == "stopped", "nobody is left")
             zone(region, "b", "undo")
-            eventually(lambda: writes(region, address), "the reader has become the writer", 30.0)
-            assert region.writer(cluster) == f"{cluster}-2"
-            assert rows(region, address) == 2
+            eventually(lambda: can_write(region, address), "the reader has become the writer", 30.0)
+            assert region.writer_id(cluster) == f"{cluster}-2"
+            assert count_rows(region, address) == 2
     finally:
         zone(region, "b", "undo")
     region.wait_available(cluster)
-    assert region.writer(cluster) == f"{cluster}-2"
-    old = region.instances(cluster)[f"{cluster}-1"]["Endpoint"]["Address"]
-    eventually(lambda: region.eventually_ask(old, "SELECT count(*) FROM kept") == [(2,)], "it reads")
+    assert region.writer_id(cluster) == f"{cluster}-2"
+    old = region.describe_instances(cluster)[f"{cluster}-1"]["Endpoint"]["Address"]
+    eventually(lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(2,)], "it reads")
 
 
-@further.clusters
+@marks.clusters
 def test_an_instance_that_is_made_by_hand_in_another_az_takes_the_volume(
     region: LocalRegion,
 ) -> None:
-    cluster = region.cluster(instances=1)
-    address = region.describe(cluster)["Endpoint"]
-    region.ask(address, "CREATE TABLE kept (at timestamptz DEFAULT now())")
-    assert writes(region, address)
-    with out(region, "a"):
+    cluster = region.create_cluster(instances=1)
+    address = region.describe_cluster(cluster)["Endpoint"]
+    region.query(address, "CREATE TABLE kept (at timestamptz DEFAULT now())")
+    assert can_write(region, address)
+    with az_outage(region, "a"):
         assert server(region, cluster, f"{cluster}-1") == "stopped"
-        assert region.writer(cluster) == f"{cluster}-1", "nothing automatic happens"
-        assert not writes(region, address)
+        assert region.writer_id(cluster) == f"{cluster}-1", "nothing automatic happens"
+        assert not can_write(region, address)
         # Without a wish it goes to an AZ that is there.
-        region.instance(cluster, f"{cluster}-2", wait=False)
-        assert region.instances(cluster)[f"{cluster}-2"]["AvailabilityZone"] != "us-west-2a"
-        eventually(lambda: writes(region, address), "the new instance writes")
-        assert region.writer(cluster) == f"{cluster}-2"
-        assert rows(region, address) == 2
-        state = lambda: region.instances(cluster)[f"{cluster}-2"]["DBInstanceStatus"]  # noqa: E731
+        region.add_instance(cluster, f"{cluster}-2", wait=False)
+        assert region.describe_instances(cluster)[f"{cluster}-2"]["AvailabilityZone"] != "us-west-2a"
+        eventually(lambda: can_write(region, address), "the new instance writes")
+        assert region.writer_id(cluster) == f"{cluster}-2"
+        assert count_rows(region, address) == 2
+        state = lambda: region.describe_instances(cluster)[f"{cluster}-2"]["DBInstanceStatus"]  # noqa: E731
         eventually(lambda: state() == "available", "it is available")
     region.wait_available(cluster)
-    assert region.writer(cluster) == f"{cluster}-2"
-    old = region.instances(cluster)[f"{cluster}-1"]["Endpoint"]["Address"]
-    eventually(lambda: region.eventually_ask(old, "SELECT count(*) FROM kept") == [(2,)], "the old one reads")
+    assert region.writer_id(cluster) == f"{cluster}-2"
+    old = region.describe_instances(cluster)[f"{cluster}-1"]["Endpoint"]["Address"]
+    eventually(
+        lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(2,)], "the old one reads"
+    )
 
 
 def test_the_first_instance_cannot_be_made_in_an_az_that_is_out(region: LocalRegion) -> None:
-    cluster = region.cluster(instances=0)
-    with out(region, "a"):
-        region.instance(cluster, f"{cluster}-1", wait=False, AvailabilityZone="us-west-2a")
-        region.instance(cluster, f"{cluster}-2", wait=False, AvailabilityZone="us-west-2b")
-        eventually(lambda: region.writer(cluster) == f"{cluster}-2", "the other one is to write")
-        address = region.describe(cluster)["Endpoint"]
-        assert region.eventually_ask(address, "SELECT pg_is_in_recovery()") == [(False,)]
-        assert region.instances(cluster)[f"{cluster}-1"]["DBInstanceStatus"] == "creating"
+    cluster = region.create_cluster(instances=0)
+    with az_outage(region, "a"):
+        region.add_instance(cluster, f"{cluster}-1", wait=False, AvailabilityZone="us-west-2a")
+        region.add_instance(cluster, f"{cluster}-2", wait=False, AvailabilityZone="us-west-2b")
+        eventually(lambda: region.writer_id(cluster) == f"{cluster}-2", "the other one is to write")
+        address = region.describe_cluster(cluster)["Endpoint"]
+        assert region.query_with_retry(address, "SELECT pg_is_in_recovery()") == [(False,)]
+        assert region.describe_instances(cluster)[f"{cluster}-1"]["DBInstanceStatus"] == "creating"
     region.wait_available(cluster)
-    assert region.writer(cluster) == f"{cluster}-2"
+    assert region.writer_id(cluster) == f"{cluster}-2"
 
 
-@further.clusters
+@marks.clusters
 def test_no_instance_goes_to_an_az_that_is_out_unless_it_is_asked_for(region: LocalRegion) -> None:
-    cluster = region.cluster(instances=1)
-    with out(region, "b"), out(region, "c"):
-        region.instance(cluster, f"{cluster}-2", wait=False)
-        assert region.instances(cluster)[f"{cluster}-2"]["AvailabilityZone"] == "us-west-2a"
+    cluster = region.create_cluster(instances=1)
+    with az_outage(region, "b"), az_outage(region, "c"):
+        region.add_instance(cluster, f"{cluster}-2", wait=False)
+        assert region.describe_instances(cluster)[f"{cluster}-2"]["AvailabilityZone"] == "us-west-2a"
         with pytest.raises(ClientError, match="Invalid availability zone"):
-            region.instance(cluster, f"{cluster}-3", wait=False, AvailabilityZone="us-west-2z")
+            region.add_instance(cluster, f"{cluster}-3", wait=False, AvailabilityZone="us-west-2z")
     region.wait_available(cluster)

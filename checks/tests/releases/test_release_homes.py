@@ -8,25 +8,27 @@ from pathlib import Path
 
 import pytest
 
-from support import release_homes
-from support.release_homes import FILL, cache_path, packed_home, why_no_commit
-from support.running import ran
+from support.commands import run_command
+from support.releases import release_homes
+from support.releases.release_homes import FILL_SCRIPT, cache_path, ensure_home_archive, missing_commit_reason
 
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")
 def test_checkout_without_the_commit_gets_the_reason(tmp_path: Path) -> None:
     full, shallow = tmp_path / "full", tmp_path / "shallow"
     full.mkdir()
-    assert "use `git clone`" in why_no_commit("0f9fba8", full)
+    assert "use `git clone`" in missing_commit_reason("0f9fba8", full)
     git = ["git", "-C", str(full), "-c", "user.name=test", "-c", "user.email=test@example.com"]
-    ran([*git, "init"], check=True)
+    run_command([*git, "init"], check=True)
     for message in ("released", "later"):
-        ran([*git, "commit", "--allow-empty", "--no-gpg-sign", "--no-verify", "-m", message], check=True)
-    released = ran([*git, "rev-parse", "HEAD~"], check=True).stdout.strip()
-    ran([*git, "clone", "--depth=1", full.as_uri(), shallow], check=True)
-    assert why_no_commit(released, full) == ""
-    assert "git fetch --unshallow" in why_no_commit(released, shallow)
-    assert "doesn't have that commit" in why_no_commit("0f9fba8", full)
+        run_command(
+            [*git, "commit", "--allow-empty", "--no-gpg-sign", "--no-verify", "-m", message], check=True
+        )
+    released = run_command([*git, "rev-parse", "HEAD~"], check=True).stdout.strip()
+    run_command([*git, "clone", "--depth=1", full.as_uri(), shallow], check=True)
+    assert missing_commit_reason(released, full) == ""
+    assert "git fetch --unshallow" in missing_commit_reason(released, shallow)
+    assert "doesn't have that commit" in missing_commit_reason("0f9fba8", full)
 
 
 def test_home_is_made_once_for_the_same_content(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -37,14 +39,16 @@ def test_home_is_made_once_for_the_same_content(tmp_path: Path, monkeypatch: pyt
         target.touch()
 
     monkeypatch.setattr(release_homes.platformdirs, "user_cache_path", lambda _name: tmp_path)
-    monkeypatch.setattr(release_homes, "_make", make)
+    monkeypatch.setattr(release_homes, "_build_home_archive", make)
     for features in ((), (), ("mysql",)):
-        assert packed_home("0f9fba8", features) == cache_path("0f9fba8", features)
+        assert ensure_home_archive("0f9fba8", features) == cache_path("0f9fba8", features)
     assert made == [(), ("mysql",)]
 
 
 def test_fill_script_refuses_a_shell_outside_the_lab(tmp_path: Path) -> None:
     # Without a region or keys in this environment, boto3 could not make a call even if the guard failed.
-    done = ran([sys.executable, FILL], env={"HOME": str(tmp_path), "AWS_EC2_METADATA_DISABLED": "true"})
+    done = run_command(
+        [sys.executable, FILL_SCRIPT], env={"HOME": str(tmp_path), "AWS_EC2_METADATA_DISABLED": "true"}
+    )
     assert done.returncode == 1
     assert "isn't connected to a local region" in done.stderr

@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
 from aurora_lab.emulator.controlplane.strict_mode import STRICT_SQL_MODE
 from aurora_lab.emulator.dataplane.mysql.server_options import build_server_options
 from aurora_lab.emulator.runtime.mysql.versions import MYSQL_VERSIONS
-from support.paper import LOGIN, paper_region
+from support.fakes.region import MASTER_LOGIN, start_fake_region
 
 VERSION_3, EARLIER, VERSION_84 = "8.0.mysql_aurora.3.05.2", "8.4.mysql_aurora.8.4.2", "8.4.mysql_aurora.8.4.7"
 MYSQL = {
@@ -90,7 +90,7 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
         "still-strict": (old, {"EngineVersion": EARLIER}),
         "with-group": (old, {"EngineVersion": VERSION_3, **group}),
     }
-    with paper_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         region.rds(
             "CreateDBClusterParameterGroup",
             **group,
@@ -100,10 +100,15 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
         advised = {"ParameterName": "sql_mode", "ParameterValue": STRICT_SQL_MODE, "ApplyMethod": "immediate"}
         region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[advised])
         for name, (template, request) in stored.items():
-            region.rds("CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-mysql", **LOGIN, **request)
-            region.settled(name)
+            region.rds(
+                "CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-mysql", **MASTER_LOGIN, **request
+            )
+            region.wait_for_status(name)
             volume = (
-                tmp_path / "data/clusters" / region.described(name)["DbClusterResourceId"].lower() / "volume"
+                tmp_path
+                / "data/clusters"
+                / region.describe_cluster(name)["DbClusterResourceId"].lower()
+                / "volume"
             )
             volume.mkdir(parents=True, exist_ok=True)
             birth = {
@@ -116,7 +121,7 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
             (volume / "birth.json").write_text(json.dumps(birth))
         planes = region.planes
     for count in (1, 0):
-        with paper_region(tmp_path, planes) as region:
+        with start_fake_region(tmp_path, planes) as region:
             events = [
                 each for each in region.rds("DescribeEvents")["Events"] if "sql_mode" in each["Message"]
             ]

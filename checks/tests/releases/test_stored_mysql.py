@@ -14,9 +14,9 @@ import pytest
 
 from aurora_lab.course.progress import FORGOTTEN, PASSED, REMEMBERED, ProgressLog
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
-from support.local_region import LocalRegion, eventually, unique
-from support.mysql_cluster import mysql_runtime
-from support.released import home_marks, opened, releases_with
+from support.live.mysql_cluster import require_mysql_runtime
+from support.live.region import LocalRegion, eventually, unique_name
+from support.releases.commits import home_marks, open_release_home, releases_with
 
 pytestmark = home_marks()
 COUNT = "SELECT COUNT(*) FROM item"
@@ -31,14 +31,14 @@ def release(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture(scope="module")
 def region(release: str) -> Iterator[LocalRegion]:
-    mysql_runtime()
-    with opened(release) as found:
+    require_mysql_runtime()
+    with open_release_home(release) as found:
         yield found
 
 
 def ask(region: LocalRegion, name: str, statement: str, endpoint: str = "Endpoint") -> list[tuple[Any, ...]]:
     """The rows of a statement; none while the server starts."""
-    shown = region.describe(name)
+    shown = region.describe_cluster(name)
     with (
         suppress(pymysql.OperationalError),
         pymysql.connect(
@@ -74,11 +74,11 @@ def test_a_cluster_goes_on_with_its_reader(region: LocalRegion, release: str) ->
 
 
 def test_a_snapshot_is_restored_as_it_was(region: LocalRegion, release: str) -> None:
-    name = unique("menu")
+    name = unique_name("menu")
     region.rds.restore_db_cluster_from_snapshot(
         DBClusterIdentifier=name, SnapshotIdentifier="menu-before", Engine="aurora-mysql"
     )
-    eventually(lambda: region.describe(name)["Status"] == "available", "its volume is restored")
+    eventually(lambda: region.describe_cluster(name)["Status"] == "available", "its volume is restored")
     region.rds.create_db_instance(
         DBInstanceIdentifier=f"{name}-1",
         DBClusterIdentifier=name,
@@ -96,7 +96,7 @@ def test_a_cluster_is_set_back_in_its_window(region: LocalRegion, release: str) 
     index = (
         region.home.bucket
         / "backups"
-        / region.describe("menu")["DbClusterResourceId"].lower()
+        / region.describe_cluster("menu")["DbClusterResourceId"].lower()
         / "backup.json"
     )
     eventually(
@@ -114,12 +114,12 @@ def test_a_cluster_is_set_back_in_its_window(region: LocalRegion, release: str) 
 
 
 def test_an_aurora_dsql_cluster_answers(region: LocalRegion) -> None:
-    dsql = region.boto("dsql")
+    dsql = region.boto_client("dsql")
     (seats,) = dsql.list_clusters()["clusters"]
     dsql.get_waiter("cluster_active").wait(identifier=seats["identifier"])
     host = dsql.get_cluster(identifier=seats["identifier"])["endpoint"]
     token = dsql.generate_db_connect_admin_auth_token(host, region.info.region)
-    assert region.ask(host, "SELECT 1", user="admin", password=token) == [(1,)]
+    assert region.query(host, "SELECT 1", user="admin", password=token) == [(1,)]
 
 
 def test_what_a_learner_has_solved_and_answered_is_known(region: LocalRegion) -> None:

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from support.local_region import DEADLINE, LocalRegion, eventually
-from support.released import home_marks, opened, releases_with
+from support.live.region import TIMEOUT_SECONDS, LocalRegion, eventually
+from support.releases.commits import home_marks, open_release_home, releases_with
 
 pytestmark = home_marks()
 WITHOUT_STORED_SECRETS = ("e6aeac2", "361d4cf6")
@@ -22,44 +22,49 @@ def release(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture(scope="module")
 def region(release: str) -> Iterator[LocalRegion]:
-    with opened(release) as found:
+    with open_release_home(release) as found:
         yield found
 
 
 def test_a_security_group_is_still_the_clusters(region: LocalRegion) -> None:
-    (group,) = region.boto("ec2").describe_security_groups(GroupNames=["till"])["SecurityGroups"]
+    (group,) = region.boto_client("ec2").describe_security_groups(GroupNames=["till"])["SecurityGroups"]
     assert [rule["FromPort"] for rule in group["IpPermissions"]] == [5432]
-    (used,) = region.describe("full")["VpcSecurityGroups"]
+    (used,) = region.describe_cluster("full")["VpcSecurityGroups"]
     assert used["VpcSecurityGroupId"] == group["GroupId"]
 
 
 def test_a_token_still_opens_a_cluster(region: LocalRegion) -> None:
     region.wait_available("full")
-    host = region.describe("full")["Endpoint"]
+    host = region.describe_cluster("full")["Endpoint"]
     token = region.rds.generate_db_auth_token(host, region.info.port, "till")
     login = {"user": "till", "password": token}
-    eventually(lambda: not region.refusal(host, **login), "the cluster's server has started")
-    assert region.ask(host, "SELECT current_user", **login) == [("till",)]
+    eventually(lambda: not region.connection_error(host, **login), "the cluster's server has started")
+    assert region.query(host, "SELECT current_user", **login) == [("till",)]
 
 
 def test_a_password_that_rds_manages_still_fits(region: LocalRegion) -> None:
     region.wait_available("kept")
-    kept = region.describe("kept")
+    kept = region.describe_cluster("kept")
     arn = kept["MasterUserSecret"]["SecretArn"]
-    secret = json.loads(region.boto("secretsmanager").get_secret_value(SecretId=arn)["SecretString"])
+    secret = json.loads(region.boto_client("secretsmanager").get_secret_value(SecretId=arn)["SecretString"])
     login = {"user": secret["username"], "password": secret["password"]}
-    eventually(lambda: not region.refusal(kept["Endpoint"], **login), "the cluster's server has started")
-    ((version,),) = region.ask(kept["Endpoint"], "SHOW server_version_num", **login)
+    eventually(
+        lambda: not region.connection_error(kept["Endpoint"], **login), "the cluster's server has started"
+    )
+    ((version,),) = region.query(kept["Endpoint"], "SHOW server_version_num", **login)
     assert int(version) // 10000 == 18
 
 
 def test_a_queue_still_hears_of_the_cluster(region: LocalRegion) -> None:
     region.wait_available("full")
-    reader = region.describe("full")["ReaderEndpoint"]
+    reader = region.describe_cluster("full")["ReaderEndpoint"]
     recovering = "SELECT pg_is_in_recovery()"
-    eventually(lambda: not region.refusal(reader) and region.ask(reader, recovering) == [(True,)], "it reads")
+    eventually(
+        lambda: not region.connection_error(reader) and region.query(reader, recovering) == [(True,)],
+        "it reads",
+    )
     region.rds.failover_db_cluster(DBClusterIdentifier="full")
-    sqs = region.boto("sqs")
+    sqs = region.boto_client("sqs")
     queue = sqs.get_queue_url(QueueName="news")["QueueUrl"]
     asked = {"QueueUrl": queue, "WaitTimeSeconds": 5}
     eventually(
@@ -71,10 +76,10 @@ def test_the_proxy_opens_with_its_secret(region: LocalRegion, release: str) -> N
     (proxy,) = region.rds.describe_db_proxies(DBProxyName="door")["DBProxies"]
     if release in WITHOUT_STORED_SECRETS:
         text = json.dumps({"username": "teacher", "password": "correct-horse-9"})
-        secret = region.boto("secretsmanager").create_secret(Name="till", SecretString=text)["ARN"]
+        secret = region.boto_client("secretsmanager").create_secret(Name="till", SecretString=text)["ARN"]
         region.rds.modify_db_proxy(DBProxyName="door", Auth=[{"SecretArn": secret, "IAMAuth": "DISABLED"}])
-    eventually(lambda: not region.refusal(proxy["Endpoint"]), "the proxy leads to the cluster")
-    assert region.ask(proxy["Endpoint"], "SELECT count(*) FROM item", dbname="shop") == [(900,)]
+    eventually(lambda: not region.connection_error(proxy["Endpoint"]), "the proxy leads to the cluster")
+    assert region.query(proxy["Endpoint"], "SELECT count(*) FROM item", dbname="shop") == [(900,)]
 
 
 def test_a_db_snapshot_is_restored(region: LocalRegion) -> None:
@@ -82,18 +87,18 @@ def test_a_db_snapshot_is_restored(region: LocalRegion) -> None:
         DBInstanceIdentifier="again", DBSnapshotIdentifier="single-before"
     )
     region.rds.get_waiter("db_instance_available").wait(
-        DBInstanceIdentifier="again", WaiterConfig={"Delay": 1, "MaxAttempts": int(DEADLINE)}
+        DBInstanceIdentifier="again", WaiterConfig={"Delay": 1, "MaxAttempts": int(TIMEOUT_SECONDS)}
     )
     (again,) = region.rds.describe_db_instances(DBInstanceIdentifier="again")["DBInstances"]
-    assert region.ask(again["Endpoint"]["Address"], "SELECT current_user") == [("teacher",)]
+    assert region.query(again["Endpoint"]["Address"], "SELECT current_user") == [("teacher",)]
 
 
 def test_a_dsql_cluster_answers(region: LocalRegion) -> None:
-    dsql = region.boto("dsql")
+    dsql = region.boto_client("dsql")
     (found,) = dsql.list_clusters()["clusters"]
     seats = dsql.get_cluster(identifier=found["identifier"])
     assert (seats["status"], seats["tags"]) == ("ACTIVE", {"Name": "seats"})
     host = seats["endpoint"]
     login = {"user": "admin", "password": dsql.generate_db_connect_admin_auth_token(host, region.info.region)}
-    eventually(lambda: not region.refusal(host, **login), "the cluster's server has started")
-    assert region.ask(host, "SELECT 1", **login) == [(1,)]
+    eventually(lambda: not region.connection_error(host, **login), "the cluster's server has started")
+    assert region.query(host, "SELECT 1", **login) == [(1,)]

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from support.breaks import breaks
-from support.released import RELEASES
-from support.running import ran
+from support.commands import run_command
+from support.releases.breaking_changes import find_breaking_changes
+from support.releases.commits import RELEASES
 
 HERE = Path(__file__).parent
 Change = Callable[[dict[str, Any]], object]
@@ -78,7 +78,7 @@ def test_what_may_change() -> None:
     fault(after)["options"]["--undo --back -u"] = fault(after)["options"].pop("--undo -u") | {"default": True}
     fault(after)["arguments"][0]["choices"].insert(0, "network")
     fault(after)["arguments"].append({"name": "more", "required": False, "type": "text"})
-    assert breaks(SURFACE, after) == []
+    assert find_breaking_changes(SURFACE, after) == []
 
 
 @pytest.mark.parametrize(
@@ -131,15 +131,17 @@ def test_what_may_change() -> None:
 def test_what_is_a_break(change: Change, said: str) -> None:
     after = deepcopy(SURFACE)
     change(after)
-    assert said in breaks(SURFACE, after)
+    assert said in find_breaking_changes(SURFACE, after)
 
 
 @pytest.fixture(scope="module")
 def surface() -> dict[str, Any]:
-    return dict(json.loads(ran([sys.executable, HERE / "surface.py"], check=True, timeout=120).stdout))
+    return dict(
+        json.loads(run_command([sys.executable, HERE / "surface.py"], check=True, timeout=120).stdout)
+    )
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_all_that_a_release_offered_is_offered_still(release: str, surface: dict[str, Any]) -> None:
     before = json.loads((HERE / "surfaces" / f"{release}.json").read_text(encoding="utf-8"))
-    assert breaks(before, surface) == []
+    assert find_breaking_changes(before, surface) == []

@@ -17,14 +17,14 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import ReleaseAge
 from aurora_lab.emulator.controlplane import release
 from aurora_lab.emulator.controlplane.store import Store
-from support.local_region import LocalRegion, eventually, local_region
-from support.running import ran
+from support.commands import run_command
+from support.live.region import LocalRegion, eventually, start_local_region
 
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
-    with local_region(scale=25.0) as found:
-        found.cluster(1, prefix="kept")
+    with start_local_region(scale=25.0) as found:
+        found.create_cluster(1, prefix="kept")
         yield found
 
 
@@ -55,7 +55,7 @@ def test_a_region_of_an_earlier_release_is_replaced(
     assert environment["AWS_ENDPOINT_URL"] == after.url
     assert client.region_status(region.home)["scale"] == 25.0
     region.wait_available(cluster["DBClusterIdentifier"])
-    assert region.ask(cluster["Endpoint"], "SELECT i FROM item") == [(7,)]
+    assert region.query(cluster["Endpoint"], "SELECT i FROM item") == [(7,)]
     assert client.region_status(region.home)["releases"] == ["0000000000", release.region_code_digest()]
 
 
@@ -89,7 +89,7 @@ def test_a_copy_is_the_same_release_and_a_change_is_another(tmp_path: Path) -> N
         program = (
             "from aurora_lab.emulator.controlplane.release import code, version; print(version(), code())"
         )
-        done = ran(
+        done = run_command(
             [sys.executable, "-c", program],
             env={**os.environ, "PYTHONPATH": str(tmp_path)},
             cwd=tmp_path,

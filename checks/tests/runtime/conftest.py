@@ -1,4 +1,4 @@
-"""A cluster's folder on each runtime, with a template that is made once in a run."""
+"""Fixtures for PostgreSQL servers on each runtime. Their data is copied from one template for the session."""
 
 from __future__ import annotations
 
@@ -11,74 +11,81 @@ import pytest
 
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
-from support.lab_servers import CONFIGURATION, INITDB, LEARNERS, TRUST, Lab, Standing
-from support.server_place import server_place
+from support.live.servers import (
+    EXTRA_CONFIGURATION,
+    INITDB_OPTIONS,
+    LEARNER_VARIABLES,
+    TRUST_HBA,
+    ServerFactory,
+    SharedServer,
+)
+from support.temp_folders import temporary_server_folder
 
 
 @pytest.fixture(scope="session")
-def template() -> Iterator[Path]:
-    """A data directory that lets anybody in from this machine."""
+def template_data_dir() -> Iterator[Path]:
+    """A data directory with `trust` authentication."""
     runtime = EmbeddedRuntime()
     with tempfile.TemporaryDirectory(prefix="al-template-") as folder:
         Path(folder).chmod(0o755)
         root = Path(folder) / "made"
         data = root / "data"
         runtime.make_folder(root)
-        runtime.run_tool(root, "initdb", "-D", str(data), *INITDB)
-        runtime.write(data / "pg_hba.conf", TRUST)
+        runtime.run_tool(root, "initdb", "-D", str(data), *INITDB_OPTIONS)
+        runtime.write(data / "pg_hba.conf", TRUST_HBA)
         configuration = data / "postgresql.conf"
-        runtime.write(configuration, configuration.read_text() + CONFIGURATION)
+        runtime.write(configuration, configuration.read_text() + EXTRA_CONFIGURATION)
         yield data
 
 
 @pytest.fixture
-def lab(runtime: Runtime, server_folder: Path, template: Path) -> Iterator[Lab]:
-    with make_lab(runtime, server_folder, template) as made:
-        yield made
+def server_factory(runtime: Runtime, server_folder: Path, template_data_dir: Path) -> Iterator[ServerFactory]:
+    with make_server_factory(runtime, server_folder, template_data_dir) as factory:
+        yield factory
 
 
 @pytest.fixture(scope="session")
-def embedded_standing(embedded_runtime: Runtime, template: Path) -> Iterator[Standing]:
-    """A server of the embedded runtime that stands for the whole run."""
-    with make_standing(embedded_runtime, template) as made:
-        yield made
+def embedded_shared_server(embedded_runtime: Runtime, template_data_dir: Path) -> Iterator[SharedServer]:
+    """A server on the embedded runtime that runs for the whole session."""
+    with start_shared_server(embedded_runtime, template_data_dir) as server:
+        yield server
 
 
 @pytest.fixture(scope="session")
-def containers_standing(containers_runtime: Runtime, template: Path) -> Iterator[Standing]:
-    """A server of the container runtime that stands for the whole run."""
-    with make_standing(containers_runtime, template) as made:
-        yield made
+def containers_shared_server(containers_runtime: Runtime, template_data_dir: Path) -> Iterator[SharedServer]:
+    """A server on the container runtime that runs for the whole session."""
+    with start_shared_server(containers_runtime, template_data_dir) as server:
+        yield server
 
 
 @pytest.fixture(params=["embedded", pytest.param("containers", marks=pytest.mark.containers)])
-def standing(request: pytest.FixtureRequest) -> Standing:
-    """A running server for tests that leave it as it is, on each runtime."""
-    found = request.getfixturevalue(f"{request.param}_standing")
-    assert isinstance(found, Standing)
-    return found
+def shared_server(request: pytest.FixtureRequest) -> SharedServer:
+    """A running server on each runtime, for tests that don't change it."""
+    server = request.getfixturevalue(f"{request.param}_shared_server")
+    assert isinstance(server, SharedServer)
+    return server
 
 
 @contextmanager
-def make_lab(runtime: Runtime, folder: Path, template: Path) -> Iterator[Lab]:
+def make_server_factory(runtime: Runtime, folder: Path, template: Path) -> Iterator[ServerFactory]:
     root = folder / "cluster"
     runtime.make_folder(root)
-    yield Lab(runtime, root, template)
+    yield ServerFactory(runtime, root, template)
     for server in runtime.find_orphans(root, ()):
         server.kill()
     runtime.remove_tree(root)
 
 
 @contextmanager
-def make_standing(runtime: Runtime, template: Path) -> Iterator[Standing]:
+def start_shared_server(runtime: Runtime, template: Path) -> Iterator[SharedServer]:
     with (
-        server_place() as folder,
-        make_lab(runtime, folder, template) as lab,
+        temporary_server_folder() as folder,
+        make_server_factory(runtime, folder, template) as factory,
         pytest.MonkeyPatch.context() as patch,
     ):
-        # What a learner has in the environment when the region starts a server.
-        for name, value in LEARNERS.items():
+        # Start the server with a learner's variables in the environment, as a region would.
+        for name, value in LEARNER_VARIABLES.items():
             patch.setenv(name, value)
-        server = lab.runtime.start(lab.primary())
+        server = factory.runtime.start(factory.prepare_primary())
         patch.undo()
-        yield Standing(lab, server)
+        yield SharedServer(factory, server)

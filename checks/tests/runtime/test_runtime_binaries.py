@@ -12,7 +12,7 @@ import pytest
 from aurora_lab.emulator.runtime import binaries, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries, client_bin_folder, find_binaries
-from support.running import ran
+from support.commands import run_command
 
 
 def pretend(folder: Path, script: str) -> Path:
@@ -43,7 +43,7 @@ def test_the_labs_binaries_are_found_and_the_servers_user_can_run_them() -> None
 
 def test_clients_lie_in_one_folder() -> None:
     for tool in ("psql", "pgbench"):
-        said = ran([client_bin_folder() / tool, "--version"], check=True, timeout=20)
+        said = run_command([client_bin_folder() / tool, "--version"], check=True, timeout=20)
         assert "(PostgreSQL)" in said.stdout
 
 

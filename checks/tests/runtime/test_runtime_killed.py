@@ -13,17 +13,17 @@ import pytest
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.files import ServerUser
-from support.lab_servers import Lab
+from support.live.servers import ServerFactory
 
 pytestmark = pytest.mark.user
 
 
 def test_a_server_that_was_half_killed_can_be_found_and_killed(
-    embedded_runtime: Runtime, server_folder: Path, template: Path, monkeypatch: pytest.MonkeyPatch
+    embedded_runtime: Runtime, server_folder: Path, template_data_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     root = server_folder / "cluster"
     embedded_runtime.make_folder(root)
-    spec = Lab(embedded_runtime, root, template).primary()
+    spec = ServerFactory(embedded_runtime, root, template_data_dir).prepare_primary()
     embedded_runtime.start(spec)
     main = processes.find_postmaster(spec.data.resolve())
     assert main is not None
@@ -60,12 +60,12 @@ def stranger() -> Iterator[int]:
 
 
 def test_a_dead_servers_lock_does_not_keep_the_next_one_out(
-    embedded_runtime: Runtime, server_folder: Path, template: Path, stranger: int
+    embedded_runtime: Runtime, server_folder: Path, template_data_dir: Path, stranger: int
 ) -> None:
     """Its id may be another process's by now. Or nobody has reaped it, as in a container without an init."""
     root = server_folder / "cluster"
     embedded_runtime.make_folder(root)
-    spec = Lab(embedded_runtime, root, template).primary()
+    spec = ServerFactory(embedded_runtime, root, template_data_dir).prepare_primary()
     embedded_runtime.start(spec).kill()
     lock = spec.data / "postmaster.pid"
     _, *rest = lock.read_text().splitlines()

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.runtime import locales
-from support.running import ran
+from support.commands import run_command
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only glibc reads LOCPATH")
 _SORT = """
@@ -24,7 +24,7 @@ def in_order(name: str, folder: Path) -> str:
     """Words as another process sorts them, with the locales of a folder."""
     command = [sys.executable, "-c", _SORT, name]
     environment = {"LOCPATH": str(folder), "PATH": "/usr/bin:/bin"}
-    return ran(command, env=environment, check=True).stdout
+    return run_command(command, env=environment, check=True).stdout
 
 
 @pytest.mark.parametrize("name", ["en_US.UTF-8", "en_US.utf8"])
@@ -53,7 +53,7 @@ def test_a_machine_without_it_gets_a_folder_once(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(locales, "SYSTEM_ARCHIVE", tmp_path / "none")
     look = locales.locale_environment.__wrapped__
     first = look()
-    listed = ran(
+    listed = run_command(
         ["locale", "-a"], env={**first, "PATH": f"{first['PATH']}:/usr/bin:/bin"}, check=True, timeout=20
     )
     assert "en_US.utf8" in listed.stdout.split()

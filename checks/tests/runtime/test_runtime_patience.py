@@ -9,50 +9,50 @@ import pytest
 
 from aurora_lab.emulator.runtime import timeouts
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor, wait_or_raise, wait_until
-from support.own_clock import Clock
+from support.fakes.clock import FakeClock
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    return Clock(monkeypatch)
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    return FakeClock(monkeypatch)
 
 
-def waited(clock: Clock, signs: Iterable[Hashable], seconds: float = 5) -> float:
+def waited(clock: FakeClock, signs: Iterable[Hashable], seconds: float = 5) -> float:
     """How long a wait takes after its first look at the sign."""
     shown = iter(signs)
     assert not wait_until(lambda: False, seconds, progress=lambda: next(shown, "end"))
     return clock.now - 1
 
 
-def test_a_wait_without_progress_ends_after_its_seconds(clock: Clock) -> None:
+def test_a_wait_without_progress_ends_after_its_seconds(clock: FakeClock) -> None:
     assert waited(clock, []) == 5
 
 
-def test_each_new_sign_gives_all_patience_back(clock: Clock) -> None:
+def test_each_new_sign_gives_all_patience_back(clock: FakeClock) -> None:
     assert waited(clock, (position // 4 for position in range(400))) == 400 + 5
 
 
-def test_a_status_that_only_changes_to_and_fro_is_no_progress(clock: Clock) -> None:
+def test_a_status_that_only_changes_to_and_fro_is_no_progress(clock: FakeClock) -> None:
     assert waited(clock, ["starting", "failed"] * 50) == 1 + 5
 
 
-def test_a_second_of_a_busy_machine_counts_less(clock: Clock) -> None:
-    clock.wanting = 4.0
+def test_a_second_of_a_busy_machine_counts_less(clock: FakeClock) -> None:
+    clock.load_factor = 4.0
     assert waited(clock, []) == 20
 
 
-def test_what_has_not_come_is_named(clock: Clock) -> None:
+def test_what_has_not_come_is_named(clock: FakeClock) -> None:
     with pytest.raises(TimeoutError, match="no progress for 60 s: the reader follows"):
         wait_or_raise(lambda: False, "the reader follows")
     assert clock.now == 60
 
 
-def test_what_has_come_ends_the_wait(clock: Clock) -> None:
+def test_what_has_come_ends_the_wait(clock: FakeClock) -> None:
     wait_or_raise(lambda: clock.now == 3, "three")
     assert clock.now == 3
 
 
-def test_patience_lasts_while_it_is_looked_at(clock: Clock) -> None:
+def test_patience_lasts_while_it_is_looked_at(clock: FakeClock) -> None:
     left = StallTimeout(2)
     assert [left.expired(sign) for sign in "aab"] == [False] * 3
     clock.now += 2

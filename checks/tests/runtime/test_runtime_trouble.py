@@ -24,8 +24,8 @@ from aurora_lab.emulator.runtime.container_server import ContainerServer
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
 from aurora_lab.emulator.runtime.select import select_runtime
-from support.lab_servers import USER, Lab, ask
-from support.server_place import fill, small_disk
+from support.live.servers import USER, ServerFactory, query_value
+from support.temp_folders import fill_disk, mount_small_disk
 
 pytestmark = pytest.mark.user
 
@@ -145,10 +145,10 @@ def test_a_taken_name_is_known_by_each_engines_words(said: str, is_taken: bool) 
 
 @pytest.mark.containers
 def test_auto_takes_containers_where_the_image_is_and_says_so(
-    no_engine: str | None, server_folder: Path
+    container_skip_reason: str | None, server_folder: Path
 ) -> None:
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     runtime, reason = select_runtime("auto", server_folder)
     assert (runtime.name, reason) == ("containers", "containers: an engine answers and has the node image")
     runtime.close()
@@ -156,10 +156,10 @@ def test_auto_takes_containers_where_the_image_is_and_says_so(
 
 @pytest.mark.containers
 def test_an_engine_without_the_image_is_not_taken_by_auto(
-    no_engine: str | None, server_folder: Path, monkeypatch: pytest.MonkeyPatch
+    container_skip_reason: str | None, server_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     monkeypatch.setattr(image, "REPOSITORY", "aurora-lab/not-made")
     runtime, reason = select_runtime("auto", server_folder)
     assert (runtime.name, reason) == (
@@ -170,9 +170,9 @@ def test_an_engine_without_the_image_is_not_taken_by_auto(
 
 
 @pytest.mark.containers
-def test_the_image_is_made_once_and_has_what_servers_call(no_engine: str | None) -> None:
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+def test_the_image_is_made_once_and_has_what_servers_call(container_skip_reason: str | None) -> None:
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     client = container_engine.connect()
     try:
         before = image.ensure_image(client)
@@ -189,17 +189,19 @@ def test_the_image_is_made_once_and_has_what_servers_call(no_engine: str | None)
 
 @pytest.mark.containers
 def test_an_engine_that_stops_answering_is_an_error_and_not_a_hang(
-    no_engine: str | None, relay: Relay, server_folder: Path, template: Path
+    container_skip_reason: str | None, relay: Relay, server_folder: Path, template_data_dir: Path
 ) -> None:
-    if no_engine or not selection.DOCKER_SOCKET.exists():
-        pytest.skip(f"containers cannot run here: {no_engine or 'the engine is not at its usual socket'}")
+    if container_skip_reason or not selection.DOCKER_SOCKET.exists():
+        pytest.skip(
+            f"containers cannot run here: {container_skip_reason or 'the engine is not at its usual socket'}"
+        )
     relay.hangs.clear()
     runtime = ContainerRuntime(server_folder, answer_seconds=1.0)
     root = server_folder / "cluster"
     runtime.make_folder(root)
-    lab = Lab(runtime, root, template)
+    lab = ServerFactory(runtime, root, template_data_dir)
     runtime.run_tool(root, "psql", "--version")
-    spec = lab.primary()
+    spec = lab.prepare_primary()
     relay.hangs.set()
     for act in (
         lambda: runtime.find(spec),
@@ -212,7 +214,7 @@ def test_an_engine_that_stops_answering_is_an_error_and_not_a_hang(
             act()
         assert time.monotonic() - began < 15
     relay.hangs.clear()
-    assert ask(runtime.start(spec), "SELECT 1") == 1
+    assert query_value(runtime.start(spec), "SELECT 1") == 1
     for server in runtime.find_orphans(root, ()):
         server.kill()
     runtime.close()
@@ -221,22 +223,22 @@ def test_an_engine_that_stops_answering_is_an_error_and_not_a_hang(
 @pytest.mark.containers
 @pytest.mark.parametrize("first", ["embedded", "containers"])
 def test_a_server_of_the_other_runtime_is_stopped_before_its_data_is_used(
-    no_engine: str | None, first: str, server_folder: Path, template: Path
+    container_skip_reason: str | None, first: str, server_folder: Path, template_data_dir: Path
 ) -> None:
-    if no_engine:
-        pytest.skip(f"containers cannot run here: {no_engine}")
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     embedded, containers = EmbeddedRuntime(), ContainerRuntime(server_folder)
     one, other = (embedded, containers) if first == "embedded" else (containers, embedded)
     root = server_folder / "cluster"
     one.make_folder(root)
-    spec = Lab(one, root, template).primary()
+    spec = ServerFactory(one, root, template_data_dir).prepare_primary()
     server = one.start(spec)
     if not list(processes.find_postmasters(root)):
         pytest.skip("the engine's processes are not in sight from here")
-    ask(server, "CREATE TABLE kept AS SELECT 42 AS answer")
+    query_value(server, "CREATE TABLE kept AS SELECT 42 AS answer")
     taken = other.start(spec)
     assert not server.is_running()
-    assert ask(taken, "SELECT answer FROM kept") == 42
+    assert query_value(taken, "SELECT answer FROM kept") == 42
     assert len(list(processes.find_postmasters(root))) == 1
     assert "database system was shut down at" in spec.log_file.read_text()
     assert "not properly shut down" not in spec.log_file.read_text()
@@ -273,24 +275,26 @@ def test_a_busy_engine_is_asked_again_to_pause_a_server(tmp_path: Path) -> None:
 
 
 @pytest.mark.root
-def test_a_full_disk_is_said(lab: Lab) -> None:
-    with small_disk(60) as disk:
+def test_a_full_disk_is_said(server_factory: ServerFactory) -> None:
+    with mount_small_disk(60) as disk:
         root = disk / "cluster"
-        lab.runtime.make_folder(root)
-        lab = Lab(lab.runtime, root, lab.template)
-        spec = lab.primary()
-        filler = fill(root)
+        server_factory.runtime.make_folder(root)
+        server_factory = ServerFactory(server_factory.runtime, root, server_factory.template)
+        spec = server_factory.prepare_primary()
+        filler = fill_disk(root)
         with pytest.raises(ToolError, match=r"could not copy .*The disk is full: free some space"):
-            lab.runtime.copy_tree(spec.data, root / "more")
+            server_factory.runtime.copy_tree(spec.data, root / "more")
         assert not (root / "more").exists()
         with pytest.raises(ToolError, match=r"initdb failed: .*The disk is full: free some space"):
-            lab.runtime.run_tool(root, "initdb", "-D", str(root / "new"), "-U", USER, "--no-locale")
-        fill(root)
+            server_factory.runtime.run_tool(
+                root, "initdb", "-D", str(root / "new"), "-U", USER, "--no-locale"
+            )
+        fill_disk(root)
         with pytest.raises(ServerStartError, match=r"disk is full"):
-            lab.runtime.start(spec)
+            server_factory.runtime.start(spec)
         filler.unlink()
         shutil.rmtree(root / "new", ignore_errors=True)
-        assert ask(lab.runtime.start(spec), "SELECT 1") == 1
-        for server in lab.runtime.find_orphans(root, ()):
+        assert query_value(server_factory.runtime.start(spec), "SELECT 1") == 1
+        for server in server_factory.runtime.find_orphans(root, ()):
             server.kill()
-        lab.runtime.remove_tree(root)
+        server_factory.runtime.remove_tree(root)

@@ -9,7 +9,7 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.runtime import processes, resource_usage
-from support.local_region import eventually
+from support.live.region import eventually
 
 WORK = """
 import sys

@@ -1,4 +1,4 @@
-"""Waiting for what a test wants to see."""
+"""Polls for a condition in tests."""
 
 from __future__ import annotations
 
@@ -10,22 +10,21 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 T = TypeVar("T")
 
-SHORTEST, LONGEST = 0.005, 0.25
-"""Between two looks, in seconds."""
+MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.005, 0.25
 
 
-def eventually(look: Callable[[], T], what: str, seconds: float = 60.0) -> T:
-    """Look until it is true, and return it; fail with `what` when what is seen has not changed for `seconds`.
+def eventually(probe: Callable[[], T], description: str, seconds: float = 60.0) -> T:
+    """Poll until `probe` returns a true value, and return it. Fail if its value doesn't change for `seconds`.
 
-    Between two looks three times as long as a look takes: what is waited for needs the processors, too.
+    The pause between polls is three times as long as a poll, to leave CPU time for the awaited work.
     """
-    patience = StallTimeout(seconds)
+    timeout = StallTimeout(seconds)
     while True:
-        begun = time.monotonic()
-        seen = look()
-        if seen:
-            return seen
+        started_at = time.monotonic()
+        value = probe()
+        if value:
+            return value
         now = time.monotonic()
-        if patience.expired(repr(seen)):
-            raise AssertionError(f"nothing has moved for {seconds:g} s: {what}; last seen: {seen!r}")
-        time.sleep(min(LONGEST, max(SHORTEST, 3 * (now - begun))))
+        if timeout.expired(repr(value)):
+            raise AssertionError(f"no progress for {seconds:g} s: {description}; last value: {value!r}")
+        time.sleep(min(MAX_POLL_SECONDS, max(MIN_POLL_SECONDS, 3 * (now - started_at))))

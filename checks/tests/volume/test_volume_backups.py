@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.cli.torture.command import TARGET_CLASSES, TortureRun
 from aurora_lab.cli.torture.target import running_target
-from support.mutants import mutant_arena
+from support.scripts.mutants import mutant_arena_factory
 
 pytestmark = [pytest.mark.ci("servers and regions killed at random moments"), pytest.mark.timeout(900)]
 
@@ -36,7 +36,7 @@ def test_restores_have_every_acknowledged_write(engine: str, expected: list[str]
 @pytest.mark.parametrize("engine", ["postgres", "dsql"])
 def test_a_gap_before_a_new_base_is_found(engine: str) -> None:
     seed = int(os.environ.get("AURORA_LAB_SEED", "1"))
-    with running_target(mutant_arena("gap-before-new-base", TARGET_CLASSES[engine])) as there:
+    with running_target(mutant_arena_factory("gap-before-new-base", TARGET_CLASSES[engine])) as there:
         verdict = TortureRun(
             there, seed, lambda verdict: verdict.faults.total() >= 5, faults_per_round=1, check_restores=True
         ).run()

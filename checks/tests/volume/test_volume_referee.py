@@ -14,7 +14,7 @@ from aurora_lab.cli.torture import upgrades
 from aurora_lab.cli.torture.clients import Workload
 from aurora_lab.cli.torture.command import TortureReport, TortureRun, read_final_rows
 from aurora_lab.cli.torture.target import TortureTarget, running_target
-from support.mutants import MUTANTS, mutant_arena
+from support.scripts.mutants import MUTANTS, mutant_arena_factory
 
 FAULTS = int(os.environ.get("AURORA_LAB_FAULTS", "8"))
 """Faults in a usual run; by hand AURORA_LAB_FAULTS=1000, with AURORA_LAB_SEED to play one again. Or the command:
@@ -103,7 +103,7 @@ def test_everything_killed_at_once_under_load(there: TortureTarget) -> None:
 @pytest.mark.parametrize("mutant", MUTANTS)
 def test_a_mutant_is_caught(mutant: str) -> None:
     seed = int(os.environ.get("AURORA_LAB_SEED", SEEDS[mutant]))
-    with running_target(mutant_arena(mutant)) as there:
+    with running_target(mutant_arena_factory(mutant)) as there:
         verdict = TortureRun(
             there, seed, lambda verdict: verdict.faults.total() >= CAUGHT_WITHIN, faults_per_round=2
         ).run()

@@ -80,7 +80,7 @@ def _refuse_newer_params(
 
 @cache
 def known_parameters(service: str, operation: str) -> frozenset[str] | None:
-    """Return an operation's parameters, nested ones as `Tags.KmsKey`, or None if the file doesn't list it."""
+    """Return an operation's parameters, nested ones as `Tags.EventKey`, or None if the file doesn't list it."""
     # Only the operations in use are kept in memory.
     with KNOWN_PARAMETERS_FILE.open(encoding="ascii") as file:
         for line in file:

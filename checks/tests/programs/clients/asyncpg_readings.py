@@ -1,4 +1,4 @@
-"""Stores readings of sensors with asyncpg's pool."""
+"""Stores sensor readings with asyncpg's pool."""
 
 import asyncio
 import os
@@ -8,7 +8,7 @@ import uuid
 import asyncpg
 
 
-async def store(pool: asyncpg.Pool, reading: uuid.UUID, sensor: str) -> None:
+async def store_reading(pool: asyncpg.Pool, reading: uuid.UUID, sensor: str) -> None:
     while True:
         try:
             await pool.execute(
@@ -26,7 +26,7 @@ async def main() -> None:
         await pool.execute("CREATE TABLE IF NOT EXISTS readings (id uuid PRIMARY KEY, sensor text)")
         while True:
             reading = uuid.uuid4()
-            await store(pool, reading, f"sensor {time.time_ns()}")
+            await store_reading(pool, reading, f"sensor {time.time_ns()}")
             print(f"confirmed readings {reading}")
             await asyncio.sleep(0.04)
 

@@ -44,7 +44,7 @@ UNSET_FIELD_VALUES = (None, "", "false", "0")
 
 
 class FieldNode:
-    """A node in the tree of dotted form field names, such as `Tags.Tag.1.KmsKey`."""
+    """A node in the tree of dotted form field names, such as `Tags.Tag.1.EventKey`."""
 
     __slots__ = ("children", "value")
 

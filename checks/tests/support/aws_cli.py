@@ -1,0 +1,43 @@
+"""Provides version 2 of the AWS CLI, either the real program or a fake that only prints its version."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.runtime import conda_forge, installer, package_cache
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+
+
+def find_or_install_aws_cli_v2(folder: Path) -> str:
+    """Return this machine's AWS CLI 2, or install conda-forge's into `folder`. Skip the test if neither works."""
+    if installed := launchers.find_aws_cli(os.environ):
+        return installed
+    library, tree = folder / "library", folder / "tree"
+    try:
+        installer.download_package(package_cache.RATTLER_PACKAGE, library)
+        paths = map(str, (library, folder, tree, tree))
+        installer.run_installer(
+            [sys.executable, "-I", conda_forge.__file__, *paths, "awscli 2.*"], "awscli", folder
+        )
+    except RuntimeUnavailableError as error:
+        pytest.skip(f"This machine has no version 2 of the AWS CLI, and can't fetch one: {error}")
+    return str(tree / "bin" / "aws")
+
+
+def write_fake_aws_cli(folder: Path, version: str, interpreter: str = sys.executable) -> Path:
+    """Write an `aws` program that prints `version`. In Python, it also prints its arguments and counts its calls."""
+    folder.mkdir(exist_ok=True)
+    program = folder / "aws"
+    if "python" in interpreter:
+        calls_file = str(folder / "asked")
+        source = f"import sys\nopen({calls_file!r}, 'a').write('.')\nprint('aws-cli/{version}', sys.argv[1:])"
+    else:
+        source = f"echo 'aws-cli/{version}'"
+    program.write_text(f"#!{interpreter}\n{source}\n")
+    program.chmod(0o755)
+    return program

@@ -1,0 +1,62 @@
+"""Shell environments and AWS profiles of a learner, for tests of the code that uses real accounts."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
+
+REAL_KEY = "LEARNERSKEY"
+DEAD_ENDPOINT_URL = "http://127.0.0.1:9"
+"""Nothing listens there, so a request to it fails visibly."""
+
+CONFIG = f"""
+[profile mine]
+region = eu-west-1
+endpoint_url = {DEAD_ENDPOINT_URL}
+[profile role]
+role_arn = arn:aws:iam::123456789012:role/learner
+source_profile = mine
+[profile bare]
+region = eu-west-1
+[profile dummy]
+region = eu-west-1
+"""
+CREDENTIALS = f"""
+[mine]
+aws_access_key_id = {REAL_KEY}
+aws_secret_access_key = real
+[dummy]
+aws_access_key_id = {DUMMY_KEY}
+aws_secret_access_key = {DUMMY_SECRET}
+"""
+
+
+def write_profiles(folder: Path) -> str:
+    """Write the files that `aws configure` leaves in ~/.aws, and return the folder's path."""
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "config").write_text(CONFIG)
+    (folder / "credentials").write_text(CREDENTIALS)
+    return str(folder)
+
+
+def patch_plain_shell(patch: pytest.MonkeyPatch, home: Path) -> None:
+    """Set HOME, and remove all AWS and proxy variables from the environment."""
+    for name in list(os.environ):
+        if name.startswith("AWS_") or name.lower().endswith("_proxy") or name == "AURORA_LAB_SAVED":
+            patch.delenv(name)
+    patch.setenv("HOME", str(home))
+    patch.setenv("AWS_MAX_ATTEMPTS", "1")
+
+
+def patch_lab_shell(patch: pytest.MonkeyPatch, home: Path) -> None:
+    """Set the environment that a plain shell has after `eval "$(aurora-lab env)"`."""
+    patch_plain_shell(patch, home)
+    info = RegionInfo(1, 9, "127.0.0.1", 5432, "", "us-west-2", "embedded")
+    for name, value in Home(home / "lab").environment(info).items():
+        patch.setenv(name, value)
+    patch.setenv("AWS_ENDPOINT_URL_RDS", DEAD_ENDPOINT_URL)
+    patch.setenv("AWS_ENDPOINT_URL_STS", DEAD_ENDPOINT_URL)

@@ -1,0 +1,119 @@
+"""Drives a JupyterLab that `aurora-lab` has started in a real browser, as a learner would."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+from playwright.sync_api import Locator, Page, expect, sync_playwright
+from playwright.sync_api import TimeoutError as PlaywrightTimeoutError
+
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from support.live.region import make_short_temp_folder
+
+TIMEOUT_SECONDS = 90
+CHROMIUM_ARGUMENTS = [
+    "--no-sandbox",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+]
+
+
+def require_chromium() -> str:
+    """Return the path of Chromium. Skip the test if it isn't installed."""
+    for name in ("chromium", "chromium-browser", "google-chrome"):
+        if path := shutil.which(name):
+            return path
+    pytest.skip("no Chromium on this machine")
+
+
+@contextmanager
+def serve_lesson(lesson: str = "05", progress: str = "") -> Iterator[str]:
+    """Run `aurora-lab open --no-browser` with a temporary home and workspace, and yield the URL that it prints.
+
+    `progress` is the content of the learner's progress file.
+    """
+    folder = make_short_temp_folder()
+    (folder / "home").mkdir()
+    if progress:
+        (folder / "home" / "progress.txt").write_text(progress, encoding="utf-8")
+    environment = {
+        name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "PG", "JUPYTER"))
+    }
+    environment |= {"AURORA_LAB_HOME": f"{folder}/home", "AURORA_LAB_WORKSPACE": f"{folder}/work"}
+    command = [sys.executable, "-m", "aurora_lab.cli", "open", *([lesson] if lesson else []), "--no-browser"]
+    process = subprocess.Popen(
+        command, env=environment, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+    )
+    assert process.stdout is not None
+    try:
+        with process.stdout:
+            yield next((line.strip() for line in process.stdout if "token=" in line), "")
+    finally:
+        process.send_signal(signal.SIGTERM)
+        process.wait(30)
+        home = Home(folder / "home")
+        client.stop_region(home)
+        shutil.rmtree(home.data, ignore_errors=True)
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+@contextmanager
+def open_browser_page(url: str) -> Iterator[Page]:
+    path = require_chromium()
+    assert url, "aurora-lab printed no address"
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
+        page = browser.new_page(viewport={"width": 1200, "height": 1600})
+        page.set_default_timeout(TIMEOUT_SECONDS * 1000)
+        expect.set_options(timeout=TIMEOUT_SECONDS * 1000)
+        # Chromium drops requests when a network interface is added or removed, which containers do. JupyterLab then
+        # shows an error dialog. Close it, as a learner would.
+        dialog = page.locator(".jp-Dialog")
+        page.add_locator_handler(dialog, lambda locator: locator.get_by_role("button").last.click())
+        _load_with_retry(page, url)
+        yield page
+        browser.close()
+
+
+def _load_with_retry(page: Page, url: str) -> None:
+    """Load the page, and reload it if it stays incomplete."""
+    for attempt in range(4):
+        page.goto(url)
+        try:
+            page.locator("h1").first.wait_for(timeout=30_000)
+        except PlaywrightTimeoutError:
+            if attempt == 3:
+                raise
+        else:
+            return
+
+
+def find_code_cell(page: Page, text: str) -> Locator:
+    return page.locator(".jp-Notebook .jp-CodeCell").filter(has_text=text).first
+
+
+def run_cell(page: Page, cell: Locator, source: str | None = None) -> None:
+    """Run a cell with the keyboard. If `source` is given, type it into the cell first."""
+    cell.locator(".cm-content").click()
+    if source is not None:
+        page.keyboard.press("Control+A")
+        page.keyboard.insert_text(source)
+    page.keyboard.press("Control+Enter")
+
+
+def expect_output(cell: Locator, *fragments: str) -> None:
+    """Wait until the cell's last output contains every fragment."""
+    for fragment in fragments:
+        expect(cell.locator(".jp-OutputArea-output").last).to_contain_text(fragment)

@@ -1,0 +1,73 @@
+"""A fake region behind a real HTTP port, so that boto3 can call RDS and moto's services without PostgreSQL."""
+
+from __future__ import annotations
+
+import importlib
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
+from aurora_lab.emulator.controlplane.interfaces import HttpApplications
+from support.api.stub_server import boto_client
+from support.fakes.region import FakeRegion, start_fake_region
+
+MOTO_SERVICES = ("sqs", "sns", "events", "logs", "cloudwatch", "secretsmanager")
+"""moto keeps their state in memory for the whole process, so only one served region can run at a time."""
+
+
+class ServedRegion:
+    """A fake region, its HTTP server, and boto3 clients for it."""
+
+    def __init__(self, region: FakeRegion, server: HttpServer) -> None:
+        self.region, self.server = region, server
+
+    def boto_client(self, service: str) -> Any:
+        return boto_client(self.server, service)
+
+    @cached_property
+    def rds(self) -> Any:
+        return self.boto_client("rds")
+
+    def create_queue(self, name: str) -> tuple[str, str]:
+        """Create an SQS queue, and return its URL and ARN."""
+        sqs = self.boto_client("sqs")
+        url = sqs.create_queue(QueueName=name)["QueueUrl"]
+        response = sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["QueueArn"])
+        return url, response["Attributes"]["QueueArn"]
+
+    def create_subscribed_topic(self, name: str) -> tuple[str, str]:
+        """Create an SNS topic with a subscribed queue. Return the topic's ARN and the queue's URL."""
+        sns = self.boto_client("sns")
+        topic: str = sns.create_topic(Name=name)["TopicArn"]
+        url, queue_arn = self.create_queue(name)
+        sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=queue_arn)
+        return topic, url
+
+    def receive_messages(self, queue_url: str, count: int = 1) -> list[dict[str, Any]]:
+        """Wait for at least `count` messages, delete them from the queue, and return their bodies."""
+        sqs, bodies = self.boto_client("sqs"), []
+        while len(bodies) < count:
+            response = sqs.receive_message(QueueUrl=queue_url, WaitTimeSeconds=10, MaxNumberOfMessages=10)
+            assert response.get("Messages"), f"no further message arrived; received so far: {bodies}"
+            for message in response["Messages"]:
+                bodies.append(json.loads(message["Body"]))
+                sqs.delete_message(QueueUrl=queue_url, ReceiptHandle=message["ReceiptHandle"])
+        return bodies
+
+
+@contextmanager
+def start_served_region(folder: Path) -> Iterator[ServedRegion]:
+    """Serve a fake region in `folder`. moto's state is reset, as in a new process."""
+    get_backend = importlib.import_module("moto.backends").get_backend
+    with start_fake_region(folder) as region:
+        for service in MOTO_SERVICES:
+            get_backend(service)[region.account][region.name].reset_lesson()
+        server = start_http_server(HttpApplications(region, "on paper", lambda: "", lambda: None).app)
+        try:
+            yield ServedRegion(region, server)
+        finally:
+            server.close()

@@ -1,0 +1,112 @@
+"""A class whose submissions have cached grades, so that `aurora-lab grade` doesn't need a region."""
+
+from __future__ import annotations
+
+import csv
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from click.testing import CliRunner
+from click.testing import Result as CliResult
+
+from aurora_lab.cli.main import main
+from aurora_lab.course import notebooks
+from aurora_lab.course.places import find_places
+from aurora_lab.grader.grade import Result
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.attribution import identify_submitters, is_late
+from aurora_lab.grader.submissions.discovery import collect_submissions
+from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
+from aurora_lab.grader.submissions.scoring import max_points_by_exercise
+
+
+def make_results(lesson: str, solved: int, *, seen: str = "seen", answer: str = "") -> list[Result]:
+    """Return the grading results of a lesson whose first `solved` exercises pass."""
+    return [
+        Result(
+            *("x", f"{exercise} A title", lesson, "exercise", exercise, number < solved),
+            *(
+                "" if number < solved else "a-mistake",
+                seen,
+                "this",
+                "why",
+                points * (number < solved),
+                points,
+                (),
+            ),
+            answer,
+        )
+        for number, (exercise, points) in enumerate(max_points_by_exercise(lesson).items())
+    ]
+
+
+def write_answered_notebook(folder: Path, lesson: str, answers: Mapping[str, str]) -> Path:
+    """Write a learner's notebook with `answers`, which are keyed by exercise, and return its path."""
+    original = find_places().notebook_path(lesson)
+    notebook = notebooks.read(original)
+    for cell in notebook.cells:
+        if (mark := notebooks.cell_mark(cell)).get("role") == "answer":
+            cell.source = answers.get(mark["exercise"], cell.source)
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / original.name).write_text(notebooks.dumps(notebook), encoding="utf-8")
+    return folder / original.name
+
+
+@dataclass
+class GradedClass:
+    """A folder with submissions in `class/` and their grades in `grades/`."""
+
+    folder: Path
+
+    def submit(self, name: str, solved: int, lesson: str = "00", content: str = "") -> Path:
+        path = self.folder / "class" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(content or f"{name}: {solved}")
+        return self.store_grades(path, solved, lesson)
+
+    def store_grades(self, path: Path, solved: int, lesson: str = "00") -> Path:
+        """Store grades for the submissions in a file or a zip archive."""
+        grades = GradeStore(self.folder / "grades")
+        scratch = self.folder / "unpacked"
+        scratch.mkdir(exist_ok=True)
+        files = collect_submissions([self.folder / "class"], scratch).files
+        for file, person in zip(files, identify_submitters(files), strict=True):
+            if file.name.startswith(str(path)):
+                data = file.path.read_bytes()
+                submission = Submission(
+                    file.name,
+                    results=make_results(lesson, solved),
+                    student=person.name,
+                    student_id=person.id,
+                    digest=grading_digest(data, lesson),
+                    content=content_hash(data),
+                    late=is_late(file),
+                    feedback=person.feedback_path,
+                )
+                grades.add(submission)
+        grades.save()
+        return path
+
+    def grade(self, *options: str, paths: Sequence[str] = ("class",), subfolder: str = ".") -> CliResult:
+        """Run `aurora-lab grade` in the class's folder, or in a subfolder."""
+        original_cwd = Path.cwd()
+        os.chdir(self.folder / subfolder)
+        try:
+            return CliRunner().invoke(
+                main, ["grade", *paths, "--report", str(self.folder / "grades"), *options]
+            )
+        finally:
+            os.chdir(original_cwd)
+
+    def grade_with_roster(self, roster: str | bytes, *options: str) -> tuple[list[list[str]], str]:
+        """Return the rows of the gradebook for `roster`, and the command's output."""
+        path = self.folder / "roster.csv"
+        path.write_bytes(roster if isinstance(roster, bytes) else roster.encode())
+        result = self.grade("--roster", str(path), *options)
+        return self.read_csv("gradebook.csv"), result.output
+
+    def read_csv(self, name: str) -> list[list[str]]:
+        text = (self.folder / "grades" / name).read_text(encoding="utf-8-sig")
+        return list(csv.reader(text.splitlines()))

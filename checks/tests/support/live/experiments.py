@@ -1,0 +1,25 @@
+"""Builds a lesson's cluster object on a `LocalRegion`."""
+
+from __future__ import annotations
+
+import pytest
+
+from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request
+from support.live.region import PASSWORD, LocalRegion, unique_name
+
+
+def make_experiment_cluster(
+    region: LocalRegion, patch: pytest.MonkeyPatch, scale: float
+) -> ExperimentCluster:
+    """Return the cluster object that a lesson's kernel would have, and set that kernel's environment."""
+    for name, value in region.environment().items():
+        patch.setenv(name, value)
+    for name, value in (("PGUSER", "keeper"), ("PGPASSWORD", PASSWORD), ("PGDATABASE", "toll")):
+        patch.setenv(name, value)
+
+    def inject_fault(kind: str, name: str, action: str | None = None, cluster: str | None = None) -> object:
+        return client.call_lab_api(region.home, "fault", build_fault_request(kind, name, action, cluster))
+
+    return ExperimentCluster(unique_name("toll"), region.info.region, lambda: 5 / scale, inject_fault)

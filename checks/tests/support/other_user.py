@@ -1,0 +1,34 @@
+"""Runs small programs as another user of this machine. Only root can do that."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+
+import aurora_lab
+from support.commands import run_command
+
+_DROP_PRIVILEGES = """
+import encodings.idna, http.client, os, socket, ssl, sys
+user = int(sys.argv.pop(1))
+os.setgroups([])
+os.setresgid(user, user, user)
+os.setresuid(user, user, user)
+exec(sys.argv.pop(1))
+"""
+"""Root's Python may be in a folder that others can't enter, so it imports these modules before it changes user."""
+
+
+def run_as_user(uid: int, program: str, *arguments: str, stdin: str = "") -> str:
+    """Run Python source as `uid` and return its stdout. It can import only what `_DROP_PRIVILEGES` has loaded."""
+    command = [sys.executable, "-I", "-S", "-c", _DROP_PRIVILEGES, str(uid), program, *arguments]
+    return run_command(command, input=stdin, check=True, cwd="/", timeout=None).stdout
+
+
+def skip_unless_world_accessible(python: Path | None = None) -> None:
+    """Skip the test unless other users can reach this checkout, its packages and, if given, `python`."""
+    paths = [Path(aurora_lab.__file__), Path(sys.prefix), *([python] if python else [])]
+    if not all(parent.stat().st_mode & 0o001 for path in paths for parent in path.parents):
+        pytest.skip("this checkout or its Python lies in a folder that other users may not enter")

@@ -1,0 +1,26 @@
+"""Divides the work of compiling test files among xdist workers.
+
+Every worker imports all files in the same order and at the same time, so in a fresh clone each would compile every
+file. Instead, each worker first imports its own part, and then finds the rest already compiled.
+"""
+
+from __future__ import annotations
+
+import importlib
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+
+def import_worker_files(files: Sequence[Path], worker_index: int, worker_count: int) -> None:
+    """Import this worker's part of `files`. Ignore errors, which recur when pytest collects the file."""
+    for file in files[worker_index::worker_count]:
+        folder = str(file.parent)
+        if folder not in sys.path:
+            sys.path.append(folder)
+        try:
+            importlib.import_module(file.stem)
+        except (Exception, pytest.skip.Exception):
+            sys.modules.pop(file.stem, None)
