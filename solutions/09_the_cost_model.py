@@ -691,7 +691,7 @@ from IPython.display import HTML, display
 from aurora_lab.models.billing import bill
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.price_book import price_book
-from aurora_lab.course.views.bill_picture import bill_image
+from aurora_lab.view.bill_picture import bill_image
 
 TEAMS = {
     "A": 'storage_gb = 500\ninstances = [{class = "db.r6g.xlarge", count = 2}]\n'

@@ -40,7 +40,7 @@ import boto3
 import psycopg
 
 from aurora_lab import lab
-from aurora_lab.course.scenarios import lesson_10 as scenes
+from aurora_lab.course.stages import lesson_10 as scenes
 
 os.environ.update(PGUSER="clerk", PGPASSWORD="two-for-tonight-10", PGDATABASE="tickets")
 rds = {

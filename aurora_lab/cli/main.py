@@ -12,121 +12,12 @@ from typing import Any, NoReturn
 import click
 
 from aurora_lab.cli import invocation, small_install
+from aurora_lab.cli.commands import COMMANDS, COMMANDS_BY_AUDIENCE
 from aurora_lab.cli.encoding import enable_transliteration
 from aurora_lab.cli.errors import CommandError, explain_os_error, log_traceback
 from aurora_lab.cli.options import home_option
 from aurora_lab.cli.signals import handle_signals
 from aurora_lab.emulator.runtime.environment import isolated_environment
-
-COMMANDS = {
-    "open": (
-        "aurora_lab.cli.learning.open",
-        "Start the region and open the lessons in JupyterLab (also: aurora-lab alone).",
-    ),
-    "start": ("aurora_lab.cli.region.control", "Start the region."),
-    "stop": ("aurora_lab.cli.region.control", "Stop the region; its clusters and their data stay."),
-    "status": (
-        "aurora_lab.cli.region.control",
-        "Show clusters, instances, roles, lag, endpoints, memory and the lab clock.",
-    ),
-    "map": (
-        "aurora_lab.cli.region.status_tables",
-        "Show the live map: who writes, where endpoints lead, storage nodes, events.",
-    ),
-    "events": ("aurora_lab.cli.region.control", "List what happened to clusters and instances lately."),
-    "fault": (
-        "aurora_lab.cli.region.faults",
-        "Break a storage node, an AZ, an instance or a network on purpose, and bring it back.",
-    ),
-    "lag": ("aurora_lab.cli.region.faults", "Show or set how far readers are behind their writer."),
-    "bill": (
-        "aurora_lab.cli.region.bill",
-        "Price what a cluster has done, or a plan: Standard, I/O-Optimized, RDS and DSQL.",
-    ),
-    "logs": ("aurora_lab.cli.region.logs", "Show the region's log, or the log of an instance's server."),
-    "env": (
-        "aurora_lab.cli.region.connect",
-        "Print shell lines that lead AWS clients and psql to the region.",
-    ),
-    "psql": ("aurora_lab.cli.region.connect", "Connect to a cluster with psql."),
-    "mysql": ("aurora_lab.cli.region.connect", "Connect to an Aurora MySQL cluster with mysql."),
-    "hosts": (
-        "aurora_lab.cli.region.connect",
-        "Print the endpoints for the hosts file, which some drivers need, or install them.",
-    ),
-    "doctor": ("aurora_lab.cli.region.doctor", "Say what this machine has and lacks, and what to do."),
-    "watch": (
-        "aurora_lab.cli.learning.watch",
-        "Check a lesson at each save, with keys for hints, solutions and more.",
-    ),
-    "progress": ("aurora_lab.cli.learning.progress", "Show what is done of each lesson."),
-    "points": (
-        "aurora_lab.cli.learning.points",
-        "Would this get the points? Run your notebook as a grader would.",
-    ),
-    "review": (
-        "aurora_lab.cli.learning.progress",
-        "Answer the questions that come back: a few at a time, two minutes.",
-    ),
-    "shift": (
-        "aurora_lab.cli.learning.shift",
-        "Spend a night on call: five incidents that nobody has seen, and no hints.",
-    ),
-    "class": (
-        "aurora_lab.cli.teaching.classroom",
-        "For instructors: where everybody in a workshop is, and who is stuck.",
-    ),
-    "facts": (
-        "aurora_lab.cli.learning.facts",
-        "Show a row of the fact table with its source, or find rows by words.",
-    ),
-    "api": (
-        "aurora_lab.cli.region.api",
-        "List what of AWS's API is not here, or what becomes of an action's members.",
-    ),
-    "reset": (
-        "aurora_lab.cli.learning.reset",
-        "Start afresh: the whole region, or one lesson. Nothing is deleted.",
-    ),
-    "checkpoint": (
-        "aurora_lab.cli.learning.reset",
-        "Bring the region and your notebook to the start of a lesson.",
-    ),
-    "serve": (
-        "aurora_lab.cli.teaching.serve",
-        "Serve one learner's region and JupyterLab, for a container or a JupyterHub.",
-    ),
-    "build": (
-        "aurora_lab.cli.teaching.build",
-        "Build the lessons' notebooks from their sources (for those who write them).",
-    ),
-    "notes": (
-        "aurora_lab.cli.teaching.build",
-        "Print the instructor's notes of a lesson: timing, answers, known mistakes.",
-    ),
-    "handout": (
-        "aurora_lab.cli.teaching.build",
-        "Copy the course without its solutions, for a class that is graded.",
-    ),
-    "aws": (
-        "aurora_lab.cli.region.aws",
-        "Use a real AWS account for optional cells: look at it, see prices, remove everything.",
-    ),
-    "grade": ("aurora_lab.cli.teaching.grade", "Grade notebooks, each in a fresh region and kept apart."),
-    "drill": (
-        "aurora_lab.cli.drill",
-        "Break a cluster while your own program writes to it, and see how it takes that.",
-    ),
-    "torture": (
-        "aurora_lab.cli.torture.command",
-        "Break a cluster under load, again and again, and see that nothing is lost.",
-    ),
-    "bench": (
-        "aurora_lab.cli.bench.command",
-        "Measure the lab on this machine, each figure against its floor.",
-    ),
-}
-"""Name, module in this folder, and one line of help. A module is imported when its command is used."""
 
 ISOLATED_COMMANDS = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
 """Commands that run in an isolated environment. They call a region in-process and start no user program."""
@@ -146,7 +37,7 @@ class AuroraLabGroup(click.Group):
             return None
         if self._is_unavailable(cmd_name):
             raise CommandError(small_install.course_missing_message())
-        module = importlib.import_module(COMMANDS[cmd_name][0])
+        module = importlib.import_module(COMMANDS[cmd_name].module)
         command = getattr(module, f"{cmd_name}_command")
         assert isinstance(command, click.Command)
         return command
@@ -160,8 +51,14 @@ class AuroraLabGroup(click.Group):
             super().format_help_text(ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, COMMANDS[name][1]) for name in self.list_commands(ctx)])
+        available = self.list_commands(ctx)
+        width = max(map(len, available))  # one column width for all sections
+        for audience, commands in COMMANDS_BY_AUDIENCE.items():
+            if rows := [
+                (name.ljust(width), commands[name].summary) for name in commands if name in available
+            ]:
+                with formatter.section(audience):
+                    formatter.write_dl(rows)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Treat `aurora-lab`, `aurora-lab --no-browser` and `aurora-lab 05` as `aurora-lab open …`."""

@@ -9,8 +9,6 @@ from difflib import get_close_matches
 from fractions import Fraction
 from typing import Any
 
-from aurora_lab.moved import old_names
-
 MAX_AMOUNT = 10**15
 """A larger amount is assumed to be a typo."""
 
@@ -19,14 +17,6 @@ class PlanError(Exception):
     """The plan is invalid. The message says what to do."""
 
 
-@old_names(
-    count="read_int",
-    done="reject_unknown_keys",
-    name="qualified_key",
-    number="read_number",
-    table="read_table",
-    tables="read_tables",
-)
 class PlanTable:
     """A TOML table with validating getters, which raise PlanError. Call `reject_unknown_keys` after the last."""
 

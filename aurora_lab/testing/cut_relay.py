@@ -19,8 +19,6 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from aurora_lab.moved import old_names
-
 RELAY_HOST = "127.0.0.1"
 BUFFER_BYTES = 1 << 16
 TERMINATE_RECORD_BYTES = 22
@@ -62,7 +60,6 @@ def plan_cuts(seed: int, statements: int) -> list[ConnectionCut]:
     ]
 
 
-@old_names(answered="answered_count", done="is_finished")
 class CutRelay:
     """Forwards connections from a free local port to a backend, and breaks them as scheduled."""
 

@@ -15,7 +15,6 @@ from psycopg import pq
 from psycopg.pq.abc import PGconn
 
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
-from aurora_lab.moved import old_names
 
 HEARTBEAT_SQL = b"SELECT lab_drill_beat()"
 INTERVAL_SECONDS = 0.05
@@ -32,7 +31,6 @@ def longest_gap(timestamps: Iterable[float]) -> float:
     return max((later - earlier for earlier, later in pairwise(timestamps)), default=0.0)
 
 
-@old_names(answers="success_times", away="longest_downtime", last="last_success", since="up_since")
 class WriteProbe:
     """Runs one session after another in a background thread, until `close` is called.
 

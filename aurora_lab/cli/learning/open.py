@@ -125,6 +125,8 @@ def open_command(
 
 def _run_setup_code(session: jupyter.JupyterSession, url: str, notebook: str | None, code: list[str]) -> None:
     if notebook and code:
+        from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
+
         single_exercise.prepare_kernel(session, url, notebook, code)
 
 

@@ -20,7 +20,6 @@ from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.random_cuts import RandomCuts, RelayedCluster, open_relay
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
-from aurora_lab.moved import old_names
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import report
@@ -46,7 +45,6 @@ CLI_ONLY_ADVICE = re.compile(r" If something starts it again in production.*--re
 """Matches advice about command-line options, which a notebook doesn't have."""
 
 
-@old_names(wait="wait_until_healthy")
 class NotebookCluster(ProgramCluster):
     """A learner's cluster, usable also from a notebook that is being graded.
 

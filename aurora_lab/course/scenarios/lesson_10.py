@@ -20,7 +20,6 @@ from aurora_lab.course.waiting import query_with_retry
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.timeouts import wait_until
-from aurora_lab.moved import old_names
 
 Sell = Callable[[str, str], int]
 """The lesson's `sell(host, fan)`, which returns the seat."""
@@ -69,7 +68,6 @@ def run_fan_visits(
     return {"began": started_at, "looked": first_views_ended_at, "pages": pages}
 
 
-@old_names(work="sell_until_closed")
 @dataclass(slots=True)
 class BoxOffice:
     """A client that keeps trying to sell seats through one host name."""

@@ -18,7 +18,6 @@ from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.incidents import WatchedCluster, summarize_error
 from aurora_lab.course.waiting import poll_while_pending
 from aurora_lab.emulator.runtime.timeouts import wait_until
-from aurora_lab.moved import old_names
 
 LOTS = 5000
 BIDDERS, BIDDERS_WITHOUT_LAG = 30, 25
@@ -58,7 +57,6 @@ _screen_sessions: dict[str, list[Any]] = {}
 """The screens' open sessions, by cluster name. They outlive the object that `lab.cluster()` returns."""
 
 
-@old_names(by="served_by", shown="is_fresh")
 class PageView(NamedTuple):
     """The page that a bidder saw after bidding."""
 

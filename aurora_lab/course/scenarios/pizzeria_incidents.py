@@ -28,7 +28,6 @@ from aurora_lab.course.scenarios.pizzeria_workloads import (
     build_sale_work,
     sum_order_prices,
 )
-from aurora_lab.moved import old_names
 
 LearnerFunctions = Mapping[str, Callable[..., Any]]
 """The notebook's functions, by the name of the program that uses each."""
@@ -101,7 +100,6 @@ def choose_culprit(number: int, seed: int) -> str:
     return Random(f"{number} {seed}").choice(INCIDENTS[number].programs)
 
 
-@old_names(behind_it="culprit", programs="build_programs")
 class ProgramFactory:
     """Builds the programs for an incident, or for normal operation (number 0). They depend only on the seed."""
 

@@ -153,7 +153,6 @@ class TriedCluster(LabCluster):
                 relay.close()
 
 
-@old_names(ask="fetch_rows")
 class _TrialRunner:
     """Calls a function whose connections go through a relay."""
 

@@ -19,7 +19,6 @@ from aurora_lab.course.views.cluster_map import ClusterMap, render_map, select_r
 from aurora_lab.course.views.map_frames import Frame, FrameSequence
 from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.moved import old_names
 
 POLL_SECONDS = 0.25
 MAP_MODE_ENV_VAR = "AURORA_LAB_MAP"
@@ -29,7 +28,6 @@ FetchState = Callable[[], LiveState]
 """Fetches the region's live state. Raises RegionError."""
 
 
-@old_names(end="stop")
 class MapUpdater(threading.Thread):
     """Polls the region until stopped, and shows each new frame."""
 
@@ -108,7 +106,6 @@ class LiveMap:
         return bundle
 
 
-@old_names(map="create_map")
 class LiveMapManager:
     """Creates a kernel's maps, and keeps only the newest one live."""
 

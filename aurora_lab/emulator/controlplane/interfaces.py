@@ -8,7 +8,6 @@ from functools import partial
 from pkgutil import resolve_name
 from typing import Any, Final
 
-from aurora_lab.emulator import controlplane
 from aurora_lab.emulator.controlplane.api.access_control import GuestList
 from aurora_lab.emulator.controlplane.api.application import ApiApplication, LazyServiceMap
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
@@ -27,16 +26,14 @@ MAX_HELD_RESPONSES = 32
 
 
 _PROVIDER_PATHS: Final = {
-    "rds": "rds.provider:RdsProvider",
-    "application-autoscaling": "reader_scaling.provider:ScalingProvider",
-    "dsql": "dsql.provider:DsqlProvider",
-    "rds-data": "data_api.provider:DataApiProvider",
-    "pi": "insights.provider:InsightsProvider",
-    "resourcegroupstaggingapi": "tagging:TaggingProvider",
+    "rds": "aurora_lab.emulator.controlplane.rds.provider:RdsProvider",
+    "application-autoscaling": "aurora_lab.emulator.controlplane.autoscaling.provider:ScalingProvider",
+    "dsql": "aurora_lab.emulator.controlplane.dsql.provider:DsqlProvider",
+    "rds-data": "aurora_lab.emulator.controlplane.data_api.provider:DataApiProvider",
+    "pi": "aurora_lab.emulator.controlplane.insights.provider:InsightsProvider",
+    "resourcegroupstaggingapi": "aurora_lab.emulator.controlplane.tagging:TaggingProvider",
 }
-PROVIDERS: Final = LazyServiceMap[type](
-    _PROVIDER_PATHS, lambda name: resolve_name(f"{controlplane.__name__}.{_PROVIDER_PATHS[name]}")
-)
+PROVIDERS: Final = LazyServiceMap[type](_PROVIDER_PATHS, lambda name: resolve_name(_PROVIDER_PATHS[name]))
 """The provider classes by botocore service name. Each is imported at its first request."""
 
 

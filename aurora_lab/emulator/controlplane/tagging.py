@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.alarms import ALARM
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER as DSQL_CLUSTER
+from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
 from aurora_lab.emulator.controlplane.metadata.tags import (
     add_tags,

@@ -1,0 +1,1 @@
+"""The sandbox in which a learner's code runs while it is graded."""

@@ -133,7 +133,9 @@ def describe_exit_code(code: int | None, limits: ResourceLimits) -> str:
     if code is None:
         return ""
     reasons = {
-        supervisor.EXIT_MEMORY_LIMIT: f"It took more than {limits.memory_bytes // MEBIBYTE} MiB of memory and was ended.",
+        supervisor.EXIT_MEMORY_LIMIT: (
+            f"It took more than {limits.memory_bytes // MEBIBYTE} MiB of memory and was ended."
+        ),
         supervisor.EXIT_PROCESS_LIMIT: f"It started more than {limits.processes} processes, and all were ended.",
         supervisor.EXIT_FILE_LIMIT: (
             f"It kept more than {limits.files} files, or more than {limits.total_file_bytes // MEBIBYTE} MiB in files, "

@@ -14,7 +14,8 @@ import pytest
 
 import aurora_lab
 from aurora_lab import cli
-from aurora_lab.cli.main import COMMANDS, main
+from aurora_lab.cli.commands import COMMANDS
+from aurora_lab.cli.main import main
 from aurora_lab.cli.region import connect
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.release import region_code_digest

@@ -20,7 +20,7 @@ LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 def served(tmp_path: Path) -> Iterator[ServedRegion]:
     with start_served_region(tmp_path) as found:
         with patch_default_vpc_ids():
-            ec2_backends[found.region.account][found.region.name].reset_lesson()
+            ec2_backends[found.region.account][found.region.name].reset()
         yield found
 
 

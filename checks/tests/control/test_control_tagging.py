@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER as DSQL_CLUSTER
+from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from support.fakes.served_region import ServedRegion
 
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}

@@ -191,7 +191,7 @@ def test_a_terminal_follows_a_failover_until_q(region: LocalRegion, cluster: str
     shown.expect_exact(f"{following} is the writer now")
     shown.send("q")
     shown.expect_exact("The region goes on as it is.")
-    shown.require_worker(pexpect.EOF)
+    shown.expect(pexpect.EOF)
     shown.close()
     assert shown.exitstatus == 0
 
@@ -199,12 +199,12 @@ def test_a_terminal_follows_a_failover_until_q(region: LocalRegion, cluster: str
     interrupted.expect_exact("[q] quit")
     interrupted.sendintr()
     interrupted.expect_exact("The region goes on as it is.")
-    interrupted.require_worker(pexpect.EOF)
+    interrupted.expect(pexpect.EOF)
     interrupted.close()
     assert interrupted.exitstatus == 0
 
     once = terminal(region, "--once")
-    once.require_worker(pexpect.EOF)
+    once.expect(pexpect.EOF)
     once.close()
     assert f"──▶ {following}" in once.before
     assert "[q] quit" not in once.before

@@ -285,7 +285,7 @@ def test_a_notebook_that_its_own_kernel_runs_is_followed(
             terminal.expect_exact(sees)
         terminal.send("q")
         terminal.expect_exact("stay as they are")
-        terminal.require_worker(pexpect.EOF)
+        terminal.expect(pexpect.EOF)
     finally:
         kernel.close()
         terminal.close(force=True)

@@ -128,7 +128,7 @@ def test_a_learner_works_through_the_whole_lesson(learner: Learner) -> None:
     learner.sees(*(f"✓ {exercise.id} {exercise.title}" for exercise in LESSON.exercises.values()))
     learner.press("q")
     learner.sees("stay as they are")
-    learner.terminal.require_worker(pexpect.EOF)
+    learner.terminal.expect(pexpect.EOF)
     learner.terminal.wait()
     assert learner.terminal.exitstatus == 0
     assert list(ProgressLog(learner.home).solved_exercises()) == list(LESSON.exercises)

@@ -206,8 +206,10 @@ def _stop_writes_and_catch_up(
     for cluster in (blue, green):
         servers, writer = writer_server(region, cluster)
         if not wait_until(
-            lambda: not logical_copy.terminate_client_sessions(servers, writer), DRAIN_SECONDS, 0.02
-        ):  # noqa: B023
+            lambda: not logical_copy.terminate_client_sessions(servers, writer),  # noqa: B023
+            DRAIN_SECONDS,
+            0.02,
+        ):
             raise SwitchoverCanceledError(f"sessions of {cluster['DBClusterIdentifier']} could not be ended")
     final_lsn, replication = (
         logical_copy.current_wal_lsn(*source),

@@ -52,9 +52,9 @@ REFUSED_FOR_CLUSTERS = {
 
 CREATE_CLUSTER = RequestRules(
     "CreateDBCluster",
-    applied="""AvailabilityZones BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot DatabaseName DBClusterIdentifier
-        DBClusterParameterGroupName DeletionProtection EnableHttpEndpoint EnableIAMDatabaseAuthentication
-        Engine EngineMode EngineVersion
+    applied="""AvailabilityZones BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot DatabaseName
+        DBClusterIdentifier DBClusterParameterGroupName DeletionProtection EnableHttpEndpoint
+        EnableIAMDatabaseAuthentication Engine EngineMode EngineVersion
         GlobalClusterIdentifier KmsKeyId ManageMasterUserPassword MasterUsername MasterUserPassword
         MasterUserSecretKmsKeyId NetworkType OptionGroupName Port PreferredBackupWindow
         PreferredMaintenanceWindow ServerlessV2ScalingConfiguration StorageEncrypted StorageType

@@ -198,7 +198,8 @@ class EngineUpgrade:
     def prepare(self) -> Path:
         """Do the work that needs no downtime. Return the new data directory, which is in a separate parent folder."""
         installation = self.controller.region.engines.get_or_install(self.record["to"])
-        installation.template.ensure_data_dir()  # Reads the server settings now, so that this doesn't add to the downtime.
+        # Reads the server settings now, so that this doesn't add to the downtime.
+        installation.template.ensure_data_dir()
         return upgrading.create_target_data_dir(
             as_postgresql_plane(self.controller.plane).servers, installation.runtime
         )

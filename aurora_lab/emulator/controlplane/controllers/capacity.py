@@ -193,9 +193,9 @@ class ServerlessScaler:
             return
         maximum = float((cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MaxCapacity", 1.0))
         record, dimensions = self._region.metrics.record, instance_dimensions(cluster, instance)
-        record("ServerlessDatabaseCapacity", statistics.average, "Count", *dimensions, spread=statistics)
+        record("ServerlessDatabaseCapacity", statistics.average, "Count", *dimensions, statistics=statistics)
         utilization = statistics.scaled_by(100 / maximum)
-        record("ACUUtilization", utilization.average, "Percent", *dimensions, spread=utilization)
+        record("ACUUtilization", utilization.average, "Percent", *dimensions, statistics=utilization)
 
     def _remove_instance(self, resource_id: str) -> None:
         self.capacity_log.record_stop(resource_id, time.time())

@@ -205,8 +205,8 @@ _data_api_rules = partial(
 
 EXECUTE_RULES = _data_api_rules(
     "ExecuteStatement",
-    applied=f"{_COMMON_PARAMS} sql parameters transactionId includeResultMetadata continueAfterTimeout resultSetOptions "
-    "formatRecordsAs",
+    applied=f"{_COMMON_PARAMS} sql parameters transactionId includeResultMetadata continueAfterTimeout "
+    "resultSetOptions formatRecordsAs",
 )
 BATCH_EXECUTE_RULES = _data_api_rules(
     "BatchExecuteStatement", applied=f"{_COMMON_PARAMS} sql parameterSets transactionId"

@@ -124,8 +124,8 @@ class IamAuthentication(Component):
             for resource_id, item in clusters.items():
                 is_needed = item["IAMDatabaseAuthenticationEnabled"] and get_engine(item).server_speaks_first
                 if is_needed and resource_id not in self._token_servers and not self._closed:
-                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (
-                        TokenValidationServer,  # noqa: PLC0415 - rarely needed
+                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (  # noqa: PLC0415 - rarely needed
+                        TokenValidationServer,
                     )
 
                     folder = self.region.home.data / "clusters" / resource_id.lower()

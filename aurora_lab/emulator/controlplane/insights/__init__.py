@@ -1,0 +1,1 @@
+"""Performance Insights: database load, sampled from the active sessions."""

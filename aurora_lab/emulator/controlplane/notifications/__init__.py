@@ -1,0 +1,1 @@
+"""Event notifications: RDS event subscriptions, SNS topics, SQS queues and EventBridge rules."""

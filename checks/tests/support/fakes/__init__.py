@@ -1,0 +1,1 @@
+"""Fakes of servers, regions and AWS accounts, for tests that start no database."""

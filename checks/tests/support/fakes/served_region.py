@@ -65,7 +65,7 @@ def start_served_region(folder: Path) -> Iterator[ServedRegion]:
     get_backend = importlib.import_module("moto.backends").get_backend
     with start_fake_region(folder) as region:
         for service in MOTO_SERVICES:
-            get_backend(service)[region.account][region.name].reset_lesson()
+            get_backend(service)[region.account][region.name].reset()
         server = start_http_server(HttpApplications(region, "on paper", lambda: "", lambda: None).app)
         try:
             yield ServedRegion(region, server)

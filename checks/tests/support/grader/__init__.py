@@ -1,0 +1,1 @@
+"""Submissions and classes for tests of the grader."""

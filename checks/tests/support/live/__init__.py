@@ -1,0 +1,1 @@
+"""Real regions, clusters and servers for tests."""

@@ -1,0 +1,1 @@
+"""pytest plugins that select, order and distribute the tests."""
