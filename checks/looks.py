@@ -177,8 +177,10 @@ def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query
                 f"Connections broke at random moments, and {passed} of {attempted} trials held. "
                 f"Seed {seed} {f'left {row_count} rows' if ended else 'never ended'}: see `lab.replay({seed})`.",
                 "One row each time, wherever the connection breaks.",
-                "After an error, nobody knows whether the row is there. Send it again until there's an answer, in a "
-                "way that never stores it twice.",
+                (
+                    "After an error, nobody knows whether the row was stored. Retry until you get an answer, in a "
+                    "way that never stores the row twice."
+                ),
             )
     return f"It held {passed} of {passed} times when a connection broke at a random moment." if passed else ""
 
@@ -221,7 +223,7 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
             f"{seen} Then connections broke at random moments, and seed {failed_seed} was too much for it: see "
             f"`lab.replay({failed_seed})`.",
             "It goes on, wherever a connection breaks.",
-            "After an error, the next try can fail, too. Keep trying until there's an answer.",
+            "After an error, the next try can fail, too. Keep trying until you get an answer.",
         )
     return Passed(f"{seen} Each number is there once.")
 
@@ -236,7 +238,10 @@ def _find_failed_seed(region: RegionView, cluster_name: str) -> int | None:
 
 
 def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[tuple[datetime, str, int]]:
-    """Return (time, operation, number) for each write of the drill's program to `table`. Raise Mistake."""
+    """Return (time, operation, number) for each write of the drill's program to `table`.
+
+    Raise Mistake `no-drill`, `never-wrote` or `no-numbers`.
+    """
     _, cluster_name, *incidents = first_line.split()
     audit_table = "_".join(["notes", *incidents]).replace("-", "_")
     query = f"""select extract(epoch from at)::float8, operation, coalesce(after, before) ->> 'number'
@@ -339,7 +344,7 @@ def read_string(evidence: Evidence, name: str) -> str:
 
 
 def parse_string(value: Any, name: str) -> str:
-    """Return the value as a string, without surrounding quotes, whitespace or row. Raise Mistake `not-text`."""
+    """Return the value as a string, unwrapped from quotes, whitespace or a one-column row. Raise Mistake `not-text`."""
     scalar = unwrap_singleton(value)
     if not isinstance(scalar, str | int | float):
         raise Mistake("not-text", describe_variable(name, value), "One piece of text, in quotes.")

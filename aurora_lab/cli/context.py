@@ -37,7 +37,7 @@ USER_FACING_ERRORS = (RegionError, StateFileError, RuntimeUnavailableError, Cour
 MIN_FREE_BYTES = 200 * 1024 * 1024
 """Disk space for the template, a cluster of two instances, and their logs."""
 
-NOT_RUNNING = "The region is not running. Start it with `aurora-lab start`."
+NOT_RUNNING_MESSAGE = "The region is not running. Start it with `aurora-lab start`."
 
 
 def get_home(region: str | None = None) -> Home:
@@ -52,13 +52,13 @@ def get_home(region: str | None = None) -> Home:
         ) from error
 
 
-def make_console(error: bool = False) -> Console:
+def make_console(stderr: bool = False) -> Console:
     from aurora_lab.cli.sanitize import SanitizingConsole  # noqa: PLC0415 - `env` and `psql` don't need rich
 
     # Don't limit output for a file or a pipe to the screen's width.
-    is_terminal = (sys.stderr if error else sys.stdout).isatty()
+    is_terminal = (sys.stderr if stderr else sys.stdout).isatty()
     return SanitizingConsole(
-        stderr=error, highlight=False, soft_wrap=True, width=None if is_terminal else 200
+        stderr=stderr, highlight=False, soft_wrap=True, width=None if is_terminal else 200
     )
 
 
@@ -87,7 +87,7 @@ def start_region(
         click.echo(region.upgrade_message, err=True)
         info = _start_with_spinner(lambda progress: client.upgrade_region(home, progress))
     else:
-        click.echo(f"This region runs already: {home.folder}", err=True)
+        click.echo(f"This region is already running: {home.folder}", err=True)
     if region.age is ReleaseAge.LATER:
         click.echo(client.LATER_RELEASE_MESSAGE, err=True)
     if runtime not in ("auto", info.runtime):
@@ -104,14 +104,14 @@ def _start_with_spinner(start: Callable[[client.ProgressCallback], RegionInfo]) 
     """Start a region, and show its progress if standard error is a terminal."""
     if not sys.stderr.isatty():
         return start(lambda _step: None)
-    with make_console(error=True).status("Starting the region …") as spinner:
+    with make_console(stderr=True).status("Starting the region …") as spinner:
         return start(lambda step: spinner.update(f"Starting the region: {step} …"))
 
 
 def require_running_region(home: Home) -> RegionInfo:
     """Return the running region's addresses. Raise CommandError if it isn't running."""
     if not home.folder.is_dir() or (info := client.find_running_region(home)) is None:
-        raise CommandError(NOT_RUNNING)
+        raise CommandError(NOT_RUNNING_MESSAGE)
     return info
 
 
@@ -129,7 +129,7 @@ def confirm(question: str, consequence: str, yes: bool, details: Iterable[str] =
     click.confirm(question, abort=True, err=True)
 
 
-def set_region_environment(home: Home, info: RegionInfo, audience: Audience = Audience.NOTEBOOK) -> None:
+def activate_region_environment(home: Home, info: RegionInfo, audience: Audience = Audience.NOTEBOOK) -> None:
     """Point this process's environment at the region. Raise OSError on failure.
 
     A Jupyter server passes `Audience.SHELL` for its terminals. Its kernels make the remaining changes themselves.

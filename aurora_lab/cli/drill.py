@@ -38,11 +38,11 @@ from aurora_lab.testing.name_resolution import resolvable_endpoints
 
 INCIDENT_NAMES = tuple(incident.name for incident in INCIDENTS)
 READER_COUNT, DATABASE = 2, "app"
-DEFAULT_STRIKES = 5
-NOT_REACHED = "the drill ended before it got that far"
+DEFAULT_REPEATS = 5
+NOT_REACHED_REASON = "the drill ended before it got that far"
 CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.logical_replication": "1"}, MYSQL: {"performance_schema": "1"}}
 """Blue/green deployments need logical replication. MySQL's performance schema counts statements and errors."""
-VARIABLES_HELP = "\n".join(f"{name:<24}{what}" for name, what in VARIABLE_HELP)
+VARIABLES_TABLE = "\n".join(f"{name:<24}{what}" for name, what in VARIABLE_HELP)
 HELP = f"""Inject faults into an Aurora cluster while your own program writes to it, and check how it recovers.
 
 aurora-lab drill -- python worker.py
@@ -51,7 +51,7 @@ COMMAND is any program that keeps writing to a database, in any language. It get
 two readers, and the same environment variables that it would have on AWS:
 
 \b
-{VARIABLES_HELP}
+{VARIABLES_TABLE}
 
 Then the writer fails over, crashes, or vanishes; DNS returns stale answers; and so on (--list). After each incident,
 the drill checks what the database has stored, and whether the program still writes to each table and reads from each
@@ -85,7 +85,7 @@ The exit code is 0 if all went well, and 1 if an incident shows a mistake, or th
     type=click.Choice(INCIDENT_NAMES),
     help="Run only this incident. May be repeated.",
 )
-@click.option("--list", "listed", is_flag=True, help="List the incidents and exit.")
+@click.option("--list", "list_incidents", is_flag=True, help="List the incidents and exit.")
 @click.option("--seed", type=click.IntRange(0), help="Repeat a drill with the same order and timing.")
 @click.option(
     "--engine",
@@ -113,7 +113,7 @@ The exit code is 0 if all went well, and 1 if an incident shows a mistake, or th
 @click.option(
     "--strikes",
     type=click.IntRange(1),
-    default=DEFAULT_STRIKES,
+    default=DEFAULT_REPEATS,
     show_default=True,
     help="How many times the program must survive each incident. Incidents that change the cluster run once.",
 )
@@ -141,7 +141,7 @@ def drill_command(
     *,
     command: tuple[str, ...],
     only: tuple[str, ...],
-    listed: bool,
+    list_incidents: bool,
     seed: int | None,
     engine: str | None,
     cluster: str | None,
@@ -155,7 +155,7 @@ def drill_command(
     junit: Path | None,
     log: Path | None,
 ) -> None:
-    if listed:
+    if list_incidents:
         for incident in INCIDENTS:
             click.echo(f"{incident.name:{max(map(len, INCIDENT_NAMES))}}  {incident.description}")
         return
@@ -164,11 +164,13 @@ def drill_command(
             "Which program? Put its command after --, as in: aurora-lab drill -- python worker.py"
         )
     if cluster and sign_in != SIGN_IN_METHODS[0]:
-        raise click.UsageError("--sign-in is for a new cluster; --cluster has the sign-in that you gave it.")
+        raise click.UsageError("--sign-in only applies to a new cluster, so it can't be used with --cluster.")
     if cluster and engine:
-        raise click.UsageError("--engine is for a new cluster; --cluster has the engine that you gave it.")
+        raise click.UsageError("--engine only applies to a new cluster, so it can't be used with --cluster.")
     if engine == MYSQL and sign_in == "token":
-        raise click.UsageError("The lab's Aurora MySQL takes no tokens. Use --sign-in password or secret.")
+        raise click.UsageError(
+            "The lab's Aurora MySQL doesn't accept auth tokens. Use --sign-in password or secret."
+        )
     if shutil.which(command[0]) is None:
         raise CommandError(f"There is no program {command[0]!r} here.")
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
@@ -182,7 +184,7 @@ def drill_command(
         return [
             *finished,
             *(
-                Outcome(incident.name, incident.description, skipped=NOT_REACHED, went_wrong=True)
+                Outcome(incident.name, incident.description, skipped=NOT_REACHED_REASON, went_wrong=True)
                 for incident in remaining
             ),
         ]
@@ -194,7 +196,7 @@ def drill_command(
 
     user_environ = dict(os.environ)
     try:
-        with isolated_environment(), context.make_console(error=True).status("starting a region") as status:
+        with isolated_environment(), context.make_console(stderr=True).status("starting a region") as status:
             cluster_context = (
                 _existing_cluster(cluster, user_environ)
                 if cluster

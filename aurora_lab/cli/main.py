@@ -150,9 +150,9 @@ def _exit_with_error(prog_name: str, message: str, code: int = 1) -> NoReturn:
     sys.exit(code)
 
 
-def _show_version(ctx: click.Context, _parameter: click.Parameter, requested: bool) -> None:
+def _show_version(ctx: click.Context, _parameter: click.Parameter, is_requested: bool) -> None:
     """Print the version. Unlike `click.version_option`, read the package's source only on request."""
-    if requested and not ctx.resilient_parsing:
+    if is_requested and not ctx.resilient_parsing:
         from aurora_lab.emulator.controlplane.release import release_version  # noqa: PLC0415
 
         click.echo(f"aurora-lab, version {release_version()}")

@@ -23,13 +23,13 @@ class AnswerTranscript:
         self.outputs.append(format_outputs(outputs).rstrip())
 
     def as_dict(self) -> dict[str, str]:
-        answer, printed = ("\n\n".join(filter(None, texts)) for texts in (self.answers, self.outputs))
+        answer, output = ("\n\n".join(filter(None, texts)) for texts in (self.answers, self.outputs))
         if len(answer) > MAX_ANSWER_CHARS:
             answer = f"{answer[:MAX_ANSWER_CHARS]}\n…"
-        if len(printed) > MAX_OUTPUT_CHARS:
+        if len(output) > MAX_OUTPUT_CHARS:
             half = MAX_OUTPUT_CHARS // 2
-            printed = f"{printed[:half]}\n…\n{printed[-half:]}"
-        return {"answer": _strip_terminal_codes(answer), "printed": _strip_terminal_codes(printed)}
+            output = f"{output[:half]}\n…\n{output[-half:]}"
+        return {"answer": _strip_terminal_codes(answer), "printed": _strip_terminal_codes(output)}
 
 
 def format_outputs(outputs: Iterable[Mapping[str, Any]]) -> str:

@@ -21,6 +21,7 @@ HEADING = "heading"
 
 
 Mark = dict[str, Any]
+"""The lab's metadata of a cell: its role, id and exercise (see `notebooks.cell_mark`)."""
 LAB_CALL = re.compile(r"""\blab\.(check|predict)\(\s*["'](\d\d)\.(\d+)["']""")
 CELL_ID = re.compile(r"(?:answer|prediction|check)-(\d\d)-\d+")
 

@@ -64,7 +64,7 @@ class CheckerServer:
             return {"hint": exercise.hints[int(request["number"])], "count": len(exercise.hints)}
         if operation == "check":
             return self.check(exercise, request.get("evidence") or {}).as_dict()
-        raise CourseError(f"The checker knows no operation {operation!r}.")
+        raise CourseError(f"The checker doesn't support the operation {operation!r}.")
 
     def check(self, exercise: Exercise, evidence: dict[str, Any]) -> Verdict:
         """Check an exercise against the region's current state."""
@@ -134,9 +134,9 @@ def serve(requests: IO[str], responses: IO[str], home: Home) -> None:
 class CheckerClient:
     """The notebook's client of the checker process. It starts and restarts the process on demand."""
 
-    def __init__(self, home: Home, seconds: float = CHECK_TIMEOUT_SECONDS) -> None:
+    def __init__(self, home: Home, timeout_seconds: float = CHECK_TIMEOUT_SECONDS) -> None:
         self.home = home
-        self.timeout_seconds = seconds
+        self.timeout_seconds = timeout_seconds
         self._lock = threading.Lock()
         self._process: subprocess.Popen[str] | None = None
         self._lines: queue.Queue[str] = queue.Queue()
@@ -193,13 +193,13 @@ class CheckerClient:
             self._stop_process()
             log_path = self.home.folder / "course" / "checker.log"
             log_path.parent.mkdir(parents=True, exist_ok=True)
-            with log_path.open("a") as errors:
+            with log_path.open("a") as log_file:
                 self._process = subprocess.Popen(
                     [*PYTHON_COMMAND, "-m", "aurora_lab.course.checker", str(self.home.folder)],
                     env=internal_environment(os.environ),
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
-                    stderr=errors,
+                    stderr=log_file,
                     text=True,
                     # Leave the kernel's process group, so that interrupting a cell doesn't kill the checker.
                     start_new_session=True,

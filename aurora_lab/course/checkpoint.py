@@ -32,7 +32,7 @@ def list_cluster_ids(rds: Any) -> list[str]:
     try:
         return [item["DBClusterIdentifier"] for item in rds.describe_db_clusters()["DBClusters"]]
     except (BotoCoreError, ClientError) as error:
-        raise CourseError(f"The region does not say which clusters it has ({error}).") from error
+        raise CourseError(f"The region's clusters could not be listed ({error}).") from error
 
 
 def create_clients() -> tuple[Any, Any]:
@@ -45,7 +45,7 @@ def list_dsql_cluster_ids(dsql: Any) -> list[str]:
     try:
         return [item["identifier"] for item in dsql.list_clusters()["clusters"]]
     except (BotoCoreError, ClientError) as error:
-        raise CourseError(f"The region does not say which clusters it has ({error}).") from error
+        raise CourseError(f"The region's DSQL clusters could not be listed ({error}).") from error
 
 
 def delete_dsql_clusters(dsql: Any, report: Reporter) -> None:
@@ -124,15 +124,14 @@ def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
         runner.close()
     if not succeeded:
         raise CourseError(
-            f"What lesson {lesson.id} starts from could not be made. Look at `aurora-lab status`, and run the "
-            "command again."
+            f"The setup of lesson {lesson.id} failed. Look at `aurora-lab status`, and run the command again."
         )
 
 
-def solved_cells_before(places: CoursePaths, exercise: str) -> list[Notebook]:
+def solved_cells_before(paths: CoursePaths, exercise: str) -> list[Notebook]:
     """Return the solved lesson's code cells that precede an exercise. Raises CourseError."""
     number = exercise.partition(".")[0]
-    path = places.source_path(number).with_suffix(".ipynb")
+    path = paths.source_path(number).with_suffix(".ipynb")
     cells: list[Notebook] = []
     for cell in notebooks.read(path).cells:
         mark = notebooks.cell_mark(cell)
@@ -166,16 +165,16 @@ def reload_instructions(exercise: str) -> str:
     )
 
 
-def fill_in_solutions(path: Path, lesson: Path, cells: list[Notebook], solved: Collection[str]) -> str:
+def fill_in_solutions(path: Path, lesson_path: Path, cells: list[Notebook], solved: Collection[str]) -> str:
     """Return a learner's notebook as JSON with solutions in its unanswered cells, or "" if nothing changes.
 
     The learner's answers are kept. If one hasn't passed yet, the solution is shown below it. Raises NotebookError.
     """
     notebook = notebooks.read(path)
     try:
-        answered = _answered_exercises(notebook, notebooks.read(lesson))
+        answered = _answered_exercises(notebook, notebooks.read(lesson_path))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        raise NotebookError(f"{path.name} has cells that no notebook has.") from error
+        raise NotebookError(f"{path.name} has malformed cells.") from error
     answers = {
         mark["exercise"]: cell.source for cell in cells if "exercise" in (mark := notebooks.cell_mark(cell))
     }

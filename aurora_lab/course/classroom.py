@@ -113,8 +113,8 @@ def _all_homes(folder: Path) -> dict[str, Home]:
 
 def current_lesson(learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> str:
     """Return the lesson that any learner worked on last, or else the first lesson."""
-    newest = [(path.stat().st_mtime, path.stem) for home in learners for path in _record_paths(home)]
-    return max(newest)[1].removeprefix("lesson-") if newest else entries[0].number
+    records = [(path.stat().st_mtime, path.stem) for home in learners for path in _record_paths(home)]
+    return max(records)[1].removeprefix("lesson-") if records else entries[0].number
 
 
 def select_lesson(requested: str, learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> CatalogEntry:
@@ -230,10 +230,12 @@ def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry
     record = LessonRecord(home, lesson)
     attempts = {exercise: _parse_attempts(entry) for exercise, entry in sorted(record.entries().items())}
     mtimes = [path.stat().st_mtime for path in _record_paths(home) if _has_activity(home, path)]
-    idle = max(0.0, time.time() - max(mtimes)) if mtimes else None
+    idle_seconds = max(0.0, time.time() - max(mtimes)) if mtimes else None
     passed = [exercise for exercise, summary in attempts.items() if summary.passed]
-    done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
-    return LearnerStatus(name, attempts, idle, done, load_recent_shift(home, MAX_SHIFT_AGE_SECONDS))
+    is_done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
+    return LearnerStatus(
+        name, attempts, idle_seconds, is_done, load_recent_shift(home, MAX_SHIFT_AGE_SECONDS)
+    )
 
 
 def _parse_attempts(entry: dict[str, Any]) -> Attempts:

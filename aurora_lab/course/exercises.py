@@ -221,13 +221,12 @@ class Lesson:
     setup_cell: str = ""
     """A cell that creates the lesson's initial resources in an empty region (`BEGIN` in its checks)."""
     cell_seconds: float = 0.0
-    """The minimum time limit for a cell during grading, if the usual one is too short (`CELL_SECONDS` in its checks).
-    """
+    """The minimum time limit for a cell during grading (`CELL_SECONDS` in its checks)."""
     needs_mysql: bool = False
     """If true, a grader fetches MySQL and lets the submission reach it (`MYSQL` in its checks)."""
 
     def __getitem__(self, exercise_id: str) -> Exercise:
-        """Raise CourseError if there is no exercise with this id."""
+        """Return an exercise by id. Raise CourseError if there is none."""
         if exercise_id not in self.exercises:
             known = ", ".join(self.exercises)
             raise CourseError(f"There is no exercise {exercise_id!r}. This lesson has {known}.")
@@ -261,7 +260,7 @@ class _NoBytecodeLoader(importlib.machinery.SourceFileLoader):
     """
 
     def path_stats(self, path: str) -> Mapping[str, Any]:
-        """Raises OSError, so that Python neither reads nor writes bytecode."""
+        """Raise OSError, so that Python neither reads nor writes bytecode."""
         raise OSError(path)
 
 

@@ -1,7 +1,7 @@
 """The fact table, which gives the source and date of every claim that lessons make about Aurora.
 
-The table is `facts.md` in this folder. Rows, and the items of section 14's numbered lists, are cited by number:
-[3.11].
+The table is `facts.md` in this folder. Lessons cite its rows, and the items of section 14's numbered lists, by a
+number such as [3.11].
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Fact:
     date: str
     """When the source was read; empty if the source itself is dated."""
     confidence: str
-    """One of CONFIDENCE, or empty."""
+    """A key of CONFIDENCE_LEVELS, or empty."""
 
     @property
     def last_checked(self) -> str:

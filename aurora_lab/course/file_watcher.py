@@ -22,7 +22,7 @@ class SavedCell:
     """One code cell as it was saved."""
 
     role: str
-    """answer, prediction, check, given, real-aws or own."""
+    """answer, prediction, check, given, real-aws, or the value of ADDED."""
     exercise: str
     """The exercise whose section contains the cell. A section ends with its exercise's check."""
     source: str

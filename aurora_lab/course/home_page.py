@@ -34,26 +34,26 @@ EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
 REVIEW_CELL = "from aurora_lab import lab\n\nlab.review()"
 
 
-def write_home_page(home: Home, places: CoursePaths, folder: Path) -> str:
+def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
     """Write the page to the learner's folder, and return its line about due questions. Raises OSError."""
-    lessons, done = read_catalog(places.lessons), ProgressLog(home).solved_exercises()
-    due = format_due_count(len(ReviewSchedule(home, lessons).due_exercises()))
+    lessons, solved_at = read_catalog(paths.lessons), ProgressLog(home).solved_exercises()
+    due_line = format_due_count(len(ReviewSchedule(home, lessons).due_exercises()))
     (folder / HOME_PAGE).write_text(
-        render_home_page(lessons, done, due, load_recent_shift(home)), encoding="utf-8"
+        render_home_page(lessons, solved_at, due_line, load_recent_shift(home)), encoding="utf-8"
     )
     if not (folder / QUESTIONS_NOTEBOOK).exists():
         (folder / QUESTIONS_NOTEBOOK).write_text(
             notebooks.dumps(_build_questions_notebook()), encoding="utf-8"
         )
-    return due
+    return due_line
 
 
 def clear_review_outputs(folder: Path) -> None:
     """Clear the outputs of the questions notebook, because they reveal answers. Raises OSError."""
-    path, new = folder / QUESTIONS_NOTEBOOK, _build_questions_notebook()
+    path, original = folder / QUESTIONS_NOTEBOOK, _build_questions_notebook()
     with suppress(notebooks.NotebookError):
-        if [cell.source for cell in notebooks.read(path).cells] == [cell.source for cell in new.cells]:
-            path.write_text(notebooks.dumps(new), encoding="utf-8")
+        if [cell.source for cell in notebooks.read(path).cells] == [cell.source for cell in original.cells]:
+            path.write_text(notebooks.dumps(original), encoding="utf-8")
 
 
 def record_solved(home: Home, exercise: str) -> None:
@@ -71,27 +71,35 @@ def refresh_home_page(home: Home, folder: Path | None = None) -> None:
 
 
 def render_home_page(
-    lessons: Sequence[CatalogEntry], done: Mapping[str, str], due: str, shift: ShiftRecord | None = None
+    lessons: Sequence[CatalogEntry],
+    solved_at: Mapping[str, str],
+    due_line: str,
+    shift: ShiftRecord | None = None,
 ) -> str:
-    """Return the page as Markdown. `due` comes from `format_due_count`, and `shift` is the most recent shift."""
+    """Return the page as Markdown. `due_line` comes from `format_due_count`, and `shift` is the most recent shift."""
     lines = ["# Your lessons", ""]
-    if exercise := next_exercise(lessons, done):
+    if exercise := next_exercise(lessons, solved_at):
         lesson = next(entry for entry in lessons if exercise in entry.exercises)
-        lines += [f"**Next:** {_exercise_link(lesson, exercise)}, {_format_time_remaining(lesson, done)}", ""]
+        lines += [
+            f"**Next:** {_exercise_link(lesson, exercise)}, {_format_time_remaining(lesson, solved_at)}",
+            "",
+        ]
     else:
         lines += ["You've solved everything.", ""]
-    if due:
-        lines += [f"**{due[0].upper()}{due[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})", ""]
+    if due_line:
+        lines += [f"**{due_line[0].upper()}{due_line[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})", ""]
     if shift and (shift.outcomes or shift.again):
         lines += [_format_last_shift(shift), ""]
-    elif not any(lesson.unsolved_required(done) for lesson in lessons if lesson.number in REQUIRED_LESSONS):
+    elif not any(
+        lesson.unsolved_required(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS
+    ):
         lines += ["**You're ready for a night on call:** type `aurora-lab shift` in a terminal.", ""]
     lines += ["| lesson | minutes | solved |", "|---|---|---|"]
     for lesson in lessons:
-        solved = len(lesson.exercises) - len(lesson.unsolved(done))
-        marks = "".join("●" if name in done else "○" for name in lesson.exercises)
+        solved = len(lesson.exercises) - len(lesson.unsolved(solved_at))
+        marks = "".join("●" if name in solved_at else "○" for name in lesson.exercises)
         link = f"[{lesson.number} {lesson.title}]({quote(lesson.path.name)})"
-        state = "" if lesson.unsolved_required(done) else "✓ "
+        state = "" if lesson.unsolved_required(solved_at) else "✓ "
         lines.append(f"| {state}{link} | {lesson.minutes} | {marks} {solved} |")
     return "\n".join([*lines, "", "How lessons and commands work: [README](README.md)", ""])
 
@@ -122,9 +130,9 @@ def _read_markdown_cells(notebook: Path) -> list[str]:
     return []
 
 
-def _format_time_remaining(lesson: CatalogEntry, done: Mapping[str, str]) -> str:
+def _format_time_remaining(lesson: CatalogEntry, solved_at: Mapping[str, str]) -> str:
     """Estimate how long the rest of a lesson takes."""
-    share = len(lesson.unsolved(done)) / max(1, len(lesson.exercises))
+    share = len(lesson.unsolved(solved_at)) / max(1, len(lesson.exercises))
     minutes = max(5, 5 * round(lesson.minutes * share / 5))
     return f"{minutes} minutes" if share == 1 else f"{minutes} minutes to the end of the lesson"
 

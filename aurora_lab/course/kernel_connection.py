@@ -1,4 +1,4 @@
-"""Connects a kernel that `aurora-lab` didn't start to the region, including the programs that it runs."""
+"""Connects a kernel that `aurora-lab` didn't start, and the programs that it runs, to the region."""
 
 from __future__ import annotations
 

@@ -42,14 +42,14 @@ class KernelRunner:
     def run(self, source: str) -> bool:
         """Run a cell, and return whether it succeeded. Ctrl+C is forwarded to the kernel."""
         self._ensure_kernel()
-        request = self._execute(source)
+        request_id = self._execute(source)
         try:
-            return self._stream_output(request)
+            return self._stream_output(request_id)
         except KeyboardInterrupt as interrupt:
             if type(interrupt) is not KeyboardInterrupt:  # SIGTERM or a closed terminal must end the program
                 raise
             self._kernel.interrupt_kernel()
-            self._stream_output(request, INTERRUPT_TIMEOUT_SECONDS)
+            self._stream_output(request_id, INTERRUPT_TIMEOUT_SECONDS)
             self._write("\nInterrupted.\n")
             return False
 
@@ -89,7 +89,7 @@ class KernelRunner:
         # By default, a kernel drops requests that arrive soon after an error.
         return str(self._client.execute(source, allow_stdin=False, stop_on_error=False))
 
-    def _stream_output(self, request: str, seconds: float = math.inf) -> bool:
+    def _stream_output(self, request_id: str, seconds: float = math.inf) -> bool:
         """Print a request's output until it finishes, and return whether it succeeded."""
         succeeded, timeout = True, StallTimeout(seconds)
         while not timeout.expired():
@@ -100,7 +100,7 @@ class KernelRunner:
                     self._write("The kernel has ended. The next cell starts a new one.\n")
                     return False
                 continue
-            if message["parent_header"].get("msg_id") != request:
+            if message["parent_header"].get("msg_id") != request_id:
                 continue
             kind, content = message["msg_type"], message["content"]
             if kind == "status" and content["execution_state"] == "idle":

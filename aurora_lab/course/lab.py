@@ -104,7 +104,7 @@ class Lab(LabHelpers, MySqlHelpers):
         self._maps = LiveMapManager(lambda: client.fetch_live_state(self._map_home))
         self._map_home = home
         """The home, set to the Region that maps show."""
-        self.real_aws = RealAwsMagic(run=_run_cell, say=print_line)
+        self.real_aws = RealAwsMagic(run=_run_cell, print_line=print_line)
 
     def __repr__(self) -> str:
         return (
@@ -235,7 +235,10 @@ class Lab(LabHelpers, MySqlHelpers):
         """
         info = self._home.info()
         if info is not None and not info.token:
-            current_scale, suffix = client.clock_scale(self._home), ", and only the grader can change it"
+            current_scale, suffix = (
+                client.fetch_clock_scale(self._home),
+                ", and only the grader can change it",
+            )
         else:
             current_scale, suffix = client.call_lab_api(self._home, "scale", {"scale": scale})["scale"], ""
         times = "" if current_scale == 1 else f"{current_scale:g} times "
@@ -313,7 +316,7 @@ class Lab(LabHelpers, MySqlHelpers):
     def _to_real_seconds(self, seconds: float) -> float:
         """Convert seconds on the lab clock to real seconds."""
         try:
-            return seconds / client.clock_scale(self._home)
+            return seconds / client.fetch_clock_scale(self._home)
         except RegionError as error:
             print_to_stderr(error)
             return seconds

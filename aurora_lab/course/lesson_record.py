@@ -69,7 +69,7 @@ class LessonRecord:
         return entry if isinstance(entry, dict) else {}
 
     def entries(self) -> dict[str, dict[str, Any]]:
-        return {name: item for name, item in self._read().items() if isinstance(item, dict)}
+        return {name: entry for name, entry in self._read().items() if isinstance(entry, dict)}
 
     def has_activity(self) -> bool:
         """Return whether the learner has worked on the lesson. A checkpoint records only evidence."""
@@ -77,31 +77,31 @@ class LessonRecord:
 
     def record_prediction(self, exercise: str, letter: str) -> str:
         """Record a prediction unless there already is one. Return the one that counts."""
-        return str(self._update_entry(exercise, lambda item: item.setdefault("prediction", letter)))
+        return str(self._update_entry(exercise, lambda entry: entry.setdefault("prediction", letter)))
 
     def record_evidence(self, exercise: str, evidence: Mapping[str, Any]) -> None:
-        self._update_entry(exercise, lambda item: item.setdefault("evidence", {}).update(evidence))
+        self._update_entry(exercise, lambda entry: entry.setdefault("evidence", {}).update(evidence))
 
     def record_failure(self, exercise: str, mistake: str) -> None:
-        def count(item: dict[str, Any]) -> None:
-            item["tries"] = item.get("tries", 0) + 1
-            item["mistakes"] = Counter(item.get("mistakes", {})) + Counter([mistake])
-            item["last"] = {"mistake": mistake, "at": iso_timestamp()}
+        def increment_failures(entry: dict[str, Any]) -> None:
+            entry["tries"] = entry.get("tries", 0) + 1
+            entry["mistakes"] = Counter(entry.get("mistakes", {})) + Counter([mistake])
+            entry["last"] = {"mistake": mistake, "at": iso_timestamp()}
 
-        self._update_entry(exercise, count)
+        self._update_entry(exercise, increment_failures)
 
     def record_pass(self, exercise: str) -> None:
         """Record the time of the first pass."""
-        self._update_entry(exercise, lambda item: item.setdefault("passed", iso_timestamp()))
+        self._update_entry(exercise, lambda entry: entry.setdefault("passed", iso_timestamp()))
 
-    def advance_hint(self, exercise: str, count: int) -> int:
+    def advance_hint(self, exercise: str, hint_count: int) -> int:
         """Count a request for a hint, and return the index of the hint to show."""
 
-        def step(item: dict[str, Any]) -> int:
-            item["hints"] = min(int(item.get("hints", 0)) + 1, count)
-            return int(item["hints"]) - 1
+        def increment_hints(entry: dict[str, Any]) -> int:
+            entry["hints"] = min(int(entry.get("hints", 0)) + 1, hint_count)
+            return int(entry["hints"]) - 1
 
-        return int(self._update_entry(exercise, step))
+        return int(self._update_entry(exercise, increment_hints))
 
     def failure_count(self, exercise: str) -> int:
         count = self.entry(exercise).get("tries", 0)
@@ -110,15 +110,15 @@ class LessonRecord:
     def reset_exercise(self, exercise: str) -> None:
         """Clear an exercise's record, except for its prediction."""
 
-        def clear(item: dict[str, Any]) -> None:
-            for name in set(item) - {"prediction"}:
-                del item[name]
+        def clear(entry: dict[str, Any]) -> None:
+            for name in set(entry) - {"prediction"}:
+                del entry[name]
 
         self._update_entry(exercise, clear)
 
-    def archive(self, stamp: str) -> Path | None:
+    def archive(self, timestamp: str) -> Path | None:
         """Rename the record, so that the lesson starts over. Return the new path, or None if there is no record."""
-        archived = self.path.with_suffix(f".{stamp}.json")
+        archived = self.path.with_suffix(f".{timestamp}.json")
         try:
             self.path.rename(archived)
         except FileNotFoundError:

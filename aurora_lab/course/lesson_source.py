@@ -25,7 +25,7 @@ from itertools import accumulate
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course import light_schema  # noqa: F401 - before what imports jsonschema
+from aurora_lab.course import light_schema  # noqa: F401 - must precede any import of jsonschema
 
 # isort: split
 
@@ -34,6 +34,7 @@ import jupytext  # type: ignore[import-untyped]
 SOLUTION_BEGIN = "### BEGIN SOLUTION"
 SOLUTION_END = "### END SOLUTION"
 HELD_BY = re.compile(r"\n<!-- held by (.*) -->")
+"""Matches the comment that names the tests for a row of the honesty table."""
 ROLE_BY_MARKER = {"exercise": "answer", "predict": "prediction", "check": "check"}
 GIVEN, REAL_AWS, INSTRUCTOR = "given", "real-aws", "instructor"
 _TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"
@@ -111,12 +112,14 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
     id_counts: Counter[str] = Counter()
     for number, cell in enumerate(cells):
         location = f"{path}, cell {number + 1}"
-        marks = {name: str(cell.metadata[name]) for name in ROLE_BY_MARKER if name in cell.metadata}
-        if len(marks) > 1:
-            raise SourceError(f"{location}: a cell is one of {', '.join(marks)}.")
+        markers = {name: str(cell.metadata[name]) for name in ROLE_BY_MARKER if name in cell.metadata}
+        if len(markers) > 1:
+            raise SourceError(f"{location}: a cell is one of {', '.join(markers)}.")
         tags = tuple(cell.metadata.get("tags", ()))
-        mark, exercise = next(iter(marks.items()), ("", ""))
-        role = ROLE_BY_MARKER.get(mark) or next((tag for tag in (REAL_AWS, INSTRUCTOR) if tag in tags), GIVEN)
+        marker, exercise = next(iter(markers.items()), ("", ""))
+        role = ROLE_BY_MARKER.get(marker) or next(
+            (tag for tag in (REAL_AWS, INSTRUCTOR) if tag in tags), GIVEN
+        )
         if exercise and not re.fullmatch(rf"{re.escape(front_matter.lesson)}\.\d+", exercise):
             raise SourceError(f"{location}: {exercise!r} is not an exercise of lesson {front_matter.lesson}.")
         if role == INSTRUCTOR and cell.cell_type != "markdown":
@@ -149,8 +152,8 @@ def _cell_id_from_hash(source: str) -> str:
 
 def has_solution(source: str) -> bool:
     """Return whether a cell has exactly one pair of solution markers, in order."""
-    marks = [line.strip() for line in source.splitlines() if line.strip() in (SOLUTION_BEGIN, SOLUTION_END)]
-    return marks == [SOLUTION_BEGIN, SOLUTION_END]
+    markers = [line.strip() for line in source.splitlines() if line.strip() in (SOLUTION_BEGIN, SOLUTION_END)]
+    return markers == [SOLUTION_BEGIN, SOLUTION_END]
 
 
 def strip_solution(source: str) -> str:
@@ -160,8 +163,8 @@ def strip_solution(source: str) -> str:
     """
     lines = source.splitlines()
     begin, end = (
-        next((index for index, line in enumerate(lines) if line.strip() == mark), len(lines))
-        for mark in (SOLUTION_BEGIN, SOLUTION_END)
+        next((index for index, line in enumerate(lines) if line.strip() == marker), len(lines))
+        for marker in (SOLUTION_BEGIN, SOLUTION_END)
     )
     if begin == len(lines):
         return source
@@ -172,9 +175,10 @@ def strip_solution(source: str) -> str:
 
 
 def _answer_prompt_index(before: list[str], redefined: set[str]) -> int:
-    """Return the index of the first trailing statement that the solution redefines, and that learners edit.
+    """Return the index in `before` at which to insert the "Your answer goes here" comment.
 
-    Return the end of `before` if any of them is only there to be filled: `first, second = ..., ...`, or an empty
+    The comment goes above the trailing statements that the solution redefines, because learners edit those. It goes
+    at the end if one of them only prepares variables for the answer, such as `first, second = ..., ...` or an empty
     list.
     """
     quotes = [0, *accumulate(line.count('"""') for line in before)]
@@ -200,5 +204,5 @@ def _defined_targets(line: str) -> set[str]:
 
 def strip_solution_markers(source: str) -> str:
     """Return the solved cell without its markers, as a learner might have written it."""
-    marks = (SOLUTION_BEGIN, SOLUTION_END)
-    return "\n".join(line for line in source.splitlines() if line.strip() not in marks)
+    markers = (SOLUTION_BEGIN, SOLUTION_END)
+    return "\n".join(line for line in source.splitlines() if line.strip() not in markers)

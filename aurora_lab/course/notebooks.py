@@ -32,7 +32,7 @@ class NotebookError(Exception):
 def read(path: Path) -> Notebook:
     """Read a notebook and convert it to format 4. Raises NotebookError."""
     if path.exists() and not path.is_file():
-        raise NotebookError(f"{path.name} is no file. Give the notebook itself.")
+        raise NotebookError(f"{path.name} is not a file. Give the path of the notebook itself.")
     try:
         if path.stat().st_size > MAX_NOTEBOOK_BYTES:
             raise NotebookError(
@@ -130,7 +130,7 @@ def new_code_cell(source: str, id: str) -> Notebook:
 
 @functools.cache
 def _code_cell_template() -> Notebook:
-    """Cached, because nbformat validates each new cell."""
+    """Return an empty code cell to copy. It is cached, because nbformat validates each new cell."""
     return _nbformat.v4.new_code_cell("", id="cell")
 
 

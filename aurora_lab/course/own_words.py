@@ -90,11 +90,11 @@ def parse_submission_key(path: Path) -> str | None:
 
 
 def write_lesson_variant(
-    places: CoursePaths, lesson: str, key: str, target: CoursePaths, learner: str = ""
+    paths: CoursePaths, lesson: str, key: str, target: CoursePaths, learner: str = ""
 ) -> None:
     """Write a learner's variant of a lesson and its checks, labeled with `learner`. Raises CourseError, OSError."""
-    substitute = build_word_substitution(places.checks, lesson, key)
-    notebook = notebooks.read(places.notebook_path(lesson))
+    substitute = build_word_substitution(paths.checks, lesson, key)
+    notebook = notebooks.read(paths.notebook_path(lesson))
     for cell in notebook.cells:
         cell.source = substitute(cell.source)
     notebook.metadata[VARIANT_METADATA_KEY] = key
@@ -103,9 +103,9 @@ def write_lesson_variant(
         notebook.cells.insert(
             1, notebooks.new_markdown_cell(f"This is the course of {escaped}.", "whose-course")
         )
-    contents = {target.lessons / places.notebook_path(lesson).name: notebooks.dumps(notebook)}
-    for path in [places.checks / SHARED_CHECKS_FILE, *places.check_files(lesson)]:
-        contents[target.checks / path.relative_to(places.checks)] = substitute(
+    contents = {target.lessons / paths.notebook_path(lesson).name: notebooks.dumps(notebook)}
+    for path in [paths.checks / SHARED_CHECKS_FILE, *paths.check_files(lesson)]:
+        contents[target.checks / path.relative_to(paths.checks)] = substitute(
             path.read_text(encoding="utf-8")
         )
     for path, text in contents.items():
@@ -144,12 +144,12 @@ def build_word_substitution(checks: Path, lesson: str, key: str) -> Callable[[st
 
 
 def _build_swap(pairs: Mapping[str, str]) -> Callable[[str], str]:
-    partners = {**pairs, **{other: word for word, other in pairs.items()}}
-    words = "|".join(re.escape(word) for word in sorted(partners, key=len, reverse=True))
+    counterparts = {**pairs, **{other: word for word, other in pairs.items()}}
+    words = "|".join(re.escape(word) for word in sorted(counterparts, key=len, reverse=True))
     pattern = re.compile(rf"(?<![A-Za-z0-9])(?:{words})(?![A-Za-z0-9])", re.IGNORECASE)
 
     def replacement(match: re.Match[str]) -> str:
-        other = partners[match[0].lower()]
+        other = counterparts[match[0].lower()]
         if match[0].isupper():
             return other.upper()
         return other[0].upper() + other[1:] if match[0][0].isupper() else other

@@ -18,7 +18,7 @@ WORKSPACE_ENV_VAR = "AURORA_LAB_WORKSPACE"
 """Names the learner's folder of notebooks."""
 
 SHARED_CHECKS_FILE = "looks.py"
-"""Code that checks share. The file in `checks/` serves all lessons, and the one in a lesson's folder that lesson."""
+"""The file with shared code for checks. `checks/` has one for all lessons, and each lesson's folder may have one."""
 
 HOME_PAGE = "Home.md"
 """The start page in the learner's folder, which says what to do next. See `home_page.py`."""
@@ -82,7 +82,7 @@ def find_places() -> CoursePaths:
         if (root / "checks").is_dir() and (root / "lessons").is_dir():
             return CoursePaths(root)
     raise CourseError(
-        f"The lessons are missing beside {package}. Install aurora-lab again, or name their folder "
+        f"The lessons are missing next to {package}. Install aurora-lab again, or name their folder "
         f"with {COURSE_ENV_VAR}."
     )
 
@@ -111,13 +111,13 @@ class CatalogEntry:
     prediction_exercises: tuple[str, ...] = ()
     """Exercises that begin with a prediction."""
 
-    def unsolved(self, done: Iterable[str]) -> list[str]:
-        finished = set(done)
+    def unsolved(self, solved: Iterable[str]) -> list[str]:
+        finished = set(solved)
         return [exercise for exercise in self.exercises if exercise not in finished]
 
-    def unsolved_required(self, done: Iterable[str]) -> list[str]:
+    def unsolved_required(self, solved: Iterable[str]) -> list[str]:
         """Return the unsolved exercises that aren't optional."""
-        return [exercise for exercise in self.unsolved(done) if exercise not in self.optional_exercises]
+        return [exercise for exercise in self.unsolved(solved) if exercise not in self.optional_exercises]
 
 
 def read_catalog(lessons: Path) -> list[CatalogEntry]:
@@ -129,10 +129,10 @@ def read_catalog(lessons: Path) -> list[CatalogEntry]:
     return [_read_catalog_entry(path, path.stat().st_mtime_ns) for path in paths]
 
 
-def first_unfinished_lesson(entries: list[CatalogEntry], done: Set[str]) -> CatalogEntry | None:
+def first_unfinished_lesson(entries: list[CatalogEntry], solved: Set[str]) -> CatalogEntry | None:
     """Return the first lesson that isn't done, the last one if all are, or None if there are no lessons."""
     for entry in entries:
-        if not entry.exercises or entry.unsolved_required(done):
+        if not entry.exercises or entry.unsolved_required(solved):
             return entry
     return entries[-1] if entries else None
 

@@ -14,10 +14,10 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.lesson_source import GIVEN, REAL_AWS, ROLE_BY_MARKER
 from aurora_lab.course.notebooks import Notebook
 
-MARKER_BY_ROLE = {role: mark for mark, role in ROLE_BY_MARKER.items()}
+MARKER_BY_ROLE = {role: marker for marker, role in ROLE_BY_MARKER.items()}
 FILE_HEADER = """\
 # Lesson {lesson} as text, for `aurora-lab watch {lesson} --text`: it runs and checks what you changed when you save.
-# Write your answers where it says so. Leave the lines that part the cells as they are.
+# Write your answers where it says so. Leave the lines that separate the cells as they are.
 """
 
 
@@ -54,8 +54,8 @@ def parse_text_cells(text: str) -> Iterator[tuple[str, str, str]]:
             continue
         marks = [
             (role, match[1])
-            for role, mark in MARKER_BY_ROLE.items()
-            if (match := re.search(rf'{mark}="([^"]*)"', marker_line))
+            for role, marker in MARKER_BY_ROLE.items()
+            if (match := re.search(rf'{marker}="([^"]*)"', marker_line))
         ]
         role, exercise = marks[0] if marks else (REAL_AWS if REAL_AWS in marker_line else GIVEN, "")
         yield role, exercise, body.strip("\n")

@@ -61,9 +61,9 @@ class Section:
 class PrerequisiteFinder:
     """Selects the statements of earlier sections that must run before a section, by liveness analysis."""
 
-    def __init__(self, earlier: Sequence[Section], part: Section) -> None:
+    def __init__(self, earlier: Sequence[Section], target: Section) -> None:
         self._earlier = earlier
-        self._target = [statement for cell in part.cells for statement in cell.body]
+        self._target = [statement for cell in target.cells for statement in cell.body]
         self._strings_by_name: dict[str, str] = defaultdict(str)
         self._free_names_by_function: dict[str, set[str]] = defaultdict(set)
         self._mutated_by_function: dict[str, set[str]] = defaultdict(set)

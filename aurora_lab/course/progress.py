@@ -69,9 +69,9 @@ class ProgressLog:
         if exercise not in self.solved_exercises():
             self._append_line(f"{exercise} {PASSED} {iso_timestamp()}")
 
-    def record_review(self, exercise: str, known: bool, now: datetime | None = None) -> None:
+    def record_review(self, exercise: str, is_correct: bool, now: datetime | None = None) -> None:
         """Record whether the learner knew the answer to a review question. Raises OSError."""
-        self._append_line(f"{exercise} {REMEMBERED if known else FORGOTTEN} {iso_timestamp(now)}")
+        self._append_line(f"{exercise} {REMEMBERED if is_correct else FORGOTTEN} {iso_timestamp(now)}")
 
     def reset_lesson(self, lesson: str) -> None:
         """Mark all exercises of a lesson as unsolved. Raises OSError."""
@@ -91,25 +91,25 @@ class ProgressLog:
 
 def progress_card(entries: Sequence[CatalogEntry], progress: ProgressLog) -> Card:
     """Return a card that shows how much of each lesson is done."""
-    done = progress.solved_exercises()
+    solved_at = progress.solved_exercises()
     rows = []
     solved = total = 0
     for entry in entries:
-        solved_in_lesson = len(entry.exercises) - len(entry.unsolved(done))
+        solved_in_lesson = len(entry.exercises) - len(entry.unsolved(solved_at))
         solved, total = solved + solved_in_lesson, total + len(entry.exercises)
-        marks = "".join("●" if name in done else "○" for name in entry.exercises)
+        marks = "".join("●" if name in solved_at else "○" for name in entry.exercises)
         rows.append(
             (f"{entry.number} {entry.title}", f"{marks} {solved_in_lesson} of {len(entry.exercises)}")
         )
-    upcoming = next_exercise(entries, done)
+    upcoming = next_exercise(entries, solved_at)
     rows.append(("", f"Next is {upcoming}." if upcoming else "You've solved everything."))
     status = Status.INFO if upcoming else Status.PASS
     return Card(status, f"{solved} of {total} exercises solved", tuple(rows))
 
 
-def format_lesson_progress(entry: CatalogEntry, done: Mapping[str, str]) -> str:
+def format_lesson_progress(entry: CatalogEntry, solved_at: Mapping[str, str]) -> str:
     """Describe how much of a lesson is done, and what is next."""
-    unsolved, required = entry.unsolved(done), entry.unsolved_required(done)
+    unsolved, required = entry.unsolved(solved_at), entry.unsolved_required(solved_at)
     solved = f"{len(entry.exercises) - len(unsolved)} of {len(entry.exercises)} exercises solved."
     if required:
         return f"{solved} Next is {required[0]}."
@@ -118,11 +118,13 @@ def format_lesson_progress(entry: CatalogEntry, done: Mapping[str, str]) -> str:
     return f"{solved} The lesson is done{rest}."
 
 
-def next_exercise(entries: Sequence[CatalogEntry], done: Mapping[str, str]) -> str | None:
+def next_exercise(entries: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str | None:
     """Return the next exercise to do. Search the most recent lesson, then later ones, then earlier ones."""
-    last = max(reversed(list(done)), key=lambda name: done[name], default="").partition(".")[0]
+    last = max(reversed(list(solved_at)), key=lambda name: solved_at[name], default="").partition(".")[0]
     start = next((index for index, entry in enumerate(entries) if entry.number == last), 0)
     rotated = (*entries[start:], *entries[:start])
     # Optional exercises come after all others.
-    required = (name for entry in rotated for name in entry.unsolved_required(done))
-    return next(required, None) or next((name for entry in rotated for name in entry.unsolved(done)), None)
+    required = (name for entry in rotated for name in entry.unsolved_required(solved_at))
+    return next(required, None) or next(
+        (name for entry in rotated for name in entry.unsolved(solved_at)), None
+    )

@@ -177,7 +177,7 @@ class RegionView:
         return self._describe_one("describe_db_instances", "DBInstances", DBInstanceIdentifier=identifier)
 
     def instances(self, cluster: str) -> dict[str, Document]:
-        """The cluster's DB instances by identifier."""
+        """Return the cluster's DB instances by identifier."""
         instances = self._describe_all("describe_db_instances", "DBInstances")
         return {
             item["DBInstanceIdentifier"]: item
@@ -194,7 +194,7 @@ class RegionView:
         ]
 
     def engine_versions(self, engine: str) -> set[str]:
-        """The versions of an engine that the region offers."""
+        """Return the versions of an engine that the region offers."""
         versions = self._describe_all("describe_db_engine_versions", "DBEngineVersions", Engine=engine)
         return {str(item["EngineVersion"]) for item in versions}
 
@@ -225,13 +225,13 @@ class RegionView:
         return {item["DBClusterSnapshotIdentifier"]: item for item in snapshots}
 
     def backtracks(self, cluster: str) -> list[Document]:
-        """The backtracks of an Aurora MySQL cluster, the newest first."""
+        """Return the backtracks of an Aurora MySQL cluster, newest first."""
         return self._describe_all(
             "describe_db_cluster_backtracks", "DBClusterBacktracks", DBClusterIdentifier=cluster
         )
 
     def parameters(self, group: str) -> dict[str, str]:
-        """The values that were set in a DB cluster parameter group."""
+        """Return the values that were set in a DB cluster parameter group."""
         parameters = self._describe_all(
             "describe_db_cluster_parameters", "Parameters", DBClusterParameterGroupName=group, Source="user"
         )
@@ -370,7 +370,7 @@ class RegionView:
         return True
 
     def _endpoint_port(self, host: str) -> int:
-        """The port of an endpoint, which a learner may have changed."""
+        """Return the port of an endpoint, which a learner may have changed."""
         parsed = parse_host_name(host)
         if parsed is None or parsed.region != self.info.region:
             return self.info.port
@@ -491,7 +491,7 @@ class RegionView:
 
 @functools.cache
 def botocore_session() -> Any:
-    """Cached, because loading the API model takes longer than running a check."""
+    """Return a shared session. It is cached, because loading the API model takes longer than running a check."""
     return botocore.session.Session()
 
 

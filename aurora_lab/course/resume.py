@@ -40,12 +40,12 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
     if shell is None:
         raise CourseError("This works in a notebook: run it in a cell.")
     entries = LessonRecord(home, lesson).entries()
-    source = find_places().notebook_path(lesson)
+    notebook_path = find_places().notebook_path(lesson)
     namespace = shell.user_ns
     skipped: set[str] = set()
     until = max(entries, default=f"{lesson}.0")
     defined, missing = execute_definitions(
-        lesson_definitions(source, until, shell.transform_cell, skipped), namespace
+        lesson_definitions(notebook_path, until, shell.transform_cell, skipped), namespace
     )
     for entry in entries.values():
         for name, value in entry.get("evidence", {}).items():
@@ -109,14 +109,14 @@ def _format_names(variable_names: list[str]) -> str:
 
 
 def lesson_definitions(
-    lesson: Path, until: str, transform: Transform, skipped: set[str] | None = None
+    notebook_path: Path, until: str, transform: Transform, skipped: set[str] | None = None
 ) -> Iterator[ast.stmt]:
     """Yield the definitions in given cells, up to the answer of the exercise after `until` (such as `08.3`).
 
     Names that only an experiment assigns are added to `skipped`.
     """
     read_only_functions: set[str] = set()
-    for cell in notebooks.read(lesson).cells:
+    for cell in notebooks.read(notebook_path).cells:
         mark = cell.metadata.get("aurora_lab", {})
         if mark.get("role") == "answer" and mark.get("exercise", "") > until:
             return

@@ -59,12 +59,12 @@ class Question:
         return replace(self, options={new: self.options[old] for new, old in old_by_new.items()}, right=right)
 
 
-def load_question(places: CoursePaths, exercise: str) -> Question:
+def load_question(paths: CoursePaths, exercise: str) -> Question:
     """Return the review question of an exercise that has a prediction. Raises CourseError."""
     lesson = exercise.partition(".")[0]
-    prediction = load_lesson(places.checks_path(lesson))[exercise].prediction
+    prediction = load_lesson(paths.checks_path(lesson))[exercise].prediction
     assert prediction is not None, f"{exercise} has no prediction"
-    text = _read_prediction_markdown(places.notebook_path(lesson), exercise)
+    text = _read_prediction_markdown(paths.notebook_path(lesson), exercise)
     return Question(
         exercise,
         prediction.question or _parse_question_text(text),
@@ -121,12 +121,12 @@ class ReviewSchedule:
         today = _local_date(now or datetime.now(UTC))
         return [exercise for exercise, due_at in self.due_dates().items() if _local_date(due_at) <= today]
 
-    def record_answer(self, exercise: str, known: bool, now: datetime | None = None) -> int:
+    def record_answer(self, exercise: str, is_correct: bool, now: datetime | None = None) -> int:
         """Record an answer, and return the number of days until the next review. Raises OSError."""
         now = now or datetime.now(UTC)
         # The same question may be open in a notebook and in a terminal. Ignore the second answer.
         if exercise in self.due_exercises(now):
-            self._progress.record_review(exercise, known, now)
+            self._progress.record_review(exercise, is_correct, now)
         return (_local_date(self.due_dates()[exercise]) - _local_date(now)).days
 
 

@@ -18,10 +18,10 @@ ReadLine = Callable[[str], str]
 
 
 def ask_due_questions(
-    places: CoursePaths, home: Home, show: Display, read_line: ReadLine, rng: Random | None = None
+    paths: CoursePaths, home: Home, show: Display, read_line: ReadLine, rng: Random | None = None
 ) -> None:
     """Ask up to MAX_QUESTIONS_PER_REVIEW due questions. Raises CourseError, OSError."""
-    schedule = ReviewSchedule(home, read_catalog(places.lessons))
+    schedule = ReviewSchedule(home, read_catalog(paths.lessons))
     count = min(len(schedule.due_exercises()), MAX_QUESTIONS_PER_REVIEW)
     if not count:
         show(_nothing_due_card(schedule))
@@ -30,18 +30,18 @@ def ask_due_questions(
         # Read the schedule each time, because another notebook may be asking too.
         if not (due := schedule.due_exercises()):
             return
-        current = load_question(places, due[0]).shuffled(rng or Random())
-        show(current.to_markdown(f"Question {number} of {count}"))
+        question = load_question(paths, due[0]).shuffled(rng or Random())
+        show(question.to_markdown(f"Question {number} of {count}"))
         letter = ""
-        while letter not in current.options:
+        while letter not in question.options:
             letter = (
-                read_line(f"{', '.join(current.options)}, or Enter to stop: ").strip().lower().strip(".)'\"")
+                read_line(f"{', '.join(question.options)}, or Enter to stop: ").strip().lower().strip(".)'\"")
             )
             if not letter:
                 return
-        days = schedule.record_answer(current.exercise, letter == current.right)
+        days = schedule.record_answer(question.exercise, letter == question.right)
         refresh_home_page(home)
-        show(_feedback_card(current, letter, days))
+        show(_feedback_card(question, letter, days))
     if remaining := len(schedule.due_exercises()):
         show(
             Card(
@@ -62,16 +62,16 @@ def _nothing_due_card(schedule: ReviewSchedule) -> Card:
     return Card(Status.INFO, "No question is due.", (("", when),))
 
 
-def _feedback_card(current: Question, letter: str, days: int) -> Card:
-    is_correct = letter == current.right
-    rows = [("", current.why)]
+def _feedback_card(question: Question, letter: str, days: int) -> Card:
+    is_correct = letter == question.right
+    rows = [("", question.why)]
     if not is_correct:
-        rows.append(("See it", f"`aurora-lab {current.exercise}` opens the experiment."))
+        rows.append(("See it", f"`aurora-lab {question.exercise}` opens the experiment."))
     return Card(
         Status.PASS if is_correct else Status.INFO,
-        f"Right, it's {current.right}."
+        f"Right, it's {question.right}."
         if is_correct
-        else f"It's {current.right}: {current.options[current.right]}",
+        else f"It's {question.right}: {question.options[question.right]}",
         (*rows, ("Again", f"In {days} days." if days > 1 else "Tomorrow.")),
     )
 

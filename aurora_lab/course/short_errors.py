@@ -1,7 +1,7 @@
 """Shortens tracebacks of AWS and database errors to the message and the notebook's lines.
 
-The full tracebacks are forty lines of library code. IPython calls an exception's `_render_traceback_` in every front
-end.
+The full tracebacks are forty lines of library code. The hook is an exception's `_render_traceback_` method, which
+IPython calls in every front end.
 """
 
 from __future__ import annotations

@@ -27,11 +27,11 @@ SOLUTION_ROLE = "solved"
 
 
 def load_solution_blocks(
-    places: CoursePaths, lesson: str, original: Notebook, personalize: Callable[[str], str]
+    paths: CoursePaths, lesson: str, original: Notebook, personalize: Callable[[str], str]
 ) -> list[ExerciseBlock]:
     """Return the solved lesson with a learner's variant applied. Raise CourseError if there are no solutions."""
     try:
-        solved = notebooks.read(places.source_path(lesson).with_suffix(".ipynb"))
+        solved = notebooks.read(paths.source_path(lesson).with_suffix(".ipynb"))
     except NotebookError as error:
         raise CourseError(str(error)) from error
     for cell in solved.cells:
@@ -49,7 +49,7 @@ def _mark_as_solution(cells: Iterable[CodeCell]) -> list[CodeCell]:
     return [replace(cell, role=SOLUTION_ROLE, stored_output="") for cell in cells]
 
 
-def build_handover_cell(
+def build_namespace_restore_cell(
     lesson: Lesson, solved: Sequence[ExerciseBlock], count: int, learner_blocks: Sequence[ExerciseBlock]
 ) -> CodeCell:
     """Return the cell that runs after the first `count` solution blocks and restores the learner's definitions."""

@@ -36,27 +36,27 @@ class StandaloneExercise:
     """The statements to run first, in the notebook's kernel. Some fail, as they do in the lesson."""
 
 
-def build_standalone_exercise(places: CoursePaths, exercise: str, transform: Transform) -> StandaloneExercise:
+def build_standalone_exercise(paths: CoursePaths, exercise: str, transform: Transform) -> StandaloneExercise:
     """Extract an exercise from its lesson. Raise CourseError if it doesn't exist."""
-    lesson = load_lesson(places.checks_path(exercise.partition(".")[0]))
+    lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     earlier, section = _split_at_exercise(
-        notebooks.read(places.source_path(lesson.id).with_suffix(".ipynb")), exercise
+        notebooks.read(paths.source_path(lesson.id).with_suffix(".ipynb")), exercise
     )
-    notebook = notebooks.read(places.notebook_path(lesson.id))
+    notebook = notebooks.read(paths.notebook_path(lesson.id))
     title = TITLE_TEMPLATE.format(
-        exercise=exercise, lesson=lesson.id, name=places.notebook_path(lesson.id).name
+        exercise=exercise, lesson=lesson.id, name=paths.notebook_path(lesson.id).name
     )
     notebook.cells = [notebooks.new_markdown_cell(title, "alone"), *_split_at_exercise(notebook, exercise)[1]]
     needs = lesson[exercise].needs
     sections: list[Section] = []
     for earlier_id, cells in earlier:
-        leaves = lesson[earlier_id].leaves if earlier_id else None
+        shortcut = lesson[earlier_id].leaves if earlier_id else None
         if earlier_id and needs is not None and earlier_id not in needs:
-            leaves = ""
+            shortcut = ""
         sections.append(
             Section(
                 _parse_code_cells(cells, transform),
-                None if leaves is None else _parse_cell(leaves, transform),
+                None if shortcut is None else _parse_cell(shortcut, transform),
             )
         )
     finder = PrerequisiteFinder(sections, Section(_parse_code_cells(section, transform)))

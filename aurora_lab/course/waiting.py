@@ -35,7 +35,7 @@ def poll_while_pending(
 ) -> str:
     """Wait while `pending_reason()` returns a message. A new message also counts as progress.
 
-    Return "" once it returns none, or the last message after `seconds` without progress.
+    Return "" as soon as nothing is pending, or the last message after `seconds` without progress.
     """
     timeout, last_progress, reported = StallTimeout(seconds), None, ""
     started_at = probed_at = monotonic()
@@ -53,19 +53,19 @@ def poll_while_pending(
 
 
 def wait_while(
-    still: Callable[[], str],
+    pending_reason: Callable[[], str],
     seconds: float,
-    sign: ProgressProbe = lambda: None,
+    progress: ProgressProbe = lambda: None,
     then: str = "To wait longer, run this again.",
     said_after: float | None = None,
 ) -> None:
-    """Like `poll_while_pending`, but raise StillWaitingError on a timeout."""
-    if reason := poll_while_pending(still, seconds, sign, said_after):
+    """Like `poll_while_pending`, but raise StillWaitingError on a timeout. `then` is the advice in its message."""
+    if reason := poll_while_pending(pending_reason, seconds, progress, said_after):
         raise StillWaitingError(f"{reason} {then}")
 
 
 def query_with_retry(
-    login: Callable[[], dict[str, Any]],
+    get_connect_params: Callable[[], dict[str, Any]],
     query: str,
     values: tuple[Any, ...],
     seconds: float,
@@ -82,7 +82,7 @@ def query_with_retry(
 
     def try_query() -> str:
         nonlocal rows
-        params = login()
+        params = get_connect_params()
         try:
             with psycopg.connect(autocommit=True, **params) as session:
                 cursor = session.execute(query.encode(), values)

@@ -90,10 +90,10 @@ class WatchContext:
 class WatchLoop:
     """Handles saves and key presses for one lesson. The constructor raises CourseError, CheckerUnavailableError."""
 
-    def __init__(self, lesson: str, tools: WatchContext) -> None:
+    def __init__(self, lesson: str, context: WatchContext) -> None:
         self.lesson = lesson
-        self.context = tools
-        self.titles = {item["id"]: str(item["title"]) for item in tools.lab.exercises(lesson)}
+        self.context = context
+        self.titles = {item["id"]: str(item["title"]) for item in context.lab.exercises(lesson)}
         self.current = next(iter(self._unsolved()), next(iter(self.titles)))
         self._executed_cells: set[SavedCell] = set()
         self._confirming_reset = False
@@ -222,7 +222,7 @@ class WatchLoop:
             backup = self.context.back_up(self.context.watcher.path)
             self.context.watcher.reset_answer(self.current, self.context.original)
         except (NotebookError, OSError) as error:
-            self.context.print_line(f"It stays as it is: {error}")
+            self.context.print_line(f"The answer was not reset: {error}")
             return
         self.context.record.reset_exercise(self.current)
         self.context.print_line(f"{self.current} is as new. Your file is kept as {backup}.")
@@ -230,10 +230,10 @@ class WatchLoop:
             self.context.print_line("An open notebook shows it after File > Reload Notebook from Disk.")
 
     def _list_exercises(self) -> None:
-        done = self.context.progress.solved_exercises()
+        solved = self.context.progress.solved_exercises()
         rows = []
         for name, title in self.titles.items():
-            symbol = "✓" if name in done else "✗" if self.context.record.failure_count(name) else "○"
+            symbol = "✓" if name in solved else "✗" if self.context.record.failure_count(name) else "○"
             rows.append(f"{'>' if name == self.current else ' '} {symbol} {name} {title}")
         self.context.print_line("\n".join(rows))
 
@@ -246,8 +246,8 @@ class WatchLoop:
         self.context.print_line(f"Now {self.current} {self.titles[self.current]}. Work {location}, and save.")
 
     def _unsolved(self) -> list[str]:
-        done = self.context.progress.solved_exercises()
-        return [name for name in self.titles if name not in done]
+        solved = self.context.progress.solved_exercises()
+        return [name for name in self.titles if name not in solved]
 
     def _can_show_solution(self) -> bool:
         return (

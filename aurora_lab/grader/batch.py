@@ -40,8 +40,8 @@ MEMORY_PER_JOB_BYTES = 700 << 20
 def default_job_count() -> int:
     """Return how many notebooks to grade in parallel: two per CPU, since each often waits, if memory allows."""
     # Count only the CPUs that this process may use. A worker may have just a few of a large machine's.
-    processors = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
-    return max(1, min(2 * processors, psutil.virtual_memory().available // MEMORY_PER_JOB_BYTES))
+    cpu_count = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+    return max(1, min(2 * cpu_count, psutil.virtual_memory().available // MEMORY_PER_JOB_BYTES))
 
 
 def grade_notebooks(
@@ -53,12 +53,11 @@ def grade_notebooks(
 ) -> list[Submission]:
     """Grade notebooks in `jobs` parallel processes, and return the submissions in input order.
 
-    Call `on_graded` for each as soon as it is graded. A notebook that can't be graded raises nothing and has its
-    `trouble`
-    set. After Ctrl-C, `on_graded` still receives the completed ones and all others stop at once.
+    Call `on_graded` for each as soon as it is graded. If a notebook can't be graded, set its submission's `trouble`
+    instead of raising. After Ctrl-C, `on_graded` still receives the completed ones, and all others stop at once.
 
-    Notebooks that timed out are passed to `on_retry`, then retried one at a time with longer timeouts.
-    All runs use `options.shared`, or new shared resources if that is empty.
+    Notebooks that timed out are passed to `on_retry`, then retried one at a time with longer timeouts. All runs use
+    `options.shared`, or new shared resources if that is empty.
     """
     interrupted = threading.Event()
     options = replace(options, runtime=resolve_auto_runtime(options.runtime))
@@ -155,10 +154,12 @@ def _discard_unreliable_grades(submission: Submission) -> Submission:
     """Return the submission, or an ungraded copy if the grader or the machine may have caused a failure."""
     if any(result.error for result in submission.results):
         return submission.as_ungraded()
-    doubts = [f"{result.exercise}: {result.seen}" for result in submission.results if result.in_doubt]
+    doubtful_failures = [
+        f"{result.exercise}: {result.seen}" for result in submission.results if result.in_doubt
+    ]
     return (
-        replace(submission, results=(), trouble=" ".join([*doubts, TOO_BUSY_MESSAGE]))
-        if doubts
+        replace(submission, results=(), trouble=" ".join([*doubtful_failures, TOO_BUSY_MESSAGE]))
+        if doubtful_failures
         else submission
     )
 

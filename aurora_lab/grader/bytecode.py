@@ -34,7 +34,7 @@ def compile_packages() -> None:
     """Write the missing bytecode of the packages that kernels import, where permissions allow."""
     # Don't call `compileall` in this process: its process pool would be orphaned if this process is killed.
     compilers = [
-        ownership.popen(
+        ownership.popen_owned(
             [*PYTHON_COMMAND, "-m", "compileall", "-qq", str(folder)],
             stdin=subprocess.DEVNULL,
         )

@@ -35,7 +35,10 @@ GENERATED_ID_PATTERN = re.compile(
 PID_PATTERN = re.compile(
     r"((?:_backend\(|pid\w* *(?:=|in\b))\W*(?:%s\W*)?)(\d{2,})\b|(?<![\w.-])(\d{3,})(?![\w.])"
 )
-"""Matches a number where SQL expects a pid, or any other number, which counts only if a session table shows it."""
+"""Matches a number where SQL expects a pid, or any other number of three or more digits.
+
+The latter counts as a pid only if a table of sessions shows it.
+"""
 NUMBER_PATTERN = re.compile(r"\d+")
 TIMESTAMP_PATTERN = re.compile(r"()(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?")
 DATETIME_CALL_PATTERN = re.compile(
@@ -43,7 +46,7 @@ DATETIME_CALL_PATTERN = re.compile(
     r"(?:,\s*(\d\d?)(?:,\s*(\d{1,6}))?)?(?![^)]*second)"
 )
 MAX_CELL_CHARACTERS = 10_000
-"""A longer answer or output wasn't written for a lesson."""
+"""Longer answers aren't translated, and longer outputs are truncated. No lesson needs that much."""
 MEAN_TRUNCATION_ERROR = timedelta(seconds=0.5)
 """How much earlier a time is, on average, if only its whole seconds are copied."""
 MAX_TIME_ZONE_OFFSET = timedelta(days=1)
@@ -91,11 +94,11 @@ class CopiedValueTranslator:
         if learner_output and grader_output:
             self._outputs.append((learner_output[:MAX_CELL_CHARACTERS], grader_output[:MAX_CELL_CHARACTERS]))
 
-    def translate(self, source: str, region: RegionView, copied: Copied | None) -> str:
-        """Return `source` with the values of `region`. `copied` is the exercise's function for the expected value."""
+    def translate(self, source: str, region: RegionView, query_copied_value: Copied | None) -> str:
+        """Return `source` with the values of `region`. `query_copied_value` is the exercise's `copied` function."""
         if len(source) > MAX_CELL_CHARACTERS:
             return source
-        expected_value = functools.cache(lambda: _query_expected_value(copied, region))
+        expected_value = functools.cache(lambda: _query_expected_value(query_copied_value, region))
 
         def replace_pid(match: re.Match[str]) -> str:
             if match[3]:
@@ -153,11 +156,11 @@ class CopiedValueTranslator:
 
     def _translate_time(self, match: re.Match[str], expected_value: Callable[[], object]) -> datetime | None:
         """Translate a time, keeping its offset from the nearest time in the learner's outputs."""
-        typed = _parse_time(match)
-        if typed is None:
+        copied_time = _parse_time(match)
+        if copied_time is None:
             return None
         candidates = [
-            (abs(printed_at - typed), printed_at, value)
+            (abs(printed_at - copied_time), printed_at, value)
             for value in self._printed_values(TIMESTAMP_PATTERN)
             if (printed_at := _parse_time(value.match))
         ]
@@ -166,7 +169,7 @@ class CopiedValueTranslator:
             counterpart = nearest.find_counterpart(TIMESTAMP_PATTERN)
             grader_time = _parse_time(counterpart) if counterpart else None
             return (
-                grader_time + (typed - printed_at)
+                grader_time + (copied_time - printed_at)
                 if grader_time and distance < MAX_TIME_ZONE_OFFSET
                 else None
             )
@@ -175,7 +178,7 @@ class CopiedValueTranslator:
         grader_time = time.astimezone(UTC).replace(tzinfo=None)
         return (
             grader_time - MEAN_TRUNCATION_ERROR
-            if timedelta() < grader_time - typed < MAX_SUBMISSION_AGE
+            if timedelta() < grader_time - copied_time < MAX_SUBMISSION_AGE
             else None
         )
 
@@ -204,8 +207,8 @@ def _find_dns_label(region: RegionView, region_name: str) -> str:
     return ""
 
 
-def _query_expected_value(copied: Copied | None, region: RegionView) -> int | datetime | None:
+def _query_expected_value(query_copied_value: Copied | None, region: RegionView) -> int | datetime | None:
     """Return the value that learners are expected to copy for the exercise, or None if it is unavailable."""
     with suppress(Mistake, RegionGoneError, SqlError, ValueError):
-        return copied(region) if copied else None
+        return query_copied_value(region) if query_copied_value else None
     return None

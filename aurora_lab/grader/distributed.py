@@ -104,12 +104,11 @@ class _WorkerMonitor:
         if not self._wait_for_worker(WORKER_TIMEOUT_SECONDS):
             raise DistributedGradingError(
                 f"The scheduler at {self._address} has had no workers for {WORKER_TIMEOUT_SECONDS / 60:g} "
-                "minutes. Start "
-                f"some, and run this again: {command}"
+                f"minutes. Start some, and run this again: {command}"
             )
 
     def as_completed(self, futures: Iterable[Any]) -> Iterator[Any]:
-        """Yield each future when it is done. Raise DistributedGradingError if all workers stay away."""
+        """Yield each future when it is done. Raise DistributedGradingError if there are no workers for too long."""
         pending = set(futures)
         while pending:
             try:

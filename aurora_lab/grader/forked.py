@@ -130,7 +130,7 @@ class ForkedRegion:
 
 @dataclass(frozen=True, slots=True)
 class SharedResources:
-    """Resources that grading runs share. A run does without a missing one, or creates its own."""
+    """The resources that grading runs share. If one is None, each run works without it or creates its own."""
 
     templates: Path | None = None
     """The folder with the cluster template."""
@@ -144,11 +144,11 @@ class SharedResources:
             else None
         )
 
-    def fork_supervisor(self, spec: Path, errors: IO[bytes]) -> ForkedProcess | None:
+    def fork_supervisor(self, spec_file: Path, errors: IO[bytes]) -> ForkedProcess | None:
         """Fork a supervisor that runs a sandboxed kernel. Return None if there is no working fork server."""
         with contextlib.suppress(ForkServerError):
             return (
-                ForkedProcess(self.fork_server_socket, {"keep": str(spec)}, (errors.fileno(),))
+                ForkedProcess(self.fork_server_socket, {"keep": str(spec_file)}, (errors.fileno(),))
                 if self.fork_server_socket
                 else None
             )
@@ -249,7 +249,7 @@ def sharing(runtime: str, *modules: str) -> Iterator[SharedResources]:
 
 
 def create_cluster_template(folder: Path, runtime: str) -> Path | None:
-    """Create the cluster template in `folder` and return that, or None on failure."""
+    """Create the cluster template in `folder`. Return `folder`, or None on failure."""
     try:
         selected_runtime, _ = select_runtime(runtime, folder)
         try:

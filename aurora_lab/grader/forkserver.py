@@ -189,7 +189,7 @@ def _read_request(connection: socket.socket) -> Request:
     while not data.endswith(b"\n"):
         chunk = connection.recv(1 << 16)
         if not chunk or len(data) > MAX_REQUEST_BYTES:
-            raise ValueError("the request is not complete")
+            raise ValueError("the request is truncated or too large")
         data += chunk
     return dict(json.loads(data))
 
@@ -212,8 +212,7 @@ def _run_region(request: Request, server_pid: int) -> int:
     try:
         return daemon.main(request["region"])
     finally:
-        # A region stops only its instances' servers, and the grader that would clean up the rest may have been
-        # killed.
+        # A region stops only its instances' servers. The grader would clean up the rest, but it may be dead.
         kill_orphans(Home(Path(request["folder"])).data)
 
 
@@ -279,9 +278,9 @@ def _replace_environment(environment: dict[str, str]) -> None:
     time.tzset()
 
 
-def _capture_exit_code(work: Callable[[], object]) -> int:
+def _capture_exit_code(function: Callable[[], object]) -> int:
     try:
-        work()
+        function()
     except SystemExit as error:
         return error.code if isinstance(error.code, int) else int(error.code is not None)
     return 0

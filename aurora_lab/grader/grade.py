@@ -138,11 +138,12 @@ def grade_notebook(notebook: Path, options: GradeOptions) -> list[Result]:
 @dataclass(frozen=True, slots=True)
 class BatchResult:
     results: tuple[list[Result], ...]
-    """One list per notebook, in input order. It is empty if grading didn't finish, since partial points would look
-    like a grade.
+    """One list per notebook, in input order.
+
+    A list is empty if grading didn't finish, since partial points would look like a grade.
     """
     sandbox: str
-    """The description of the sandbox in which they ran."""
+    """The description of the sandbox in which the notebooks ran."""
     output: str
     """pytest's output."""
 
@@ -156,7 +157,9 @@ def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult
         # When we run as root, the database servers' user must be able to traverse this folder.
         folder.chmod(0o755)
         report = folder / "report.json"
-        copies = [_copy_to_folder(notebook, folder / str(index)) for index, notebook in enumerate(notebooks)]
+        copies = [
+            _copy_to_new_folder(notebook, folder / str(index)) for index, notebook in enumerate(notebooks)
+        ]
         arguments = [*options.pytest_arguments(), f"--grade-report={report}", *map(str, copies)]
         try:
             seconds = options.timeout_seconds * options.timeout_factor
@@ -167,14 +170,14 @@ def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult
                 f"Grading was not done after {minutes}. So far:\n{str(error)[-4000:]}"
             ) from error
         finally:
-            _discard_orphaned_regions(folder)
+            _destroy_orphaned_regions(folder)
         try:
             report_data: dict[str, Any] = json.loads(report.read_text())
         except (OSError, ValueError) as error:
             names = ", ".join(notebook.name for notebook in notebooks)
             raise GradeError(f"{names} could not be graded:\n{output[-4000:]}") from error
-    items = [Result(**{**item, "cells": tuple(item["cells"])}) for item in report_data["results"]]
-    results = ([item for item in items if item.notebook == str(copy)] for copy in copies)
+    all_results = [Result(**{**item, "cells": tuple(item["cells"])}) for item in report_data["results"]]
+    results = ([item for item in all_results if item.notebook == str(copy)] for copy in copies)
     complete_results = tuple(
         graded if len(graded) == report_data["planned"].get(str(copy)) else []
         for copy, graded in zip(copies, results, strict=True)
@@ -182,7 +185,7 @@ def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult
     return BatchResult(complete_results, str(report_data["sandbox"]), output)
 
 
-def _copy_to_folder(notebook: Path, folder: Path) -> Path:
+def _copy_to_new_folder(notebook: Path, folder: Path) -> Path:
     """Copy a notebook to a new folder, so that pytest doesn't load its neighbors, such as a conftest.py."""
     folder.mkdir()
     copy = folder / re.sub(r"[^\w.-]", "_", notebook.name)
@@ -194,7 +197,7 @@ def _copy_to_folder(notebook: Path, folder: Path) -> Path:
     return copy
 
 
-def _discard_orphaned_regions(folder: Path) -> None:
+def _destroy_orphaned_regions(folder: Path) -> None:
     """Stop and remove the regions that a killed pytest has left running."""
     for home_folder in folder.glob("aurora-lab-*/home"):
         destroy_temporary_region(Home(home_folder))
@@ -218,14 +221,14 @@ class _SpawnedPytest:
     """A pytest that was started as a subprocess instead of being forked by the fork server."""
 
     def __init__(
-        self, arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output: int
+        self, arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output_fd: int
     ) -> None:
         self._process = subprocess.Popen(
             [*PYTHON_COMMAND, "-m", "pytest", *arguments],
             cwd=folder,
             env={**environment, **ownership.owner_environment()},
             stdin=subprocess.DEVNULL,
-            stdout=output,
+            stdout=output_fd,
             stderr=subprocess.STDOUT,
         )
         self.pid, self.kill = self._process.pid, self._process.kill
@@ -238,17 +241,23 @@ class _SpawnedPytest:
 
 
 def _start_pytest(
-    arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output: int, server: Path | None
+    arguments: Sequence[str],
+    folder: Path,
+    environment: Mapping[str, str],
+    output_fd: int,
+    server: Path | None,
 ) -> _PytestProcess:
     if server is not None:
         with suppress(ForkServerError):
             command = ["pytest", *arguments]
-            return fork_program(server, command, folder, environment, (output, output), ends_with_server=True)
-    return _SpawnedPytest(arguments, folder, environment, output)
+            return fork_program(
+                server, command, folder, environment, (output_fd, output_fd), ends_with_server=True
+            )
+    return _SpawnedPytest(arguments, folder, environment, output_fd)
 
 
-def run_pytest(arguments: Sequence[str], folder: Path, seconds: float, server: Path | None) -> str:
-    """Run pytest and return its output. Raise PytestTimeoutError after `seconds`, stretched by the load factor."""
+def run_pytest(arguments: Sequence[str], folder: Path, timeout_seconds: float, server: Path | None) -> str:
+    """Run pytest and return its output. Raise PytestTimeoutError on timeout, which the load factor stretches."""
     # Ignore the caller's pytest settings, project plugins and caches. Also skip the five full garbage collections at
     # exit, which only serve to find resources that tests left open.
     all_arguments = ["-p", "no:unraisableexception", "-p", "no:cacheprovider", "-p", "no:logging"]
@@ -270,9 +279,9 @@ def run_pytest(arguments: Sequence[str], folder: Path, seconds: float, server: P
     with _process_exited:
         _running_processes.add(process)
     try:
-        timeout, has_exited = StallTimeout(seconds), False
+        timeout, has_exited = StallTimeout(timeout_seconds), False
         while not (has_exited or timeout.expired()):
-            has_exited = process.wait(min(seconds, LOAD_POLL_SECONDS)) is not None
+            has_exited = process.wait(min(timeout_seconds, LOAD_POLL_SECONDS)) is not None
         if not has_exited:
             process.kill()
             process.wait(STOP_TIMEOUT_SECONDS)

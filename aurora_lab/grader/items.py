@@ -180,22 +180,22 @@ class ExerciseItem(_GradedItem):
         """Pass if the check passes. Errors in cells are only recorded."""
         notebook, exercise = self.notebook, self.exercise
         verdict, failures = self._run_and_check()
-        may_earn = self.answered and not self.filled_in
+        can_earn_points = self.answered and not self.filled_in
         if (
             (notebook.first_unsolved or notebook.given_cell_failed)
             and self.depends_on_earlier
-            and may_earn
+            and can_earn_points
             and not verdict.passed
         ):
             if notebook.reset_to_solved_state(self.block):
                 verdict, failures = self._run_and_check()
             elif self._may_depend_on(notebook.first_unsolved):
-                verdict = _note_earlier_failure(verdict, notebook.first_unsolved)
-        error = "" if verdict.passed else self._grader_error(verdict, may_earn=may_earn)
-        untouched = not (verdict.passed or self.answered or error)
+                verdict = _blame_earlier_exercise(verdict, notebook.first_unsolved)
+        error = "" if verdict.passed else self._grader_error(verdict, can_earn_points=can_earn_points)
+        is_untouched = not (verdict.passed or self.answered or error)
         if not (verdict.passed or self._may_depend_on(notebook.first_unsolved)):
             notebook.first_unsolved = exercise.id
-        if untouched:
+        if is_untouched:
             verdict, failures = Verdict(exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE), []
         elif verdict.passed and self.filled_in:
             seen, expected = "A checkpoint filled in this answer.", "An answer of your own."
@@ -207,9 +207,9 @@ class ExerciseItem(_GradedItem):
             points=max_points if verdict.passed else 0,
             max_points=max_points,
             failures=failures,
-            in_doubt=notebook.in_doubt and may_earn and not verdict.passed,
+            in_doubt=notebook.in_doubt and can_earn_points and not verdict.passed,
             error=error,
-            answered=not untouched,
+            answered=not is_untouched,
         )
         if error:
             raise GraderFailedError(error)
@@ -217,15 +217,16 @@ class ExerciseItem(_GradedItem):
             raise ExerciseFailedError(verdict, failures)
 
     def _may_depend_on(self, earlier: str) -> bool:
-        """Return whether this exercise may depend on `earlier`, which may be "". Core exercises never depend on
-        extras.
+        """Return whether this exercise may depend on the exercise `earlier`, which may be "".
+
+        Core exercises never depend on extras.
         """
         extras = extra_exercise_ids(self.exercise.lesson)
         return bool(earlier) and (self.exercise.id in extras or earlier not in extras)
 
-    def _grader_error(self, verdict: Verdict, *, may_earn: bool) -> str:
+    def _grader_error(self, verdict: Verdict, *, can_earn_points: bool) -> str:
         """Return why a failed verdict can't count as a grade, or "" if it can."""
-        if not may_earn:
+        if not can_earn_points:
             # After an unsolved exercise, a check may crash on missing preconditions. No points were possible anyway.
             return verdict.seen if verdict.name == CHECK_CRASHED and not self.notebook.first_unsolved else ""
         return verdict.seen if verdict.name in (CHECK_CRASHED, REGION_GONE) else self.notebook.grader_error()
@@ -240,7 +241,7 @@ class ExerciseItem(_GradedItem):
             failures += notebook.run_cells([*block.answer, *block.after_answer])
             verdict = notebook.check_exercise(self.exercise, wait=self.answered)
             if verdict.passed:
-                failures += self._run_cells_below()
+                failures += self._run_cells_after_check()
             elif block.retry_cells:
                 failures += notebook.run_cells([*block.retry_cells, *block.after_answer])
                 verdict = notebook.check_exercise(self.exercise, wait=True)
@@ -250,7 +251,7 @@ class ExerciseItem(_GradedItem):
             verdict = Verdict(self.exercise.id, False, CELL_FAILED, failures[0], EXPECTED_NO_ERROR)
         return verdict, failures
 
-    def _run_cells_below(self) -> list[str]:
+    def _run_cells_after_check(self) -> list[str]:
         """Run the cells below a passed check. Later answers may need them, but they can't cost this one its points."""
         try:
             return self.notebook.run_cells(self.block.below_check)
@@ -258,7 +259,7 @@ class ExerciseItem(_GradedItem):
             return [str(error)]
 
 
-def _note_earlier_failure(verdict: Verdict, unsolved: str) -> Verdict:
+def _blame_earlier_exercise(verdict: Verdict, unsolved: str) -> Verdict:
     """Add to the explanation that the failure may result from the exercise `unsolved`."""
     note = f"Perhaps this only follows from {unsolved}, which isn't solved."
     return replace(verdict, explanation=f"{note} {verdict.explanation}".rstrip())
@@ -297,8 +298,8 @@ class WrongAnswerItem(_GradedItem):
             verdict = Verdict(
                 self.exercise.id, False, WRONG_ANSWER_PASSED, verdict.seen, f"It fails: {self.mistake}."
             )
-        broken = verdict.name in (WRONG_ANSWER_PASSED, CHECK_CRASHED, REGION_GONE)
-        if broken or undo_failures or self.mistake not in (UNTOUCHED, verdict.name):
+        is_check_broken = verdict.name in (WRONG_ANSWER_PASSED, CHECK_CRASHED, REGION_GONE)
+        if is_check_broken or undo_failures or self.mistake not in (UNTOUCHED, verdict.name):
             raise ExerciseFailedError(verdict, [*failures, *undo_failures])
 
 

@@ -34,7 +34,7 @@ MESSAGE_OVERHEAD_BYTES = 300
 """Each message counts this much in addition to its text."""
 MAX_STORED_CHARACTERS = 10_000
 """Longer outputs are truncated."""
-CHANNELS = ("shell_port", "iopub_port", "stdin_port", "control_port", "hb_port")
+CHANNEL_PORT_KEYS = ("shell_port", "iopub_port", "stdin_port", "control_port", "hb_port")
 
 
 class KernelDiedError(Exception):
@@ -49,7 +49,7 @@ def write_connection_file(folder: Path) -> Path:
     """Write a Jupyter connection file for Unix sockets in `folder`, and return its path."""
     file = folder / "connection.json"
     connection: dict[str, Any] = {
-        **{name: number for number, name in enumerate(CHANNELS, 1)},
+        **{name: number for number, name in enumerate(CHANNEL_PORT_KEYS, 1)},
         "transport": "ipc",
         "ip": str(folder / "k"),
         "key": secrets.token_hex(16),
@@ -60,14 +60,14 @@ def write_connection_file(folder: Path) -> Path:
     return file
 
 
-def kernel_command(connection: Path, aws_socket: Path) -> list[str]:
+def kernel_command(connection_file: Path, aws_socket: Path) -> list[str]:
     """Return the command that runs a kernel and its AWS CLI server with this Python."""
     return [
         sys.executable,
         "-P",
         "-m",
         "aurora_lab.grader.kernel_process",
-        str(connection),
+        str(connection_file),
         str(aws_socket),
     ]
 
@@ -114,8 +114,8 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
     def get_message(self, stream: str, timeout: float | None = None) -> Any:
         """Return the next message of a channel.
 
-        Raise Empty after `timeout` seconds, stretched by the load factor. Raise KernelDiedError and OutputLimitError
-        at once.
+        Raise Empty after `timeout` seconds, stretched by the load factor. Raise KernelDiedError or OutputLimitError
+        without waiting for the timeout.
         """
         stall_timeout = None if timeout is None else StallTimeout(timeout)
         poll_seconds = POLL_SECONDS if timeout is None else max(0.01, min(POLL_SECONDS, timeout))
@@ -159,9 +159,8 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
     def await_reply(self, msg_id: str, timeout: float | None = None) -> None:
         """Wait for the reply to a request and store it. Raise Empty, KernelDiedError or OutputLimitError.
 
-        `timeout` is stretched by the load factor. A CPU-bound cell times out once it has used about that much CPU
-        time,
-        whatever the load.
+        `timeout` is stretched by the load factor. However, a CPU-bound cell times out once it has used about
+        `timeout` seconds of CPU time, whatever the load.
         """
         started_at, cpu_before = monotonic(), None
         stall_timeout = StallTimeout(timeout or 0.0)

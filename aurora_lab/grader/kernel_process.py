@@ -30,19 +30,19 @@ def preload() -> None:
 
 def main(arguments: list[str]) -> None:
     """Run the kernel until it exits."""
-    connection, aws_socket = arguments
+    connection_file, aws_socket = arguments
     if os.fork() == 0:
         aws_server.main(aws_socket)
         os._exit(0)
     # -P kept the learner's files from shadowing the imports so far. The learner's cells may import them.
-    packages = [index for index, path in enumerate(sys.path) if path.endswith("-packages")]
-    sys.path.insert(packages[0] if packages else 0, "")
+    site_package_indexes = [index for index, path in enumerate(sys.path) if path.endswith("-packages")]
+    sys.path.insert(site_package_indexes[0] if site_package_indexes else 0, "")
     from ipykernel import kernelapp  # noqa: PLC0415 - the AWS CLI server doesn't need it
 
     kernelapp.launch_new_instance(
         argv=[
             "-f",
-            connection,
+            connection_file,
             f"--IPKernelApp.outstream_class={OUTPUT_STREAM_CLASS}",
             "--HistoryManager.hist_file=:memory:",
         ]

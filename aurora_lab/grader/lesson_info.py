@@ -1,4 +1,4 @@
-"""Looks up lessons' extra exercises and file names for reports."""
+"""Looks up a lesson's extra exercises, and detects files that are named after another lesson."""
 
 from __future__ import annotations
 
@@ -39,11 +39,11 @@ def describe_name_mismatch(path: str, lesson: str) -> str:
         named_lessons = {number for number, entry in catalog.items() if _is_named_after(entry, name)}
         named_lessons = named_lessons or {number.zfill(2) for number in LESSON_NUMBER_PATTERN.findall(name)}
         if named_lessons := named_lessons & catalog.keys():
-            sentence = (
+            warning = (
                 f"Its {kind} says lesson {min(named_lessons)}, but it contains lesson {lesson}, and was graded as "
                 "that."
             )
-            return "" if lesson in named_lessons else sentence
+            return "" if lesson in named_lessons else warning
     return ""
 
 

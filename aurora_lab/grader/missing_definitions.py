@@ -23,7 +23,7 @@ from aurora_lab.grader.copied_values import MAX_CELL_CHARACTERS
 IPYTHON_LINE_PATTERN = re.compile(r"^([ \t]*(?:\w+ *= *)?)[!%](?:.*\\\n)*.*", re.MULTILINE)
 """Matches a shell escape or a magic."""
 PARSE_ERRORS = (SyntaxError, ValueError, RecursionError, MemoryError)
-"""What parsing untrusted code may raise. The kernel reports such errors later."""
+"""The errors that parsing untrusted code may raise. The kernel reports them when it runs the cell."""
 DEFINITION_NODES = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef)
 
 
@@ -59,9 +59,9 @@ def _resolve_definitions(
             # After an unsolved exercise, the solved lesson may have defined it.
             yield f"if {name!r} not in globals():\n{textwrap.indent(definitions[name], '    ')}"
         elif name in definitions and name not in known_names:
-            defined, read = _defined_and_used_names(definitions[name])
+            defined, used = _defined_and_used_names(definitions[name])
             known_names.add(name)
-            stack += [(name, True), *((dependency, False) for dependency in sorted(read - defined))]
+            stack += [(name, True), *((dependency, False) for dependency in sorted(used - defined))]
 
 
 def _find_definitions(sources: Iterable[str]) -> dict[str, str]:
@@ -77,8 +77,9 @@ def _find_definitions(sources: Iterable[str]) -> dict[str, str]:
 
 
 def _defined_and_used_names(source: str) -> tuple[set[str], set[str]]:
-    """Return the names that a cell defines and those that it uses. If it doesn't parse, every word counts as
-    defined.
+    """Return the names that a cell defines and those that it uses.
+
+    If the cell doesn't parse, every word counts as defined.
     """
     with warnings.catch_warnings(action="ignore"), suppress(*PARSE_ERRORS):
         nodes = list(ast.walk(ast.parse(_to_plain_python(source))))

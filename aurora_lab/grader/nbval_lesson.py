@@ -1,8 +1,7 @@
 """Runs a lesson under `pytest --nbval` or `--nbval-lax`, where each cell is a test.
 
 The cells run from top to bottom in a temporary region, and a failed check fails its cell. Outputs are compared only
-in
-cells marked `# NBVAL_CHECK_OUTPUT`, because host names, ports and times differ in every region.
+in cells marked `# NBVAL_CHECK_OUTPUT`, because host names, ports and times differ in every region.
 """
 
 from __future__ import annotations
@@ -85,7 +84,7 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
         with use_environment({**region.environment(), CHECK_MODE_ENV_VAR: "raise"}):
             super().setup()
         self._home, self.waiter = region.home, OperationWaiter(RegionView.from_home(region.home))
-        self._prepare_region()
+        self._run_setup_cell()
 
     def teardown(self) -> None:
         with self._region_stack:
@@ -99,7 +98,7 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
         with isolated_environment():
             return self.waiter.check_with_retries(self._lesson[exercise], evidence).passed
 
-    def _prepare_region(self) -> None:
+    def _run_setup_cell(self) -> None:
         """Run the lesson's setup cell, if it has one."""
         self._lesson: Lesson | None = None
         with suppress(CourseError):  # the check's own cell reports the error

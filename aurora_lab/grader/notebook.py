@@ -26,7 +26,11 @@ from aurora_lab.course.notebooks import NotebookError
 from aurora_lab.course.own_words import build_word_substitution, parse_submission_key, write_lesson_variant
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
-from aurora_lab.course.solution_fallback import SOLUTION_ROLE, build_handover_cell, load_solution_blocks
+from aurora_lab.course.solution_fallback import (
+    SOLUTION_ROLE,
+    build_namespace_restore_cell,
+    load_solution_blocks,
+)
 from aurora_lab.course.verdicts import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, run_check
 from aurora_lab.emulator.runtime.environment import isolated_environment
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
@@ -49,7 +53,7 @@ from aurora_lab.grader.stash_keys import HAS_RESULT_KEY, POSITION_KEY, REPORT_KE
 from aurora_lab.grader.submission_environment import SubmissionEnvironment
 from aurora_lab.grader.waiter import OperationWaiter
 
-IDLE_TIMEOUT_SECONDS = 5
+INTERRUPT_TIMEOUT_SECONDS = 5
 """How long an interrupted cell may take to stop its child processes."""
 RETRY_WINDOW_SECONDS = 400.0
 """For how long after grading starts a failed exercise may be retried from the solved lesson."""
@@ -105,14 +109,14 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             self.nb = notebooks.read(self.path)
         except NotebookError as error:
             self.load_error, self.nb = str(error), notebooks.new_notebook()
-        number = self._lesson_number()
+        lesson_number = self._lesson_number()
         try:
-            places = self._find_course(number)
-            self.lesson = load_lesson(places.checks_path(number))
-            handed_out = notebooks.read(places.notebook_path(number))
+            course = self._find_course(lesson_number)
+            self.lesson = load_lesson(course.checks_path(lesson_number))
+            original_notebook = notebooks.read(course.notebook_path(lesson_number))
         except CourseError as error:
             unknown_lesson_message = (
-                f"{self.path.name} does not say of which lesson it is. Name it as it was handed out, or name "
+                f"The lesson of {self.path.name} can't be detected. Restore the file's original name, or specify "
                 "the lesson with --lesson (in pytest: --grade-lesson)."
             )
             self.load_error = self.load_error or (
@@ -121,20 +125,18 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             yield UnreadableNotebookItem.from_parent(self, name=self.path.stem, exercise=None)
             return
         self.load_solved_blocks = lambda: load_solution_blocks(
-            find_places(), number, handed_out, self.personalize
+            find_places(), lesson_number, original_notebook, self.personalize
         )
         self.unanswered_cells = {
-            block.exercise: block.answer for block in merge_answers(handed_out, handed_out)
+            block.exercise: block.answer for block in merge_answers(original_notebook, original_notebook)
         }
         try:
-            self.blocks = merge_answers(self.nb, handed_out)
+            self.blocks = merge_answers(self.nb, original_notebook)
             add_missing_definitions(
                 self.blocks, [cell.source for cell in self.nb.cells if cell.cell_type == "code"]
             )
         except (AttributeError, KeyError, TypeError, ValueError) as error:
-            self.load_error = (
-                f"{self.path.name} has cells that no notebook has ({type(error).__name__}: {error})."
-            )
+            self.load_error = f"{self.path.name} has malformed cells ({type(error).__name__}: {error})."
         if self.load_error:
             for exercise in self.lesson.exercises.values():
                 name = f"{exercise.id} {exercise.title}"
@@ -144,12 +146,12 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
 
     def _find_course(self, lesson: str) -> CoursePaths:
         """Return the course's folders, or those of a personalized copy if the file's name has a learner's key."""
-        places = find_places()
+        course = find_places()
         if (key := parse_submission_key(self.path)) is None:
-            return places
-        self.personalize = build_word_substitution(places.checks, lesson, key)
+            return course
+        self.personalize = build_word_substitution(course.checks, lesson, key)
         personalized = CoursePaths(self.path.parent / "own")
-        write_lesson_variant(places, lesson, key, personalized)
+        write_lesson_variant(course, lesson, key, personalized)
         return personalized
 
     def _lesson_number(self) -> str:
@@ -157,7 +159,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         return str(self.config.option.grade_lesson or detect_lesson(self.nb, self.path.name) or "unknown")
 
     def _exercise_items(self) -> Iterator[pytest.Item]:
-        last = self.config.option.grade_until
+        last_exercise = self.config.option.grade_until
         filled_in = {
             notebooks.cell_mark(cell).get("exercise")
             for cell in self.nb.cells
@@ -180,7 +182,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
                 filled_in=exercise.id in filled_in,
                 answered=block.is_answered(self.unanswered_cells[exercise.id]),
             )
-            if exercise.id == last:
+            if exercise.id == last_exercise:
                 return
 
     def _wrong_answer_items(self, block: ExerciseBlock, exercise: Exercise) -> Iterator[pytest.Item]:
@@ -272,8 +274,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             solved = self.load_solved_blocks()
         except CourseError:  # an installed course has no solutions
             return False
-        count = [earlier.exercise for earlier in solved].index(block.exercise)
-        if not count:
+        earlier_count = [earlier.exercise for earlier in solved].index(block.exercise)
+        if not earlier_count:
             return False
         self._region_stack.close()
         self._start_region()
@@ -282,24 +284,27 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         options.nbval_cell_timeout = max(saved_timeout, SOLUTION_CELL_TIMEOUT_SECONDS)
         try:
             self._restart_kernel()
-            for earlier in solved[:count]:
+            for earlier in solved[:earlier_count]:
                 self.run_cells([*earlier.before_answer, *earlier.answer, *earlier.after_answer])
-            last_verdict = self.check_exercise(self.lesson[solved[count - 1].exercise], wait=True)
+            last_verdict = self.check_exercise(self.lesson[solved[earlier_count - 1].exercise], wait=True)
             if not (succeeded := last_verdict.passed):
                 self.in_doubt |= self._is_first_try
                 self._record_setup_error(
                     f"The course's own solution of {last_verdict.exercise} has failed: {last_verdict.seen}"
                 )
-            # The learner's definitions may hang, but they replace no name that a given cell needs.
+            # The learner's definitions may hang, which is not the grader's error. They replace no name that a given
+            # cell needs.
             self._is_pristine = False
-            self.run_cells([build_handover_cell(self.lesson, solved, count, self.blocks)])
+            self.run_cells([build_namespace_restore_cell(self.lesson, solved, earlier_count, self.blocks)])
             self._is_pristine = True
         except CellAbortedError:
             succeeded = False
         finally:
             options.nbval_cell_timeout = saved_timeout
-        self.started_exercises = {earlier.exercise for earlier in solved[:count]}
-        self._given_cells = [cell for earlier in self.blocks[:count] for cell in _given_cells_in(earlier)]
+        self.started_exercises = {earlier.exercise for earlier in solved[:earlier_count]}
+        self._given_cells = [
+            cell for earlier in self.blocks[:earlier_count] for cell in _given_cells_in(earlier)
+        ]
         if succeeded:
             self.first_unsolved = ""
             self.transcripts.pop(block.exercise, None)
@@ -319,9 +324,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             failures = self.run_cells([CodeCell(self.lesson.setup_cell, "given", "")])
             if failures:
                 self.in_doubt = True
-                raise CellAbortedError(
-                    SETUP_FAILED, f"What the lesson starts from could not be made: {failures[0]}"
-                )
+                raise CellAbortedError(SETUP_FAILED, f"The lesson's setup cell failed: {failures[0]}")
         # Some may fail, for example after an unsolved exercise. The checks will notice what is missing.
         self.run_cells(self._given_cells)
 
@@ -341,8 +344,15 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
                 self._waiter.wait_until_idle()
                 self._follows_answer = False
             self._follows_answer |= cell.role == "answer"
-            is_choice = cell.role == "prediction" and bool(PREDICTION_CELL_PATTERN.fullmatch(cell.source))
-            self._is_pristine &= is_choice or cell.role in ("given", "check", "real-aws", SOLUTION_ROLE)
+            is_prediction_only = cell.role == "prediction" and bool(
+                PREDICTION_CELL_PATTERN.fullmatch(cell.source)
+            )
+            self._is_pristine &= is_prediction_only or cell.role in (
+                "given",
+                "check",
+                "real-aws",
+                SOLUTION_ROLE,
+            )
             try:
                 failure = self._run_cell(cell)
             except CellAbortedError as error:
@@ -412,7 +422,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         runner = IPyNbCell.from_parent(
             self, name=cell.role, cell_num=0, cell=notebook_cell, options=defaultdict(bool)
         )
-        runner.output_timeout = IDLE_TIMEOUT_SECONDS
+        runner.output_timeout = INTERRUPT_TIMEOUT_SECONDS
         self.timed_out = False
         self._retry_window.expired()  # the timeout samples the load factor only when it is polled
         try:
@@ -423,7 +433,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         except (KernelDiedError, OutputLimitError):
             raise
         except Exception as error:
-            # A real kernel never sends such messages, so something else has.
+            # A real kernel never sends such messages, so the learner's code must have forged them.
             detail = sanitize_line(f"{type(error).__name__}: {error}")
             raise KernelDiedError(f"It sent messages that cannot be understood ({detail}).") from error
         finally:

@@ -4,9 +4,8 @@ With `--grade`, each exercise is one test item, named by its id and title. The g
 into the lesson's original cells, and nbval runs them in a sandboxed kernel against a fresh region. The checks run in
 pytest's process and inspect that region.
 
-With `--prove`, the notebook must be a solved one. Before each solution, the grader tries the unanswered cell and
-every
-known wrong answer. Each must fail, and a wrong answer must fail with its own mistake's name.
+With `--prove`, the notebook must be a solved one. Before each solution, the grader tries the unanswered cell and all
+known wrong answers. Each must fail, and a wrong answer must fail with its own mistake's name.
 
 For nbval's own options, see `nbval_lesson.py`.
 """

@@ -70,7 +70,7 @@ class Submission:
     place: str = ""
     """The file's path relative to the reports folder."""
     feedback: str = ""
-    """Where the platform expects the feedback page, such as `moodle/…`: its name, then a path in a zip."""
+    """The destination of the feedback page, such as `moodle/…`: the platform's name, then a path in its zip."""
     newer: str = ""
     """Why a newer file at this path could not be graded. If set, the grades are those of the previous file."""
     contains: str = ""
@@ -116,13 +116,13 @@ class Submission:
         for result in self.results:
             if result.error:
                 by_error.setdefault(result.error, []).append(result.exercise)
-        sentences = [f"{', '.join(exercises)}: {error}" for error, exercises in by_error.items()]
+        messages = [f"{', '.join(exercises)}: {error}" for error, exercises in by_error.items()]
         if other_max_points := sum(result.of for result in self.results if not result.error):
-            sentences.append(f"The other exercises would earn {self.points} of {other_max_points}.")
-        sentences.append(
+            messages.append(f"The other exercises would earn {self.points} of {other_max_points}.")
+        messages.append(
             "The grader has failed, not the answer. Run the command again once the cause is fixed."
         )
-        return replace(self, results=(), partial=self.results, trouble=" ".join(sentences))
+        return replace(self, results=(), partial=self.results, trouble=" ".join(messages))
 
     def as_attempt(self) -> Attempt:
         points = {result.exercise: result.points for result in self.results}

@@ -1,7 +1,7 @@
 """Grades an on-call shift by replaying its incidents and running the learner's cell for each.
 
-The pizzeria and its programs run in this process. The learner's cells run in the sandbox, as in a lesson, and reach
-the region only as clients. So the programs can sell again only if the database really works.
+The shop (a pizzeria) and its programs run in this process. The learner's cells run in the sandbox, as in a lesson, and
+reach the region only as clients. So the programs can sell again only if the database really works.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ log = logging.getLogger(__name__)
 @dataclass(slots=True)
 class ActiveIncident:
     planned: PlannedIncident
-    before: collateral_damage.Baseline
+    baseline: collateral_damage.Baseline
     started_at: float
 
 
@@ -72,7 +72,7 @@ class ShiftCollector(SubmissionCollector):
         )
         self.blocks = merge_answers(self.nb, build_submission_notebook(seed))
         for block in self.blocks:
-            # Each new pizzeria has a different login, and each incident gets only one answer.
+            # Each new shop has a different login, and each incident gets only one answer.
             block.before_answer, block.answer, block.below_check, block.retry_cells = (
                 [],
                 block.learner_cells,
@@ -96,7 +96,7 @@ class ShiftCollector(SubmissionCollector):
         return SHIFT_LESSON_NUMBER
 
     def _start_region(self) -> None:
-        """Start a new region. The pizzeria opens only when there is an answer to grade."""
+        """Start a new region. The shop opens only when there is an answer to grade."""
         super()._start_region()
         self._is_shop_open = False
         self._active_incident: ActiveIncident | None = None
@@ -122,16 +122,16 @@ class ShiftCollector(SubmissionCollector):
         try:
             self._ensure_healthy_shop()
         except Exception:  # an earlier cell has done damage that can't be repaired
-            log.info("the pizzeria is beyond repair; opening a new one", exc_info=True)
+            log.info("the shop is beyond repair; opening a new one", exc_info=True)
             self._region_stack.close()
             self._start_region()
             self._ensure_healthy_shop()
         failures = super().prepare_block(block)
         planned = self.planned[block.exercise]
         self._incident_stack.enter_context(planned.incident.inject(self.shop, planned.program))
-        before = collateral_damage.capture_baseline(self.shop)
+        baseline = collateral_damage.capture_baseline(self.shop)
         self._wait_for_sales(sells=False, seconds=IMPACT_TIMEOUT_SECONDS)
-        self._active_incident = ActiveIncident(planned, before, time.monotonic())
+        self._active_incident = ActiveIncident(planned, baseline, time.monotonic())
         return failures
 
     def run_cells(self, cells: Iterable[CodeCell]) -> list[str]:
@@ -142,8 +142,8 @@ class ShiftCollector(SubmissionCollector):
         """Open the shop if needed and wait until it is healthy. Raise TimeoutError, RegionError or a botocore error."""
         if not self._is_shop_open:
             self._open_shop()
-        if closed := self.shop.outage_reason():
-            raise RegionError(closed)
+        if outage_reason := self.shop.outage_reason():
+            raise RegionError(outage_reason)
         self.shop.restore_cluster()
         if not self._wait_for_sales(sells=True, seconds=RECOVERY_TIMEOUT_SECONDS):
             raise TimeoutError("some programs still can't sell")
@@ -153,28 +153,28 @@ class ShiftCollector(SubmissionCollector):
         active = self._active_incident
         if active is None:
             return Verdict(exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE)
-        if closed := self.shop.outage_reason():
+        if outage_reason := self.shop.outage_reason():
             return Verdict(
-                exercise.id, False, "closed", f"Nobody can sell: {closed}.", "Everybody sells again."
+                exercise.id, False, "closed", f"Nobody can sell: {outage_reason}.", "Everybody sells again."
             )
-        fixed = self._wait_for_sales(sells=True, seconds=RECOVERY_TIMEOUT_SECONDS)
+        is_fixed = self._wait_for_sales(sells=True, seconds=RECOVERY_TIMEOUT_SECONDS)
         seconds = max(0.0, time.monotonic() - active.started_at - 2 * SALES_WINDOW_SECONDS)
         remaining_instances = self.shop.instance_classes()
         self.shop.restore_cluster()
-        harmed = collateral_damage.find_collateral_damage(
-            active.before, self.shop, active.planned.program, remaining_instances
+        damage = collateral_damage.find_collateral_damage(
+            active.baseline, self.shop, active.planned.program, remaining_instances
         )
         self._end_incident()
         block = next(candidate for candidate in self.blocks if candidate.exercise == exercise.id)
         diagnosis = next(filter(None, (find_diagnosis_comment(cell.source) for cell in block.answer)), None)
         incident, program = active.planned.incident, active.planned.program
         explanation = f"Here, {incident.root_cause.format(program)} (lesson {incident.lesson})."
-        if not fixed:
+        if not is_fixed:
             seen = f"After {RECOVERY_TIMEOUT_SECONDS:g} seconds, not everybody sells."
             return Verdict(exercise.id, False, "not-fixed", seen, "Everybody sells again.", explanation)
-        if harmed:
+        if damage:
             return Verdict(
-                exercise.id, False, "harmed", "; ".join(harmed), "Nobody else notices the cure.", explanation
+                exercise.id, False, "harmed", "; ".join(damage), "Nobody else notices the cure.", explanation
             )
         if diagnosis is None or (diagnosis.program, diagnosis.cause) != (program, incident.cause):
             seen = f"Named: {diagnosis.program}, {diagnosis.cause}." if diagnosis else "No cause is named."
@@ -187,20 +187,20 @@ class ShiftCollector(SubmissionCollector):
     def _wait_for_sales(self, *, sells: bool, seconds: float) -> bool:
         """Wait until all programs sell steadily or, with `sells` false, one stops. Return False on timeout."""
         timeout = StallTimeout(seconds)
-        since: float | None = None
+        matching_since: float | None = None
         while not timeout.expired():
             now = time.monotonic()
-            since = since or now if self.shop.is_selling() == sells else None
-            if since and (not sells or now > since + SALES_WINDOW_SECONDS):
+            matching_since = matching_since or now if self.shop.is_selling() == sells else None
+            if matching_since and (not sells or now > matching_since + SALES_WINDOW_SECONDS):
                 return True
             time.sleep(POLL_SECONDS)
         return False
 
     def _end_incident(self) -> None:
         self._active_incident = None
-        incident, self._incident_stack = self._incident_stack, ExitStack()
+        stack, self._incident_stack = self._incident_stack, ExitStack()
         with suppress(Exception):  # the database may be gone, which the next incident detects
-            incident.close()
+            stack.close()
 
 
 def _incident_exercise(id: str, planned: PlannedIncident) -> Exercise:

@@ -72,8 +72,8 @@ class SubmissionEnvironment:
         ):
             # Clusters would fall back to a random port, but the listeners are opened before any cluster exists.
             raise RuntimeUnavailableError(
-                f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, which another program has. "
-                "Stop that program while you grade."
+                f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, but it is in use. "
+                "Stop the program that uses it while you grade."
             )
         program_names = launchers.MYSQL_PROGRAMS if lesson.needs_mysql else ()
         self._mysql_programs = [ensure_mysql_binaries(default_version()).path(name) for name in program_names]
@@ -104,7 +104,7 @@ class SubmissionEnvironment:
         if len(os.fsencode(folder)) > MAX_SOCKET_FOLDER_BYTES:
             folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix("kernel", "/tmp"), dir="/tmp"))
         folder.mkdir(exist_ok=True, mode=0o700)
-        connection = write_connection_file(folder)
+        connection_file = write_connection_file(folder)
         (folder / "bin").mkdir()
         if aws_cli := launchers.find_aws_cli({"PATH": SYSTEM_PATH}):
             launchers.write_aws_launcher(folder / "bin" / "aws", aws_cli)
@@ -119,10 +119,10 @@ class SubmissionEnvironment:
             if self.sandbox.has_private_network
             else None
         )
-        for path in (folder, connection):
+        for path in (folder, connection_file):
             self.sandbox.chown_to_user(path)
         job = SandboxJob(
-            command=kernel_command(connection, folder / "aws"),
+            command=kernel_command(connection_file, folder / "aws"),
             environment=self._kernel_environment(folder / "bin"),
             folder=self.work_folder,
             writable=(self.shared_folder, folder),
@@ -137,7 +137,7 @@ class SubmissionEnvironment:
                 if set(program.parents).isdisjoint(visible_paths())
             ],
         )
-        connection_info = json.loads(connection.read_text())
+        connection_info = json.loads(connection_file.read_text())
         process = _KernelWithCleanup(self.sandbox.start(job), bridge, folder)
         return GradingKernel(process, connection_info)
 
@@ -158,12 +158,12 @@ class SubmissionEnvironment:
         if self.sandbox.guest_uid is not None:
             # The region rejects other local users unless they are listed here.
             self.region.home.guests_file.write_text(f"user {self.sandbox.guest_uid}\n")
-        checker_file = grading_info_path(self.home)
+        grading_info_file = grading_info_path(self.home)
         for folder in (
             self.shared_folder,
             self.home.folder,
             self.home.certificates,
-            checker_file.parent,
+            grading_info_file.parent,
             self.work_folder,
         ):
             folder.mkdir(mode=0o700)
@@ -173,7 +173,7 @@ class SubmissionEnvironment:
         (self.home.folder / "aws-config").touch()
         redacted = {"hints": 0, "right": "", "why": ""}
         exercises = [describe_exercise(exercise) | redacted for exercise in self._lesson.exercises.values()]
-        checker_file.write_text(json.dumps({"exercises": exercises}))
+        grading_info_file.write_text(json.dumps({"exercises": exercises}))
         for path in (self.shared_folder, *self.shared_folder.rglob("*")):
             self.sandbox.chown_to_user(path)
 

@@ -22,8 +22,9 @@ STALL_TIMEOUT_SECONDS = 20.0
 TOTAL_TIMEOUT_SECONDS = 120.0
 """The limit for one wait: auto scaling can keep a cluster changing forever."""
 GRACE_SECONDS = 1.5
-"""The minimum time for which a failed check is retried. Replicas, statistics and metrics lag without showing a
-status.
+"""The minimum time for which a failed check is retried.
+
+Replicas, statistics and metrics can lag without any status that shows it.
 """
 POLL_SECONDS = 0.2
 Operation = tuple[str, str, str]
@@ -101,7 +102,6 @@ def _operations_in_status(status: dict[str, Any]) -> Iterable[Operation]:
     instances = [instance for cluster in status["clusters"] for instance in cluster["instances"]]
     for resource in (*status["clusters"], *instances, *status["databases"], *status["dsql"]):
         state = resource["status"].lower()
-        # For example `creating`, `failing-over` or `backing-up`. A resource with a known problem won't finish by
-        # itself.
+        # Such as `creating`, `failing-over` or `backing-up`. A resource with a known problem won't finish by itself.
         if state.partition("-")[0].endswith("ing") and not resource.get("problem"):
             yield status["region"], resource["id"], state

@@ -59,7 +59,7 @@ def mean_time_to_loss(needed: int, placement: Placement, rates: Rates) -> float:
     """
     start: State = tuple(sorted((0, 0) for _ in placement.copies))
     if len(set(placement.copies)) > 1:
-        raise ValueError("AZs must be of the same size for this")
+        raise ValueError("all AZs must have the same size (number of copies)")
     copies_per_az = placement.copies[0]
     if placement.total < needed:
         return 0.0

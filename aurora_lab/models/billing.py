@@ -28,6 +28,7 @@ from aurora_lab.models.extended_support import SupportTier
 from aurora_lab.models.money import FINE_PLACES, round_dollars
 from aurora_lab.models.price_book import Price, PriceBook, PriceBookError
 from aurora_lab.models.usage import ClusterUsage, DsqlUsage, InstanceUsage, ItemUsage, RdsInstanceUsage
+from aurora_lab.moved import old_names
 
 HOURS_PER_MONTH: Final = 730
 COMPUTE, STORAGE, IO, BACKUP = "compute", "storage", "I/O", "backup"
@@ -37,11 +38,12 @@ SECTIONS = (COMPUTE, STORAGE, IO, BACKUP, SUPPORT, GLOBAL, EXTRA)
 MILLION: Final = 10**6
 
 
+@old_names(names="instances", of="resource")
 @dataclass(frozen=True, slots=True)
 class LineItem:
     """One line of a bill: a quantity at a price."""
 
-    of: str
+    resource: str
     """The name of the cluster or RDS instance."""
     section: str
     """One of SECTIONS."""
@@ -49,7 +51,7 @@ class LineItem:
     quantity: Fraction
     """In the price's unit, after subtracting the free allowance."""
     price: Price
-    names: tuple[str, ...] = ()
+    instances: tuple[str, ...] = ()
     """The instances that the line applies to, if any."""
 
     @property
@@ -58,8 +60,8 @@ class LineItem:
         return self.quantity * Fraction(self.price.price)
 
     def merge(self, other: LineItem) -> LineItem:
-        names = tuple(dict.fromkeys(self.names + other.names))
-        return replace(self, quantity=self.quantity + other.quantity, names=names)
+        names = tuple(dict.fromkeys(self.instances + other.instances))
+        return replace(self, quantity=self.quantity + other.quantity, instances=names)
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +130,7 @@ def merge_lines(lines: Iterable[LineItem]) -> tuple[LineItem, ...]:
     """Combine lines with the same item and price, drop those with a quantity of 0, and sort them by section."""
     by_key: dict[tuple[str, str, str, str], LineItem] = {}
     for line in lines:
-        key = (line.of, line.section, line.what, line.price.item)
+        key = (line.resource, line.section, line.what, line.price.item)
         by_key[key] = by_key[key].merge(line) if key in by_key else line
     nonzero = [line for line in by_key.values() if line.quantity]
     return tuple(sorted(nonzero, key=lambda line: SECTIONS.index(line.section)))
@@ -137,10 +139,10 @@ def merge_lines(lines: Iterable[LineItem]) -> tuple[LineItem, ...]:
 def _line_to_json(line: LineItem) -> dict[str, Any]:
     price = line.price
     return {
-        "of": line.of,
+        "of": line.resource,
         "section": line.section,
         "what": line.what,
-        "instances": list(line.names),
+        "instances": list(line.instances),
         "quantity": float(line.quantity),
         "unit": price.unit,
         "price": str(price.price),
@@ -298,9 +300,7 @@ def _instance_hours(
 
 def _require_vcpus(price: Price) -> int:
     if not price.vcpu:
-        raise PriceBookError(
-            f"The price book does not say the vCPU of {price.item}: add vcpu = … to its row."
-        )
+        raise PriceBookError(f"The price book has no vCPU count for {price.item}: add vcpu = … to its row.")
     return price.vcpu
 
 

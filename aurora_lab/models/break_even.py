@@ -22,10 +22,12 @@ from aurora_lab.models.curves import ZERO_CURVE, Curve, Number, to_fraction
 from aurora_lab.models.money import round_dollars
 from aurora_lab.models.price_book import PriceBook
 from aurora_lab.models.usage import ClusterUsage
+from aurora_lab.moved import old_names
 
 SECONDS_PER_HOUR: Final = 3600
 
 
+@old_names(driver="largest_term")
 @dataclass(frozen=True, slots=True)
 class BreakEven:
     """The Standard and I/O-Optimized bills for the same usage, and the I/O volume at which they are equal."""
@@ -57,7 +59,7 @@ class BreakEven:
         return self.ios / (self.standard.hours * SECONDS_PER_HOUR) if self.standard.hours else Fraction(0)
 
     @property
-    def driver(self) -> str:
+    def largest_term(self) -> str:
         """The name of the largest term, or "" if there is none."""
         return max(self.terms, key=lambda name: self.terms[name]) if self.io_spend else ""
 
@@ -81,7 +83,7 @@ class BreakEven:
             "ios_a_second": float(self.ios_per_second),
             "share_of_standard_bill": float(self.share),
             "terms": {name: str(round_dollars(cost)) for name, cost in self.terms.items()},
-            "driver": self.driver,
+            "driver": self.largest_term,
             "io_optimized_saves": str(round_dollars(self.savings)),
             "known": not self.standard.not_measured,
         }
@@ -128,5 +130,5 @@ def break_even_io_share(compute: Number, storage: Number, premium: Number = Frac
 
 def _section_cost(usage: ClusterUsage, cluster_bill: Bill, section: str, unit: str = "") -> Fraction:
     """Return the cost of a section's lines, without secondary clusters. With `unit`, count only lines in that unit."""
-    lines = (line for line in cluster_bill.lines if line.of == usage.name and line.section == section)
+    lines = (line for line in cluster_bill.lines if line.resource == usage.name and line.section == section)
     return sum((line.cost for line in lines if unit in ("", line.price.unit)), Fraction(0))

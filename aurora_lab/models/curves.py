@@ -28,7 +28,7 @@ class Curve:
     def __post_init__(self) -> None:
         hours = [hour for hour, _ in self.points]
         if any(later <= earlier for earlier, later in pairwise(hours)):
-            raise ValueError("the hours of a curve must rise")
+            raise ValueError("the hours of a curve must increase")
         if any(value < 0 for _, value in self.points):
             raise ValueError("a curve cannot be below 0")
 

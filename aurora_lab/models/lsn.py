@@ -28,7 +28,7 @@ def protection_group_complete_lsn(scls: Iterable[int], quorum: Quorum = AURORA_Q
     """
     ordered = sorted(scls, reverse=True)
     if len(ordered) > quorum.copies:
-        raise ValueError(f"{len(ordered)} segments are more than {quorum} has.")
+        raise ValueError(f"{len(ordered)} segments are too many for the quorum {quorum}.")
     return ordered[quorum.write - 1] if len(ordered) >= quorum.write else 0
 
 

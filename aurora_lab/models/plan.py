@@ -167,7 +167,7 @@ def _parse_capacity(value: Any, name: str) -> Curve:
     if (
         not isinstance(value, list)
         or not value
-        or not all(isinstance(p, list) and len(p) == 2 for p in value)
+        or not all(isinstance(point, list) and len(point) == 2 for point in value)
     ):
         raise PlanError(f"{name} must be a list of [hour, ACU], as [[0, 0.5], [8, 4]].")
     points = [

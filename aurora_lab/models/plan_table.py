@@ -18,12 +18,12 @@ class PlanError(Exception):
 
 
 class PlanTable:
-    """A TOML table with validating getters, which raise PlanError. Call `reject_unknown_keys` after the last."""
+    """A TOML table with getters that raise PlanError. Call `reject_unknown_keys` after reading all keys."""
 
-    def __init__(self, values: Any, where: str, form: str) -> None:
-        """`where` is the table's name, or "" for the top level. `form` is an example for error messages."""
+    def __init__(self, values: Any, where: str, example: str) -> None:
+        """`where` is the table's name, or "" for the top level. `example` is shown in error messages."""
         if not isinstance(values, dict):
-            raise PlanError(f"{where} must be a table: write it as {form}.")
+            raise PlanError(f"{where} must be a table: write it as {example}.")
         self._values: dict[str, Any] = values
         self._known_keys: list[str] = []
         self.where = where
@@ -36,17 +36,17 @@ class PlanTable:
         self._known_keys.append(key)
         return key in self._values
 
-    def read_number(self, key: str, default: Fraction | int = 0, most: int = MAX_AMOUNT) -> Fraction:
-        """Return an exact number from 0 to `most`."""
+    def read_number(self, key: str, default: Fraction | int = 0, maximum: int = MAX_AMOUNT) -> Fraction:
+        """Return an exact number from 0 to `maximum`."""
         if not self.has_key(key):
             return Fraction(default)
-        return parse_number(self._values[key], self.qualified_key(key), most)
+        return parse_number(self._values[key], self.qualified_key(key), maximum)
 
-    def read_int(self, key: str, default: int, least: int, most: int) -> int:
+    def read_int(self, key: str, default: int, minimum: int, maximum: int) -> int:
         value = self._values.get(key, default) if self.has_key(key) else default
-        if not isinstance(value, int) or isinstance(value, bool) or not least <= value <= most:
+        if not isinstance(value, int) or isinstance(value, bool) or not minimum <= value <= maximum:
             raise PlanError(
-                f"{self.qualified_key(key)} must be a whole number from {least} to {most}, and is {value!r}."
+                f"{self.qualified_key(key)} must be a whole number from {minimum} to {maximum}, and is {value!r}."
             )
         return value
 
@@ -80,18 +80,18 @@ class PlanTable:
     def read_raw(self, key: str) -> Any:
         return self._values[key] if self.has_key(key) else None
 
-    def read_table(self, key: str, form: str) -> PlanTable | None:
-        return PlanTable(self._values[key], self.qualified_key(key), form) if self.has_key(key) else None
+    def read_table(self, key: str, example: str) -> PlanTable | None:
+        return PlanTable(self._values[key], self.qualified_key(key), example) if self.has_key(key) else None
 
-    def read_tables(self, key: str, form: str) -> list[PlanTable]:
+    def read_tables(self, key: str, example: str) -> list[PlanTable]:
         """Return the elements of an array of tables. Error messages number them from 1."""
         if not self.has_key(key):
             return []
         values = self._values[key]
         if not isinstance(values, list):
-            raise PlanError(f"{self.qualified_key(key)} must be a list of tables: write each as {form}.")
+            raise PlanError(f"{self.qualified_key(key)} must be a list of tables: write each as {example}.")
         return [
-            PlanTable(value, f"{self.qualified_key(key)}[{position}]", form)
+            PlanTable(value, f"{self.qualified_key(key)}[{position}]", example)
             for position, value in enumerate(values, 1)
         ]
 
@@ -108,13 +108,13 @@ class PlanTable:
                 raise PlanError(f"{self.qualified_key(key)} is not known. {hint}")
 
 
-def parse_number(value: Any, name: str, most: int = MAX_AMOUNT) -> Fraction:
-    """Convert a TOML number from 0 to `most` to a fraction. Raise PlanError, calling the value `name`."""
+def parse_number(value: Any, name: str, maximum: int = MAX_AMOUNT) -> Fraction:
+    """Convert a TOML number from 0 to `maximum` to a fraction. Raise PlanError, with `name` in its message."""
     is_finite_number = (
         isinstance(value, int | Decimal) and not isinstance(value, bool) and Decimal(value).is_finite()
     )
-    if not is_finite_number or not 0 <= value <= most:
-        raise PlanError(f"{name} must be a number from 0 to {most:,}, and is {_format_value(value)}.")
+    if not is_finite_number or not 0 <= value <= maximum:
+        raise PlanError(f"{name} must be a number from 0 to {maximum:,}, and is {_format_value(value)}.")
     return Fraction(value)
 
 

@@ -74,24 +74,23 @@ class PriceBook:
             "or name a book that has it with --prices."
         )
 
-    def aurora_instance_price(self, size: str, io_optimized: bool = False) -> Price:
-        """Return the hourly price of an Aurora instance of class `size`. Raise PriceBookError if there is none.
+    def aurora_instance_price(self, instance_class: str, io_optimized: bool = False) -> Price:
+        """Return the hourly price of an Aurora instance. Raise PriceBookError if there is none.
 
-        If the book has no I/O-Optimized price for it, multiply the Standard price by the book's factor (FACTS 8.19).
+        Without an I/O-Optimized price for the class, multiply the Standard price by the book's factor (FACTS 8.19).
         """
-        if io_optimized and f"io-optimized.{size}" not in self.prices:
-            return self._derive_price(f"instance.{size}", "io-optimized")
-        return self.get(f"{'io-optimized' if io_optimized else 'instance'}.{size}")
+        if io_optimized and f"io-optimized.{instance_class}" not in self.prices:
+            return self._derive_price(f"instance.{instance_class}", "io-optimized")
+        return self.get(f"{'io-optimized' if io_optimized else 'instance'}.{instance_class}")
 
-    def rds_instance_price(self, size: str, multi_az: bool = False) -> Price:
+    def rds_instance_price(self, instance_class: str, multi_az: bool = False) -> Price:
         """Return the hourly price of an RDS for PostgreSQL instance. Raise PriceBookError if there is none.
 
-        If the book has no Multi-AZ price for it, multiply the Single-AZ price by the book's factor (FACTS 4.17,
-        8.22).
+        Without a Multi-AZ price for the class, multiply the Single-AZ price by the book's factor (FACTS 4.17, 8.22).
         """
-        if multi_az and f"rds-multi-az.{size}" not in self.prices:
-            return self._derive_price(f"rds.{size}", "rds-multi-az")
-        return self.get(f"{'rds-multi-az' if multi_az else 'rds'}.{size}")
+        if multi_az and f"rds-multi-az.{instance_class}" not in self.prices:
+            return self._derive_price(f"rds.{instance_class}", "rds-multi-az")
+        return self.get(f"{'rds-multi-az' if multi_az else 'rds'}.{instance_class}")
 
     def _derive_price(self, item: str, family: str) -> Price:
         base, factor = self.get(item), self.get(f"{family}.factor")
@@ -120,9 +119,7 @@ def parse_price_book(text: str, source: str = "The price book") -> PriceBook:
         raise PriceBookError(f"{source} is not valid TOML: {error}.") from error
     region, rows = document.get("region"), document.get("prices")
     if not isinstance(region, str) or not region:
-        raise PriceBookError(
-            f'{source} does not say for which Region: write region = "us-east-1" above its rows.'
-        )
+        raise PriceBookError(f'{source} names no Region: write region = "us-east-1" above its rows.')
     if document.get("currency", "USD") != "USD":
         raise PriceBookError(f"{source} is in {document['currency']!r}: only USD can be priced.")
     if not isinstance(rows, list) or not rows:
@@ -150,20 +147,19 @@ def _units_by_item() -> dict[str, str]:
 def item_unit(item: str) -> str | None:
     """Return the unit in which an item is priced, or None for an unknown item.
 
-    Instances are priced by the hour: `aurora_instance_price.CLASS`, `io-optimized.CLASS`, `rds.CLASS`,
-    `rds-multi-az.CLASS`.
+    Instances are priced by the hour: `instance.CLASS`, `io-optimized.CLASS`, `rds.CLASS`, `rds-multi-az.CLASS`.
     """
     return _units_by_item().get(item) or ("hour" if _INSTANCE_ITEM_PATTERN.fullmatch(item) else None)
 
 
-def _parse_row(row: Any, where: str) -> Price:
+def _parse_row(row: Any, location: str) -> Price:
     if not isinstance(row, dict):
-        raise PriceBookError(f"{where} must be a table as {{ item = …, price = …, unit = …, date = … }}.")
+        raise PriceBookError(f"{location} must be a table as {{ item = …, price = …, unit = …, date = … }}.")
     for name in _REQUIRED_FIELDS:
         if name not in row:
-            raise PriceBookError(f"{where} has no {name}: each row has {', '.join(_REQUIRED_FIELDS)}.")
+            raise PriceBookError(f"{location} has no {name}: each row has {', '.join(_REQUIRED_FIELDS)}.")
     if unknown := sorted(set(row) - {"item", "price", "free", "vcpu", *_STRING_FIELDS}):
-        raise PriceBookError(f"{where} has {unknown[0]!r}, which no row has.")
+        raise PriceBookError(f"{location} has the unknown field {unknown[0]!r}.")
     item = row["item"]
     unit = item_unit(item) if isinstance(item, str) else None
     if unit is None:
@@ -173,16 +169,16 @@ def _parse_row(row: Any, where: str) -> Price:
             if suggestions
             else "The items are named in the book that comes with the lab."
         )
-        raise PriceBookError(f"{where} prices {item!r}, which nothing is billed by. {hint}")
+        raise PriceBookError(f"{location} has the unknown item {item!r}. {hint}")
     for name in _STRING_FIELDS:
         if not isinstance(row.get(name, ""), str):
-            raise PriceBookError(f"{where}: {name} must be a text in quotes.")
+            raise PriceBookError(f"{location}: {name} must be a text in quotes.")
     if row["unit"] != unit:
-        raise PriceBookError(f"{where}: {item} is priced by the {unit}, not by the {row['unit']}.")
+        raise PriceBookError(f"{location}: {item} is priced by the {unit}, not by the {row['unit']}.")
     return Price(
-        price=_parse_decimal(row["price"], f"{where}: the price of {item}"),
-        free=_parse_decimal(row.get("free", 0), f"{where}: what is free of {item}"),
-        vcpu=_parse_count(row.get("vcpu", 0), f"{where}: the vCPU of {item}"),
+        price=_parse_decimal(row["price"], f"{location}: the price of {item}"),
+        free=_parse_decimal(row.get("free", 0), f"{location}: the free allowance of {item}"),
+        vcpu=_parse_count(row.get("vcpu", 0), f"{location}: the vCPU of {item}"),
         item=item,
         **{name: row[name] for name in _STRING_FIELDS if name in row},
     )

@@ -46,7 +46,7 @@ def book_from_price_list(products: Iterable[str], region: str, base: PriceBook) 
         if duplicate is not None and duplicate.price != price.price:
             raise PriceBookError(
                 f"The price list of {region} has two prices of {price.item}, {duplicate.price} and {price.price}: "
-                "write the one that holds into a book of your own."
+                "put the correct one into a book of your own."
             )
         current[price.item] = price
     if not current:
@@ -78,7 +78,7 @@ def _parse_product(text: str) -> Mapping[str, Any]:
     except ValueError as error:
         raise PriceBookError("The price list's response isn't valid JSON: try again.") from error
     if not isinstance(document, dict) or not isinstance(document.get("product"), dict):
-        raise PriceBookError("The price list's answer has no product: its form has changed.")
+        raise PriceBookError("The price list's response has no product: its format has changed.")
     return document
 
 
@@ -126,7 +126,7 @@ def _on_demand_dimension(document: Mapping[str, Any], item: str) -> Mapping[str,
     ]
     if len(dimensions) > 1:
         raise PriceBookError(
-            f"The price list has {len(dimensions)} prices of {item} on demand: its form has changed."
+            f"The price list has {len(dimensions)} prices of {item} on demand: its format has changed."
         )
     return dimensions[0] if dimensions else None
 

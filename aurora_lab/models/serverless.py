@@ -100,13 +100,13 @@ def max_scale_up_acus(acus: float, platform: int) -> float:
     return max(FAST_SCALE_UP_ACUS, increment) if platform >= FAST_SCALE_UP_MIN_PLATFORM else increment
 
 
-def scale_one_second(state: CapacityState, demand: float, limits: CapacityBounds) -> CapacityState:
+def scale_one_second(state: CapacityState, demand: float, bounds: CapacityBounds) -> CapacityState:
     """Return the instance's state one second later."""
-    target = min(max(demand, limits.floor), limits.ceiling)
-    if state.acus > limits.ceiling:
-        return CapacityState(limits.ceiling)
+    target = min(max(demand, bounds.floor), bounds.ceiling)
+    if state.acus > bounds.ceiling:
+        return CapacityState(bounds.ceiling)
     if target > state.acus:
-        return CapacityState(min(target, state.acus + max_scale_up_acus(state.acus, limits.platform)))
+        return CapacityState(min(target, state.acus + max_scale_up_acus(state.acus, bounds.platform)))
     if target == state.acus:
         return CapacityState(state.acus)
     if state.low_demand_seconds + 1 < SCALE_DOWN_DELAY_SECONDS:
@@ -115,12 +115,12 @@ def scale_one_second(state: CapacityState, demand: float, limits: CapacityBounds
 
 
 def simulate_scaling(
-    state: CapacityState, demand: float, limits: CapacityBounds, seconds: int
+    state: CapacityState, demand: float, bounds: CapacityBounds, seconds: int
 ) -> tuple[CapacityState, list[tuple[int, float]]]:
     """Return the state after `seconds` of constant demand, and each change as (elapsed seconds, new ACUs)."""
     changes: list[tuple[int, float]] = []
     for second in range(1, seconds + 1):
-        next_state = scale_one_second(state, demand, limits)
+        next_state = scale_one_second(state, demand, bounds)
         if next_state == state:
             break
         if next_state.acus != state.acus:

@@ -12,7 +12,7 @@ Scaling.
        "in proportion to the metric" for whole readers, and never removes a reader that would be needed again.
        A scale-out counts only the readers in the metric, because a new one has no load yet
     6. the capacity stays between the minimum and the maximum (FACTS 6.2)
-    7. no scaling happens while the cluster or one of its instances is not `is_available` (FACTS 6.6)
+    7. no scaling happens while the cluster or one of its instances is not `available` (FACTS 6.6)
     8. scale out if any policy asks for it, and in only if all policies that may scale in do; the largest
        capacity wins (API `PutScalingPolicy`)
     9. during ScaleOutCooldown, another scale-out happens only if it is to more readers (FACTS 6.9)
@@ -115,7 +115,7 @@ class ReaderFleet:
     minimum: int
     maximum: int
     is_available: bool = True
-    """Whether the cluster and all of its instances are `is_available`."""
+    """Whether the cluster and all of its instances are `available`."""
     out_suspended: bool = False
     in_suspended: bool = False
 
@@ -152,7 +152,7 @@ def evaluate_high_alarm(
 ) -> AlarmState:
     """Return the high alarm's new state. `points` are in chronological order (rule 3)."""
     return _evaluate_alarm(
-        [None if p is None else p > policy.target for p in points], HIGH_ALARM_POINTS, previous
+        [None if point is None else point > policy.target for point in points], HIGH_ALARM_POINTS, previous
     )
 
 
@@ -161,7 +161,9 @@ def evaluate_low_alarm(
 ) -> AlarmState:
     """Return the low alarm's new state. `points` are in chronological order (rule 4)."""
     return _evaluate_alarm(
-        [None if p is None else p < policy.low_threshold for p in points], LOW_ALARM_POINTS, previous
+        [None if point is None else point < policy.low_threshold for point in points],
+        LOW_ALARM_POINTS,
+        previous,
     )
 
 

@@ -43,8 +43,9 @@ class InstanceSpan:
             raise ValueError("an instance cannot end before it starts")
 
     def billed_hours(self, start: Fraction, end: Fraction) -> Fraction:
-        """Return the billed hours from `start` to `end`. Any shortfall from the minimum is billed when the span
-        ends.
+        """Return the billed hours from `start` to `end`.
+
+        If the span is shorter than the minimum, the difference is billed when it ends.
         """
         last = end if self.end is None else min(self.end, end)
         hours = max(Fraction(0), last - max(self.start, start))
@@ -93,14 +94,15 @@ class ClusterUsage:
     writes: Curve | None = ZERO_CURVE
     """Write I/Os per hour (FACTS 8.31)."""
     backups: Curve | None = ZERO_CURVE
-    """GB of automated backups. They are free up to the volume's size, or entirely with one day's retention (FACTS
-    8.36).
+    """GB of automated backups.
+
+    They are free up to the volume's size, or entirely with one day's retention (FACTS 8.36).
     """
     retention_days: int = 1
     snapshots: Curve | None = ZERO_CURVE
     """GB of snapshots outside of the retention period, each at its full size (FACTS 8.36)."""
     support: tuple[tuple[Fraction, SupportTier], ...] = ()
-    """The hour from which each Extended Support tier applies. None applies before the first."""
+    """The hour from which each Extended Support tier applies. Before the first, there is no charge."""
     insights: bool = False
     """Database Insights Advanced (FACTS 8.11)."""
     proxy: bool = False

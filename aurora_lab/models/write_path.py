@@ -22,6 +22,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from math import exp
 
+from aurora_lab.moved import old_names
+
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 
 PAPER_SECONDS = 1800.0
@@ -97,12 +99,14 @@ class PageWrites:
 
     def ios(self) -> IoBreakdown:
         """Return the I/Os per transaction. Random changes to P pages, c in total, touch a share of 1 - exp(-c/P)."""
-        load = self.workload
+        workload = self.workload
         written = sum(
             pages
             * (1 - exp(-changes * self.transactions_per_checkpoint / pages))
             / self.transactions_per_checkpoint
-            for pages, changes in zip(load.page_counts, (load.table_changes, load.index_changes), strict=True)
+            for pages, changes in zip(
+                workload.page_counts, (workload.table_changes, workload.index_changes), strict=True
+            )
         )
         return self._add_log_flushes(written)
 
@@ -140,6 +144,7 @@ class LogOnly:
         )
 
 
+@old_names(at_a_storage_node="storage_node_io_ratio", at_the_database="database_io_ratio")
 @dataclass(frozen=True, slots=True)
 class Comparison:
     """The ratios in the paper's Table 1 (FACTS 2.2)."""
@@ -150,11 +155,11 @@ class Comparison:
     copies: int = 6
 
     @property
-    def at_the_database(self) -> float:
+    def database_io_ratio(self) -> float:
         """How many times fewer I/Os per transaction the log-only node sends: 7.8 with the paper's figures."""
         return self.page_ios / self.log_ios
 
     @property
-    def at_a_storage_node(self) -> float:
+    def storage_node_io_ratio(self) -> float:
         """The same ratio for one storage node, which receives one of six copies: 46 in the paper."""
-        return self.at_the_database * self.copies
+        return self.database_io_ratio * self.copies

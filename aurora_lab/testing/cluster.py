@@ -102,7 +102,7 @@ class ProgramCluster:
         """Return the IP address of each endpoint, by host name."""
         return endpoint_ip_addresses(self.home)
 
-    def create(self, instances: int, size: str = DEFAULT_INSTANCE_CLASS, **asked: Any) -> dict[str, Any]:
+    def create(self, instances: int, size: str = DEFAULT_INSTANCE_CLASS, **params: Any) -> dict[str, Any]:
         """Create the cluster with instances NAME-1, NAME-2 … and return its description, without waiting.
 
         Further keyword arguments go to CreateDBCluster.
@@ -110,7 +110,7 @@ class ProgramCluster:
         cluster = {"DBClusterIdentifier": self.name, "Engine": self.engine}
         password = {"MasterUserPassword": self.login.password} if self.login.password else {}
         response = self.rds.create_db_cluster(
-            **{**cluster, "MasterUsername": self.login.user, **password, **asked}
+            **{**cluster, "MasterUsername": self.login.user, **password, **params}
         )
         for number in range(1, instances + 1):
             instance = {"DBInstanceIdentifier": f"{self.name}-{number}", "DBInstanceClass": size}
@@ -189,9 +189,9 @@ class ProgramCluster:
     def wait_for(
         self, condition: Callable[[], object], what: str, seconds: float = READY_TIMEOUT_SECONDS
     ) -> None:
-        """Wait until `condition`, which `what` describes, is true.
+        """Wait until `condition` is true. Raise TimeoutError after `seconds` without progress.
 
-        Raise TimeoutError after `seconds` without progress.
+        `what` describes the condition in the error message.
         """
         wait_or_raise(condition, what, seconds, POLL_SECONDS, self.progress_snapshot)
 
@@ -272,7 +272,7 @@ def open_existing_cluster(home: Home, name: str, environ: Mapping[str, str]) -> 
         cluster.connect().close()
     except Exception as error:  # each driver has its own exception classes
         raise client.RegionError(
-            f"Nobody can sign in to {name} with {user_variable} and {password_variable}. {error}"
+            f"Signing in to {name} with {user_variable} and {password_variable} failed. {error}"
         ) from error
     return cluster
 
@@ -331,7 +331,7 @@ def create_parameter_group(
 
 @contextmanager
 def temporary_cluster(
-    name: str, readers: int, progress: Callable[[str], None] = lambda _step: None, **asked: Any
+    name: str, readers: int, progress: Callable[[str], None] = lambda _step: None, **options: Any
 ) -> Iterator[ProgramCluster]:
     """Yield a new cluster in a temporary region. Further keyword arguments go to `create_cluster`.
 
@@ -339,4 +339,4 @@ def temporary_cluster(
     """
     with temporary_region(name, progress) as home:
         progress("making a cluster")
-        yield create_cluster(home, name, readers, **asked)
+        yield create_cluster(home, name, readers, **options)

@@ -29,8 +29,7 @@ def install_launcher(folder: Path, program: Path) -> None:
 def replace_hosts_with_addresses(arguments: Sequence[str], addresses: Mapping[str, str]) -> list[str]:
     """Return the arguments with endpoint names replaced by their addresses.
 
-    VERIFY_IDENTITY becomes VERIFY_CA, because the client can't check a certificate against a name that it doesn't
-    know.
+    VERIFY_IDENTITY becomes VERIFY_CA, because the client no longer has a name to check the certificate against.
     """
     rewritten = []
     for argument in arguments:

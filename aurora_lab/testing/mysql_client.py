@@ -2,8 +2,8 @@
 
 Usage: `python -m … PROGRAM ARGUMENTS`. `emulator/client/launchers.py` writes the launchers for lab shells.
 
-Unlike psql, MySQL's programs can't be given an address along with the host name. They always use the system's
-resolver.
+Unlike psql, MySQL's programs can't be given an address along with the host name. They always use the
+system's resolver.
 """
 
 from __future__ import annotations

@@ -23,8 +23,7 @@ REQUEST_TIMEOUT_SECONDS = 5.0
 class EndpointResolver:
     """A replacement for `socket.getaddrinfo` that resolves the region's endpoints and delegates other names.
 
-    A name with an AWS suffix may belong to a real database, so the region is queried for every name that isn't
-    cached.
+    A name with an AWS suffix may belong to a real database, so the region is asked about every uncached name.
     """
 
     def __init__(self, home: Home, fallback: Any) -> None:

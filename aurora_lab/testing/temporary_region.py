@@ -35,10 +35,10 @@ from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.package_cache import cache_folder
 
 
-def create_temporary_home(name: str, *, memory: bool) -> Home:
-    """Create an empty home in a temporary folder. With `memory`, use a memory-backed file system if there is one."""
+def create_temporary_home(name: str, *, in_memory: bool) -> Home:
+    """Create an empty home in a temporary folder. With `in_memory`, use a tmpfs if there is one."""
     clean_up_orphans()
-    base = str(SHARED_MEMORY_DIR) if memory and SHARED_MEMORY_DIR.is_dir() else tempfile.gettempdir()
+    base = str(SHARED_MEMORY_DIR) if in_memory and SHARED_MEMORY_DIR.is_dir() else tempfile.gettempdir()
     folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix(name, base), dir=base))
     folder.chmod(0o755)
     return Home(folder / "home")
@@ -116,7 +116,7 @@ def _launch_owned_region(
 def temporary_region(name: str, progress: Callable[[str], None] = lambda _step: None) -> Iterator[Home]:
     """Start a region in a temporary home, in memory if possible, and remove it afterwards."""
     templates = _templates_folder()
-    with temporary_home(name, memory=True) as home:
+    with temporary_home(name, in_memory=True) as home:
         with (
             contextlib.suppress(OSError),
             FileLock(f"{templates}.lock"),
@@ -129,9 +129,9 @@ def temporary_region(name: str, progress: Callable[[str], None] = lambda _step: 
 
 
 @contextmanager
-def temporary_home(name: str, *, memory: bool) -> Iterator[Home]:
+def temporary_home(name: str, *, in_memory: bool) -> Iterator[Home]:
     """Yield a temporary home. Afterwards, stop any region that runs in it and delete it."""
-    home = create_temporary_home(name, memory=memory)
+    home = create_temporary_home(name, in_memory=in_memory)
     try:
         yield home
     finally:

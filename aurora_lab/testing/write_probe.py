@@ -17,7 +17,7 @@ from psycopg.pq.abc import PGconn
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 HEARTBEAT_SQL = b"SELECT lab_drill_beat()"
-INTERVAL_SECONDS = 0.05
+PROBE_INTERVAL_SECONDS = 0.05
 PROBE_TIMEOUT_SECONDS = 0.4
 """The timeout for one heartbeat or connection attempt, on an idle machine."""
 JOIN_TIMEOUT_SECONDS = 60.0
@@ -39,14 +39,14 @@ class WriteProbe:
 
     def __init__(
         self,
-        session: Callable[[], ProbeSession],
-        interval: float = INTERVAL_SECONDS,
-        reconnect_delay: float = INTERVAL_SECONDS,
+        open_session: Callable[[], ProbeSession],
+        interval: float = PROBE_INTERVAL_SECONDS,
+        reconnect_delay: float = PROBE_INTERVAL_SECONDS,
         errors: tuple[type[Exception], ...] = (OSError, psycopg.Error),
     ) -> None:
         """Start probing. The delays are in seconds. An exception in `errors` ends only the current session."""
         self._open_session, self._interval, self._reconnect_delay, self._errors = (
-            session,
+            open_session,
             interval,
             reconnect_delay,
             errors,
@@ -94,6 +94,8 @@ class DrillProbe(WriteProbe):
 
 
 class PostgreSqlProbe(DrillProbe):
+    """A drill probe whose heartbeat is a write that also returns the time of the program's latest write."""
+
     def __init__(self, conninfo: str) -> None:
         self._conninfo = conninfo
         super().__init__(self._heartbeat_session)
@@ -141,7 +143,7 @@ def _wait_for_socket(connection: PGconn, timeout: StallTimeout, *, writing: bool
     """Wait until the socket is readable, or with `writing`, writable. Raise TimeoutError if `timeout` expires."""
     sockets = [connection.socket]
     while not any(
-        select.select([] if writing else sockets, sockets if writing else [], [], INTERVAL_SECONDS)
+        select.select([] if writing else sockets, sockets if writing else [], [], PROBE_INTERVAL_SECONDS)
     ):
         if timeout.expired():
             raise TimeoutError

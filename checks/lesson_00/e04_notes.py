@@ -6,7 +6,7 @@ from .looks import CLUSTER, LOGIN, require_instance
 
 MIN_NOTES = 3
 TEXT_TYPES = ("text", "character varying")
-"""`varchar` is accepted too: without a length it equals `text`, and with one it still holds notes."""
+"""`varchar` is accepted too, because it stores notes just as well as `text`."""
 _COLUMN_TYPE_QUERY = """select format_type(atttypid, null) from pg_attribute
   where attrelid = 'notes'::regclass and attname = 'note'"""
 _TABLES_QUERY = "select tablename::text from pg_tables where schemaname = 'public'"

@@ -20,7 +20,7 @@ from .looks import CLUSTER
         ),
         "the-host": Wrong(
             'who = os.environ["WRITER"]',
-            "That's the name you connected to. The function tells you who answered.",
+            "That's the host name that you connected to. The function tells you which instance answered.",
         ),
         "more-than-the-name": Wrong(
             'who = !psql -h "$WRITER" -c "select aurora_db_instance_identifier()"',

@@ -19,8 +19,10 @@ from .looks import CLUSTER, INSTANCE, create_instances_code, delete_instances_co
     wrong={
         "instance-left": Wrong(
             "!aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot",
-            "The region won't delete a cluster that still has an instance. Delete the instance first. If your "
-            "answer tries to, did it end with an error?",
+            (
+                "The region won't delete a cluster that still has an instance. Delete the instance first. If your "
+                "answer already does that, did the call end with an error?"
+            ),
         ),
         "cluster-left": Wrong(
             delete_instances_code("first-1"),

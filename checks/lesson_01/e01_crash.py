@@ -123,8 +123,7 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
     orders_after = sum(order.taken_at > recovered_at for order in orders.values())
     return Passed(
         f"{len(orders) - orders_after} orders were taken before bakery-1 was back and {orders_after} after, and "
-        "none of the "
-        f"{LAST_ORDER} is missing. One customer waited {read_psql_number(evidence, 'wait'):g} s."
+        f"none of the {LAST_ORDER} is missing. One customer waited {read_psql_number(evidence, 'wait'):g} s."
     )
 
 

@@ -45,8 +45,10 @@ while bakery.ask("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
         ),
         "never-empty": Wrong(
             'add("bakery-2", "us-west-2b")\nremove("bakery-1")\n',
-            "So there was always an instance using the volume. Take the last one away: remove bakery-2, look at "
-            "the map, and add it again.",
+            (
+                "The volume was never without an instance. Take the last one away: remove bakery-2, look at the map, "
+                "and add it again."
+            ),
             _ADD_BAKERY_1 + 'remove("bakery-2")\n',
         ),
         "no-instance": Wrong(

@@ -43,7 +43,7 @@ for _ in range(30):
     "01.6",
     "Fix his script",
     hints=[
-        "Which names always lead to the right instance, whichever one that is today?",
+        "Which host names keep leading to the right instance, even when the instances change roles?",
         "A cluster has two endpoints: one leads to the writer, the other to the readers. They're in `$WRITER` "
         "and `$READER`.",
         'Almost the whole answer: `to_write = [os.environ["..."]]` and `to_read = os.environ["..."]`. '
@@ -112,7 +112,7 @@ def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
             f"{describe_variable('to_write', evidence['to_write'])} "
             f"{describe_variable('to_read', evidence['to_read'])}",
             "A list of host names, and a single host name.",
-            "The script needs brackets around what `to_write` holds, and none around `to_read`.",
+            "Put brackets around the value of `to_write`, but not around the value of `to_read`.",
         )
     writer = require_available_writer(region, cluster)
     first, last = ORDER_RANGE

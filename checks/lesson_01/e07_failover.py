@@ -111,14 +111,14 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
             )
         raise Mistake(
             "no-crash",
-            f"All orders were taken by {format_orders_per_instance(orders)}.",
+            f"All orders were taken by {_format_orders_per_instance(orders)}.",
             "The writer dies halfway through.",
         )
     new_writer = failovers[-1][1]
     if len({order.taken_by for order in orders.values()}) < 2:
         raise Mistake(
             "nobody-waited",
-            f"{new_writer} became the writer, but all orders were taken by {format_orders_per_instance(orders)}.",
+            f"{new_writer} became the writer, but all orders were taken by {_format_orders_per_instance(orders)}.",
             "Orders from both before and after the failover.",
         )
     if read_psql_number(evidence, "missing") != 0:
@@ -128,10 +128,10 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
             "How many of orders 501 to 700 are not in the table.",
         )
     return Passed(
-        f"{format_orders_per_instance(orders)}. {new_writer} took over, no order is missing, and one customer waited "
+        f"{_format_orders_per_instance(orders)}. {new_writer} took over, no order is missing, and one customer waited "
         f"{read_psql_number(evidence, 'gap'):g} s."
     )
 
 
-def format_orders_per_instance(orders: dict[int, Order]) -> str:
+def _format_orders_per_instance(orders: dict[int, Order]) -> str:
     return format_counts(Counter(order.taken_by for order in orders.values()))

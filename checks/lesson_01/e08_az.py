@@ -88,8 +88,10 @@ take_orders(1001, 1001)
         ),
         "still-out": Wrong(
             _FIND_ZONES + _FIND_READERS + "remove(others[0])\n" + _FAIL_WRITER_AZ,
-            "The shop is running on one instance, with nothing to take over from it. Bring the AZ back: "
-            '`lab.fault("az", "us-west-2a", "undo")`, or whichever it is.',
+            (
+                "The shop is running on one instance, and no reader could take over if it failed. Bring the AZ back: "
+                '`lab.fault("az", "us-west-2a", "undo")`, with the name of the AZ that failed.'
+            ),
             _RESTORE_WRITER_AZ + _RESET_CLUSTER,
         ),
     },

@@ -75,34 +75,36 @@ def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
     """The cluster has the required capacity range and a db.serverless reader, queried through its instance endpoint."""
     cluster = require_cluster(region, CLUSTER)
     instances = region.instances(CLUSTER)
-    report = instances.get("bakery-report")
+    report_instance = instances.get("bakery-report")
     scaling = cluster.get("ServerlessV2ScalingConfiguration") or {}
-    if report is None:
+    if report_instance is None:
         raise Mistake(
             "no-report",
             f"The instances: {format_names(instances)}. The range of the cluster: {'none' if not scaling else 'set'}.",
             "An instance named `bakery-report`, too.",
         )
-    if report["DBInstanceClass"] != "db.serverless":
+    if report_instance["DBInstanceClass"] != "db.serverless":
         raise Mistake(
             "fixed-size",
-            f"`bakery-report` has the class {report['DBInstanceClass']}.",
+            f"`bakery-report` has the class {report_instance['DBInstanceClass']}.",
             "The class db.serverless.",
         )
     min_acus, max_acus = scaling.get("MinCapacity"), scaling.get("MaxCapacity")
     if (min_acus, max_acus) != CAPACITY_RANGE:
         raise Mistake("other-range", f"The range is {min_acus:g} to {max_acus:g} ACUs.", "0.5 to 8 ACUs.")
-    if report["DBInstanceStatus"] != "available":
+    if report_instance["DBInstanceStatus"] != "available":
         raise Mistake(
             "not-available",
-            f"`bakery-report` is {report['DBInstanceStatus']}.",
+            f"`bakery-report` is {report_instance['DBInstanceStatus']}.",
             "It is available.",
             "Wait a moment, then check again.",
         )
-    if not count_connections(region, report["Endpoint"]["Address"], report["InstanceCreateTime"]):
+    if not count_connections(
+        region, report_instance["Endpoint"]["Address"], report_instance["InstanceCreateTime"]
+    ):
         raise Mistake(
             "not-asked",
-            f"Nobody has connected to {report['Endpoint']['Address']}.",
+            f"Nobody has connected to {report_instance['Endpoint']['Address']}.",
             "A query on bakery-report itself.",
         )
     writer = require_available_writer(region, cluster)

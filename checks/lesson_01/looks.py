@@ -38,7 +38,7 @@ def fetch_orders(region: RegionView, instance: str, first: int, last: int) -> di
             "The table from the top of the lesson.",
             "Run the cells that create the cluster and the table.",
         ) from error
-    return {int(order_id): Order(from_epoch(float(at)), str(taken_by)) for order_id, at, taken_by in rows}
+    return {int(order_id): Order(from_epoch(at), str(taken_by)) for order_id, at, taken_by in rows}
 
 
 def require_all_orders(orders: dict[int, Order], first: int, last: int) -> dict[int, Order]:

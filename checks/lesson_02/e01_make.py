@@ -50,8 +50,10 @@ wait_for("rds-shop")
         ),
         "no-database": Wrong(
             _create_instance_code("MultiAZ=True") + _READ_STANDBY_AZ,
-            'The server is there, but it needs `DBName="shop"` and the login from above, `**LOGIN`. Which one did the '
-            "call lack? Remove rds-shop, and create it again.",
+            (
+                'The server is there, but the call needs both `DBName="shop"` and the login from above, `**LOGIN`. '
+                "Which one was missing? Remove rds-shop, and create it again."
+            ),
             _REMOVE_PRIMARY,
         ),
         "other-class": Wrong(
@@ -64,7 +66,7 @@ wait_for("rds-shop")
         "other-az": Wrong(
             _create_instance_code('DBName="shop", MultiAZ=True')
             + 'standby = instance("rds-shop")["AvailabilityZone"]\n',
-            "That's the primary's AZ. The other machine's is in the field `SecondaryAvailabilityZone`.",
+            "That's the primary's AZ. The standby's AZ is in the field `SecondaryAvailabilityZone`.",
             _REMOVE_PRIMARY,
         ),
     },
@@ -115,10 +117,9 @@ def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
             "other-az" if answer == instance["AvailabilityZone"] else "no-az",
             f"`standby` is {str(answer)[:60]}; the primary is in {instance['AvailabilityZone']}.",
             "The AZ of the other machine.",
-            "Store the name of the AZ alone, as a string: the field `SecondaryAvailabilityZone` as it is.",
+            "Store only the name of the AZ, as a string: the value of the field `SecondaryAvailabilityZone`.",
         )
     return Passed(
         f"{PRIMARY} has its primary in {instance['AvailabilityZone']}, its standby in {standby_zone}, and a "
-        "single name: "
-        f"{instance['Endpoint']['Address']}."
+        f"single name: {instance['Endpoint']['Address']}."
     )

@@ -52,13 +52,15 @@ _REMOVE_REPLICA = 'remove("rds-copy")\n'
         ),
         "not-asked": Wrong(
             _CREATE_REPLICA_IN_2C + "rds_machines, aurora_machines = 2, 2\n",
-            "Measure before you count: call `answers` with each name that has had no connection.",
+            "Measure before you count: call `answers` with each host name that you haven't connected to yet.",
             _REMOVE_REPLICA,
         ),
         "counted-the-standby": Wrong(
             _CREATE_REPLICA_IN_2C + _QUERY_ALL_HOSTS + "rds_machines, aurora_machines = 3, 2\n",
-            "Yes, there are three machines. But no name leads to the standby: both of the names you asked lead "
-            "somewhere else.",
+            (
+                "Yes, there are three machines. But no host name leads to the standby: one leads to the primary, and "
+                "the other to the read replica."
+            ),
             _REMOVE_REPLICA,
         ),
     },

@@ -77,8 +77,11 @@ ask(AURORA, "delete from orders")
             "fail_rds()\nfail_aurora()\n"
             'rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")\n'
             'wait_for("rds-shop")\n',
-            "Nobody was waiting anymore. Pass the functions to `take_orders`, without parentheses: it calls them "
-            "halfway through. Empty the tables first, as her script does.",
+            (
+                "The failover came after the last order, so no customer had to wait. Pass the functions to "
+                "`take_orders`, without parentheses: it calls them halfway through. Empty the tables first, as her "
+                "script does."
+            ),
             _DELETE_ORDERS,
         ),
     },
@@ -123,6 +126,5 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
     return Passed(
         f"{PRIMARY} failed over to its standby, and the register waited {read_number(evidence, 'rds_gap'):g} s. Aurora "
         f"failed over to {aurora_writer}, and the register waited {read_number(evidence, 'aurora_gap'):g} s. "
-        "Both have all "
-        f"{ORDER_RANGE[1] - ORDER_RANGE[0] + 1} orders."
+        f"Both have all {ORDER_RANGE[1] - ORDER_RANGE[0] + 1} orders."
     )

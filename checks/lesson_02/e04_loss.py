@@ -178,14 +178,14 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
             "other-count"
             if (rds_lost, aurora_lost) == (len(replica_orders), len(aurora_orders))
             else "not-counted",
-            f"`rds_lost` is {rds_lost:g} and `aurora_lost` is {aurora_lost:g}. Of these orders, `{REPLICA}` has "
-            f"{len(replica_orders)}, and "
-            f"Aurora has {len(aurora_orders)}.",
+            (
+                f"`rds_lost` is {rds_lost:g} and `aurora_lost` is {aurora_lost:g}. Of these orders, `{REPLICA}` has "
+                f"{len(replica_orders)}, and Aurora has {len(aurora_orders)}."
+            ),
             f"How many of the {order_count} are missing in `{REPLICA}`, and how many in Aurora.",
             "Did you ask `missing` about orders 301 to 400, and store its answers in this order?",
         )
     return Passed(
         f"Of {order_count} confirmed orders, {REPLICA} has {len(replica_orders)}, and Aurora has all "
-        f"{len(aurora_orders)}. Its writer is "
-        f"now {writer}."
+        f"{len(aurora_orders)}. Its writer is now {writer}."
     )

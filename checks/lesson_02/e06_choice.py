@@ -54,7 +54,10 @@ ask(AURORA, "delete from orders where id > 600")
         ),
         "no-reports": Wrong(
             _FIND_WRITER + _REMOVE_READER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
-            "It took over, but did it do its day job, too? Call `answers(READERS)` before the orders, and try again.",
+            (
+                "The reader took over, but did it serve the reports, too? Call `answers(READERS)` before the orders, "
+                "and try again."
+            ),
             _RESET_CLUSTER,
         ),
         "the-writer-stayed": Wrong(
@@ -77,7 +80,7 @@ ask(AURORA, "delete from orders where id > 600")
         ),
         "still-out": Wrong(
             _FIND_WRITER + _REMOVE_READER + _RUN_REPORTS + _FAIL_WRITER_AZ,
-            'The shop is standing on one leg until you bring the AZ back: `lab.fault("az", ..., "undo")`.',
+            'The shop runs on a single instance until you bring the AZ back: `lab.fault("az", ..., "undo")`.',
             _RESTORE_WRITER_AZ + _RESET_CLUSTER,
         ),
     },
@@ -110,7 +113,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
     deletion_times = [
         at
         for name in ("aurora-1", "aurora-2", "aurora-3")
-        for at in event_times(region, name, DELETED_EVENT, _epoch())
+        for at in event_times(region, name, DELETED_EVENT, _unix_epoch())
     ]
     outages = [(failed_at, zone) for failed_at, zone in az_outages(region) if failed_at >= since]
     failover_times = event_times(region, CLUSTER, AURORA_FAILOVER_COMPLETED, since, "db-cluster")
@@ -144,7 +147,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
     reports = [
         item.instance
         for item in region.connections(cluster["ReaderEndpoint"])
-        if max(deletion_times, default=_epoch()) <= item.at <= failed_at
+        if max(deletion_times, default=_unix_epoch()) <= item.at <= failed_at
     ]
     need(evidence, "reports")
     if len(reports) < MIN_REPORTS:
@@ -156,12 +159,10 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
         )
     return Passed(
         f"{format_names(instances)}: {len(reports)} reports on {format_names(set(reports))}. Then {zone} "
-        f"failed, {writer} took "
-        f"over, and none of the {len(order_times)} orders is missing. One customer waited "
-        f"{read_number(evidence, 'gap'):g} "
-        "s."
+        f"failed, {writer} took over, and none of the {len(order_times)} orders is missing. "
+        f"One customer waited {read_number(evidence, 'gap'):g} s."
     )
 
 
-def _epoch() -> datetime:
+def _unix_epoch() -> datetime:
     return datetime.fromtimestamp(0).astimezone()

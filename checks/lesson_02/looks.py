@@ -5,6 +5,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 
+from ..looks import from_epoch
+
 CLUSTER = "aurora-shop"
 PRIMARY, REPLICA = "rds-shop", "rds-copy"
 LOGIN = Login("baker", "fresh-bread-1", "shop")
@@ -58,7 +60,7 @@ def fetch_order_times(region: RegionView, instance: str, first: int, last: int) 
             "Is its AZ out, or was the instance deleted? `lab.map()` shows you. If it's just starting up, check "
             "again in a moment.",
         ) from error
-    return {int(order_id): datetime.fromtimestamp(float(at)).astimezone() for order_id, at in rows}
+    return {int(order_id): from_epoch(at) for order_id, at in rows}
 
 
 def require_order_times(region: RegionView, instance: str, first: int, last: int) -> dict[int, datetime]:

@@ -70,9 +70,11 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
             + _WAIT_FOR_INSTANCES
             + 'sell(2, host)\nsell(3, own_name("tickets-2"))\n'
             + _SELL_THROUGH_WRITER,
-            "Connecting isn't selling: ticket 3 was already sold when you tried the better name, so that name hasn't "
-            "sold anything yet. Run `!psql -h \"$WRITER\" -c 'delete from sold where id = 3'`, and sell it again, "
-            "through `$WRITER`.",
+            (
+                "Ticket 3 was already sold when you connected to the writer endpoint, so no sale has gone through "
+                "that name yet. Run `!psql -h \"$WRITER\" -c 'delete from sold where id = 3'`, and sell it again, "
+                "through `$WRITER`."
+            ),
             _FAIL_BACK,
         ),
     },

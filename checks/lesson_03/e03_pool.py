@@ -48,8 +48,11 @@ for connection in pool:
     wrong={
         "no-pause": Wrong(
             _query_pool_code(_FILL_WITHOUT_PAUSE),
-            "Without a long enough pause, it's up to your machine: a fast one makes all 20 connections while one DNS "
-            "answer is good, and they all end up on the same reader. `lab.dns_ttl()` tells you how long to wait.",
+            (
+                "Without a long enough pause, the result depends on your machine's speed. A fast one opens all 20 "
+                "connections before the DNS answer expires, so they all end up on the same reader. `lab.dns_ttl()` "
+                "tells you how long to wait."
+            ),
         ),
         "no-pool": Wrong(
             _query_pool_code("pool = []"),

@@ -116,7 +116,7 @@ def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
     if NEW_READER not in region.instances(CLUSTER):
         raise Mistake("no-new-reader", f"There's no instance `{NEW_READER}`.", f"The reader `{NEW_READER}`.")
     report_counts, website_counts = (
-        count_recent_connections(region, item["Endpoint"], since) for item in (report, website)
+        _count_recent_connections(region, item["Endpoint"], since) for item in (report, website)
     )
     seen = f"The report reached {format_counts(report_counts)}; the website reached {format_counts(website_counts)}."
     if not report_counts or not website_counts[NEW_READER]:
@@ -132,7 +132,7 @@ def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
     return Passed(seen)
 
 
-def count_recent_connections(region: RegionView, host: str, since: datetime) -> Counter[str]:
+def _count_recent_connections(region: RegionView, host: str, since: datetime) -> Counter[str]:
     """Count the connections of the latest visit to `host` by instance, ignoring those before `since`."""
     instances = [connection.instance for connection in region.connections(host) if connection.at >= since]
     return Counter(instances[-CONNECTIONS_PER_VISIT:])

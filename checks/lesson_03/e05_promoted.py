@@ -91,8 +91,8 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
     report, website = require_custom_endpoint(region, "report"), require_custom_endpoint(region, "website")
     instances = set(region.instances(CLUSTER))
     report_targets, website_targets = (
-        resolve_custom_endpoint(report, writer, instances),
-        resolve_custom_endpoint(website, writer, instances),
+        _resolve_custom_endpoint(report, writer, instances),
+        _resolve_custom_endpoint(website, writer, instances),
     )
     if writer in report_targets or report["CustomEndpointType"] != "READER":
         raise Mistake(
@@ -109,7 +109,7 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
             f"The report's group is {format_names(report_members)}.",
             "A group that survives one promotion.",
         )
-    website_members = resolve_custom_endpoint(website, "", instances)
+    website_members = _resolve_custom_endpoint(website, "", instances)
     if report_targets & website_targets or report_members & website_members:
         raise Mistake(
             "shared-with-the-website",
@@ -151,7 +151,7 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
     )
 
 
-def resolve_custom_endpoint(endpoint: Document, writer: str, instances: Iterable[str]) -> set[str]:
+def _resolve_custom_endpoint(endpoint: Document, writer: str, instances: Iterable[str]) -> set[str]:
     """Return the instances that a custom endpoint resolves to, given its type and member lists (FACTS 3.15)."""
     members = (
         set(endpoint["StaticMembers"]) & set(instances)

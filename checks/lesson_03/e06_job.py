@@ -16,15 +16,21 @@ _READ_ONLY_DEFAULT_QUERY = """select 1 from pg_db_role_setting
     "03.6",
     "Make the job harmless",
     hints=[
-        "The name can't refuse, but the session can: give it a setting when it starts.",
+        (
+            "An endpoint can't refuse a write, but a read-only session can. Give the session a setting when it "
+            "starts."
+        ),
         'In a shell, `NAME="value" command` sets a variable for one command.',
         'Nearly all of it:\njob = !PGOPTIONS="-c default_transaction_read_only=..." psql -h "$READER" -c "$JOB"',
     ],
     wrong={
         "deleted": Wrong(
             _RESTORE_ROWS + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
-            "The job did its job, because the writer was behind the name. The session has to be read-only from the "
-            'start: `PGOPTIONS="-c default_transaction_read_only=on"`, in front of `psql`.',
+            (
+                "The job deleted the rows, because the reader endpoint led to the writer. The session has to be "
+                'read-only from the start: put `PGOPTIONS="-c default_transaction_read_only=on"` in front of '
+                "`psql`."
+            ),
         ),
         "not-by-the-reader-endpoint": Wrong(
             _RESTORE_ROWS + f'job = !{_READ_ONLY_PSQL} -h "$WRITER" -c "$JOB" 2>&1\n',
@@ -63,8 +69,10 @@ _READ_ONLY_DEFAULT_QUERY = """select 1 from pg_db_role_setting
         ),
         "turned-away": Wrong(
             _RESTORE_ROWS + 'job = !PGTARGETSESSIONATTRS=read-only psql -h "$READER" -c "$JOB" 2>&1\n',
-            "psql hung up, because it found the writer behind the name. That saves the rows, but now the job can't "
-            "even read. Let it in, with a session that is read-only: that's a setting in `PGOPTIONS`.",
+            (
+                "psql disconnected, because the endpoint led to the writer. That saves the rows, but now the job "
+                "can't even read. Let it connect with a read-only session: that's a setting in `PGOPTIONS`."
+            ),
         ),
         "not-refused": Wrong(
             _RESTORE_ROWS + 'job = !psql -h "$READER" -c "begin; $JOB; rollback" 2>&1\n',

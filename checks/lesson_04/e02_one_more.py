@@ -45,9 +45,11 @@ _RESET = "mend()\nsecond.look(10)\n" + psql_code("delete from measurements where
         ),
         "nobody-read": Wrong(
             _KILL_NODE + _SEND_MEASUREMENT + _RESTORE_NODE + "second.look(10)\n" + _READ_BOTH_ENDPOINTS,
-            "Only a read during the wait shows anything. With the AZ out, kill `a2` again, send measurement 2, and "
-            "read through both `$WRITER` and `$READER` before you bring the node back. The check sees only "
-            "connections that are opened during the wait.",
+            (
+                "The reads only count while the commit is waiting. With the AZ out, kill `a2` again, send "
+                "measurement 2, and read through both `$WRITER` and `$READER` before you bring the node back. The "
+                "check sees only connections that are opened during the wait."
+            ),
             _RESET,
         ),
         "the-whole-az": Wrong(
@@ -144,6 +146,6 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
 
 
 def _restores_all_zones(states: list[StorageState]) -> bool:
-    """Return whether three consecutive states among these five restore the AZs a, b and c in turn."""
+    """Return whether three consecutive states restore the AZs a, b and c in turn, as `mend()` does."""
     zones = "".join(state.message[-10] if state.message.endswith(" is back.") else "-" for state in states)
     return "abc" in zones

@@ -8,7 +8,7 @@ from ..looks import format_names, require_available, require_cluster
 from .looks import CLUSTER, SLOW_NODE, StorageState, nodes_down_now, psql_code, query_writer, storage_history
 
 RUN_NAMES = ("well", "one_slow", "no_spare")
-SHORT_RUN = timedelta(seconds=1)
+MIN_UNBLOCKED_SPAN = timedelta(seconds=1)
 """A run whose rows span less than this was blocked: the rows of an unblocked run span three times as long."""
 
 _RUN_WELL = 'well = pace("well", 1)\n'
@@ -58,8 +58,11 @@ class _Run:
         ),
         "nothing-slow": Wrong(
             _RUN_WELL + 'one_slow = pace("one_slow", 1)\n' + _PAUSE_TWO_NODES + _RUN_NO_SPARE + "mend()\n",
-            'In that run, `b1` answered like all the others. Is it inside `with slow("b1"):`, indented, and does '
-            "`pace` get this name there? The check sees the last run of each name, from earlier tries too.",
+            (
+                "In that run, `b1` was as fast as the other nodes. Is the call of `pace` indented under `with "
+                'slow("b1"):`, and does it use this run\'s name? The check looks at the last run with each name, '
+                "even if it's from an earlier try."
+            ),
             _RESET,
         ),
         "still-a-spare": Wrong(
@@ -70,13 +73,15 @@ class _Run:
         ),
         "no-spare-yet": Wrong(
             _RUN_WELL + _PAUSE_TWO_NODES + _RUN_ONE_SLOW + _RUN_NO_SPARE + "mend()\n",
-            "Then the second run shows the same as the third. Run `mend()`, and pause `c1` and `c2` only after "
-            "`one_slow`.",
+            (
+                "With two more nodes down, the second run shows the same as the third. Run `mend()`, and pause `c1` "
+                "and `c2` only after `one_slow`."
+            ),
             _RESET,
         ),
         "left-hanging": Wrong(
             _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_TWO_NODES + _RUN_NO_SPARE,
-            "The runs are done, but the volume has little or nothing to spare. `mend()` brings all nodes back.",
+            "The runs are done, but some storage nodes are still down. `mend()` brings them all back.",
             _RESET,
         ),
     },
@@ -103,7 +108,7 @@ def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
             f"Three runs: {', '.join(RUN_NAMES)}.",
         )
     down_by_run = {
-        name: [state.down for state in states_between(history, run.started_at, run.ended_at)]
+        name: [state.down for state in _states_between(history, run.started_at, run.ended_at)]
         for name, run in runs.items()
     }
     if any(down_by_run["well"]):
@@ -115,7 +120,7 @@ def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
             "`mend()`, and give each run its own name.",
         )
     for name in RUN_NAMES[1:]:
-        if not was_slow_node_paused(history, runs[name].started_at, runs[name].ended_at):
+        if not _was_slow_node_paused(history, runs[name].started_at, runs[name].ended_at):
             raise Mistake(
                 "nothing-slow",
                 f"During `{name}`, {SLOW_NODE} never hung.",
@@ -128,10 +133,10 @@ def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
             f"Only {SLOW_NODE} is slow in the second run.",
         )
     if not all(len(down - {SLOW_NODE}) >= 2 for down in down_by_run["no_spare"]):
-        fewest = min(len(down - {SLOW_NODE}) for down in down_by_run["no_spare"])
+        min_nodes_down = min(len(down - {SLOW_NODE}) for down in down_by_run["no_spare"])
         raise Mistake(
             "still-a-spare",
-            f"Nodes that were down during `no_spare`, besides {SLOW_NODE}: {fewest}.",
+            f"Nodes that were down during `no_spare`, besides {SLOW_NODE}: {min_nodes_down}.",
             "Two, the whole time.",
         )
     still_down = nodes_down_now(region)
@@ -144,13 +149,13 @@ def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
     return Passed(f"{'; '.join(summaries)}.")
 
 
-def was_slow_node_paused(history: list[StorageState], since: datetime, until: datetime) -> bool:
+def _was_slow_node_paused(history: list[StorageState], since: datetime, until: datetime) -> bool:
     """Return whether the slow node was paused during a run whose first and last rows have these times.
 
-    A row's time precedes its commit. On a busy machine, all rows of a run may fall into one interval in which the
-    node runs, while the last commit waits for the rest of the run.
+    A row is timestamped before its commit. On a busy machine, all rows of a run may therefore fall between two pauses
+    of the node, while the last commit waits for the rest of the run.
     """
-    states = states_between(history, since, until)
+    states = _states_between(history, since, until)
     if any(SLOW_NODE in state.down for state in states):
         return True
     index = history.index(states[0])
@@ -159,10 +164,10 @@ def was_slow_node_paused(history: list[StorageState], since: datetime, until: da
         f"Storage node {SLOW_NODE} has been brought back.",
         f"Storage node {SLOW_NODE} has been paused.",
     ]
-    return until - since < SHORT_RUN and messages == resume_then_pause
+    return until - since < MIN_UNBLOCKED_SPAN and messages == resume_then_pause
 
 
-def states_between(history: list[StorageState], since: datetime, until: datetime) -> list[StorageState]:
+def _states_between(history: list[StorageState], since: datetime, until: datetime) -> list[StorageState]:
     """Return the storage states that overlap the interval from `since` to `until`."""
     ends = [state.at for state in history[1:]] + [None]
     return [

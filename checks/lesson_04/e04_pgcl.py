@@ -31,8 +31,10 @@ others = [pgcl(each) for each in SETS]
     wrong={
         "the-lowest": Wrong(
             _pgcl_code("min(scls)"),
-            "That's what all six have. If you waited for all six, every commit would be as slow as the slowest node. "
-            "Four are enough.",
+            (
+                "That's the position that all six nodes have reached. If you waited for all six, every commit would "
+                "be as slow as the slowest node. Four are enough."
+            ),
         ),
         "the-highest": Wrong(
             _pgcl_code("max(scls)"),
@@ -103,8 +105,8 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
         query_writer(region, "select storage_node, (scl - '0/0')::bigint from aurora_lab_storage_nodes()")
     )
     expected_pgcl = lsn.protection_group_complete_lsn(scl_by_node.values())
-    # Once a node has been paused for a minute, the region reads its position from its files, accurate only to eight
-    # bytes.
+    # After a node has been paused for a minute, the region reads the node's LSN from its files. That value is only
+    # accurate to eight bytes.
     if abs(live_answer - expected_pgcl) > 16:
         raise Mistake(
             "other-moment",

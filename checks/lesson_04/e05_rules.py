@@ -45,8 +45,11 @@ _RUN_CASES = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for cas
     wrong={
         "the-minimum": Wrong(
             "def vcl(issued, pgcls):\n    return min(pgcls.values())\n" + _DEFINE_VDL + _RUN_CASES,
-            "That's the lowest PGCL, as your colleague has it. In the first case, record 104 is safe, and so is "
-            "everything below it. In the second, a group with nothing to do holds back the whole volume.",
+            (
+                "That's the lowest PGCL, as in your colleague's code. In the first case, record 104 is safe, and so "
+                "is everything below it. In the second, the minimum lets a group with nothing to do hold back the "
+                "whole volume."
+            ),
         ),
         "the-maximum": Wrong(
             "def vcl(issued, pgcls):\n    return max(pgcls.values())\n" + _DEFINE_VDL + _RUN_CASES,
@@ -59,8 +62,10 @@ _RUN_CASES = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for cas
         ),
         "at-the-pgcl": Wrong(
             _DEFINE_VCL.replace("lsn > pgcls", "lsn >= pgcls") + _DEFINE_VDL + _RUN_CASES,
-            "A record exactly at its group's PGCL has four copies, like 103 in the table. Only one above it is a gap. "
-            "Do you compare with `>`?",
+            (
+                "A record exactly at its group's PGCL has four copies, like 103 in the table. Only a record above "
+                "the PGCL is a gap. Do you compare with `>`?"
+            ),
         ),
         "above-the-vcl": Wrong(
             _DEFINE_VCL + "def vdl(cpls, complete):\n    return max(cpls)\n" + _RUN_CASES,

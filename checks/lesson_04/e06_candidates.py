@@ -82,8 +82,10 @@ kept = [each for each in CANDIDATES if good(*each)]
         ),
         "more-than-enough": Wrong(
             _filter_candidates_code("vr + vw > v and vw > v / 2 and left > vw and left - 1 >= vr"),
-            "Exactly enough is enough: with four left, a write that needs four can go on. Do rules 3 and 4 "
-            "use `>=`?",
+            (
+                "It's enough to have exactly the required number: with four copies left, a write that needs four can "
+                "go on. Do rules 3 and 4 use `>=`?"
+            ),
         ),
     },
     variables=("kept",),
@@ -134,8 +136,8 @@ def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("more-than-enough", seen, "The candidates that follow all four rules.")
     if not answer:
         explanation = (
-            "Does `good` have a `return`? And do rules 3 and 4 compare with `>=`? Just enough copies are enough. Try "
-            "it by hand: `good(6, 4, 3)` follows all four rules."
+            "Does `good` have a `return`? And do rules 3 and 4 compare with `>=`? Exactly the required number of "
+            "copies is enough. Try it by hand: `good(6, 4, 3)` follows all four rules."
         )
     elif extra := sorted((answer - expected) & set(CANDIDATES)):
         broken_rule = next(number for number, rule in enumerate(_RULES, 1) if not rule(*extra[0]))

@@ -9,7 +9,7 @@ from .looks import CLUSTER, cluster_events
 SEGMENT_SIZES_GB = [1, 10, 100, 1000, 10000]
 MAX_RISK = 1e-8
 MAX_UNDER_SECONDS, MAX_OVER_SECONDS = 0.1, 2.0
-"""The answer may be below the logged time by rounding, and above it because a stopwatch runs until the next poll."""
+"""The answer may be lower than the logged time because of rounding, or higher because of the polling interval."""
 
 _DESTROY_AND_WAIT = """
 lab.fault("storage-node", "b1", "destroy")
@@ -42,8 +42,11 @@ while (seconds := repair_time("b1")) is None:
         ),
         "other-time": Wrong(
             _DESTROY_AND_WAIT + "seconds, segment = seconds + 10, 10\n",
-            'Where does your number come from? Store what `repair_time("b1")` returns, just as it is. The paper\'s '
-            "10 s are for 10 GB on AWS's disks, and a stopwatch of your own runs on until you look.",
+            (
+                'Where does your number come from? Store what `repair_time("b1")` returns, unchanged. The paper\'s '
+                "10 s are for 10 GB on AWS's disks. And if you time the repair yourself, you also count the time "
+                "until you next ask."
+            ),
         ),
         "the-largest": Wrong(
             'seconds = repair_time("b1")\nsegment = max(sizes)\n',
@@ -81,10 +84,10 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "`b1`, without its copy.",
             'The fault has three parts: `"storage-node", "b1", "destroy"`.',
         )
-    rebuilt = [
+    rebuild_events = [
         (at, text) for at, text in events if "has been rebuilt from" in text and at > destroy_times[-1]
     ]
-    if not rebuilt:
+    if not rebuild_events:
         raise Mistake(
             "not-rebuilt",
             "`b1` was destroyed, and hasn't been rebuilt yet.",
@@ -101,23 +104,22 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             'until `seconds = repair_time("b1")` gives you a number.',
         )
     seconds, segment = read_number(evidence, "seconds", SECONDS_UNIT), read_number(evidence, "segment")
-    # Accept the duration of any repair: a second attempt destroys the copy again, and a busy machine may repair it
-    # twice.
+    # Accept any repair's duration: a second attempt destroys the copy again, and a busy machine may repair it twice.
     repair_times = [at for at, text in events if "has been rebuilt from" in text and at > destroy_times[0]]
     durations = [
         (at - max(destroyed_at for destroyed_at in destroy_times if destroyed_at < at)).total_seconds()
         for at in repair_times
     ]
-    matching = [
+    matching_durations = [
         duration for duration in durations if -MAX_UNDER_SECONDS <= seconds - duration <= MAX_OVER_SECONDS
     ]
-    if not matching:
+    if not matching_durations:
         raise Mistake(
             "other-time",
             f"`seconds` is {seconds:g}.",
             f"According to the event log, it took {durations[-1]:.1f} s.",
         )
-    repair_seconds = min(matching, key=lambda duration: abs(duration - seconds))
+    repair_seconds = min(matching_durations, key=lambda duration: abs(duration - seconds))
     risks = {size: _quorum_loss_risk(size) for size in SEGMENT_SIZES_GB}
     seen, expected = f"`segment` is {segment:g} GB.", "The largest size whose risk is under 1 in 100 million."
     if segment == max(SEGMENT_SIZES_GB):
@@ -136,11 +138,10 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "other-size", seen, expected, f"`risk({segment:g})` is {risk:.1e}, which is more than 1e-8."
         )
-    source_node = rebuilt[0][1].removesuffix(".").rpartition(" ")[2]
+    source_node = rebuild_events[0][1].removesuffix(".").rpartition(" ")[2]
     return Passed(
         f"{source_node} gave b1 its copy after {repair_seconds:.1f} s. In the model, a segment of {segment:g} "
-        "GB loses its read "
-        f"quorum in one case out of {1 / risks[int(segment)]:,.0f}."
+        f"GB loses its read quorum in one case out of {1 / risks[int(segment)]:,.0f}."
     )
 
 

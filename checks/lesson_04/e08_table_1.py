@@ -61,7 +61,11 @@ def check_paper_ratios(_region: RegionView, evidence: Evidence) -> Passed:
     paper = Comparison(PAPER_IOS["mirrored MySQL"], PAPER_IOS["Aurora"])
     speedup = PAPER_TRANSACTIONS["Aurora"] / PAPER_TRANSACTIONS["mirrored MySQL"]
     answers = {name: read_number(evidence, name) for name in ("faster", "at_database", "at_a_node", "most")}
-    ratios = {"faster": speedup, "at_database": paper.at_the_database, "at_a_node": paper.at_a_storage_node}
+    ratios = {
+        "faster": speedup,
+        "at_database": paper.database_io_ratio,
+        "at_a_node": paper.storage_node_io_ratio,
+    }
     for name, ratio in ratios.items():
         value = answers[name]
         if abs(value - ratio) <= 0.02 * ratio:
@@ -69,7 +73,7 @@ def check_paper_ratios(_region: RegionView, evidence: Evidence) -> Passed:
         expected = "The ratio, from the figures in the table."
         if value and abs(1 / value - ratio) <= 0.02 * ratio:
             raise Mistake("upside-down", f"`{name}` is {value:.3g}.", expected)
-        if name == "at_a_node" and abs(value - paper.at_the_database / AURORA_QUORUM.copies) < 0.1:
+        if name == "at_a_node" and abs(value - paper.database_io_ratio / AURORA_QUORUM.copies) < 0.1:
             raise Mistake("divided", f"`{name}` is {value:.3g}.", expected)
         raise Mistake(
             "other-ratio", f"`{name}` is {value:.4g}.", expected, f"{RATIO_HINTS[name]} Keep one decimal."

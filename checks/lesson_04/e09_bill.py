@@ -34,8 +34,10 @@ def _price_code(dollars: str) -> str:
     wrong={
         "six-times": Wrong(
             _price_code("6 * 100 * 0.10"),
-            "That would be six copies, but you're billed for one. Even on the inside, only the log has six copies; "
-            "the pages don't.",
+            (
+                "That would be six copies, but you're billed for one. Even inside Aurora, only the log has six "
+                "copies; the pages don't."
+            ),
         ),
         "three-times": Wrong(
             _price_code("3 * 100 * 0.10"),

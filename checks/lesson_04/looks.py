@@ -11,7 +11,14 @@ from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..looks import describe_variable, query_instance, read_numbers, require_cluster, require_writer
+from ..looks import (
+    describe_variable,
+    from_epoch,
+    query_instance,
+    read_numbers,
+    require_cluster,
+    require_writer,
+)
 
 CLUSTER = "weather"
 DATABASE = "weather"
@@ -85,18 +92,21 @@ def measurement_time(region: RegionView, number: int) -> datetime | None:
     rows = query_writer(
         region, "select extract(epoch from at)::float8 from measurements where number = %s", number
     )
-    return datetime.fromtimestamp(float(rows[0][0])).astimezone() if rows else None
+    return from_epoch(rows[0][0]) if rows else None
 
 
 def read_case_results(evidence: Evidence, name: str) -> list[float]:
-    """Read a variable as the numbers that a learner's function returned, one for each case. Raise Mistake."""
+    """Read a variable as the numbers that a learner's function returned, one for each case.
+
+    Raise Mistake `no-return`, `not-numbers` or `not-a-number`.
+    """
     value = need(evidence, name)
     if isinstance(value, list) and None in value:
         raise Mistake(
             "no-return",
             f"{describe_variable(name, value)} For case {value.index(None) + 1}, the function returned None.",
             "A number for each case.",
-            "Does every way out of the function have a `return` with a number?",
+            "Does every branch of the function `return` a number?",
         )
     return read_numbers(evidence, name, CASE_COUNT)
 

@@ -37,9 +37,11 @@ _DROP_BOOKS = psql_code("drop table books;")
                 _CREATE_BOOKS.replace(" generated always as identity", "")
                 + "\ninsert into books values (1, 'Momo', 1973), (2, 'Dune', 1965), (3, 'Ficciones', 1944);"
             ),
-            "As it is, every `insert` has to supply a number that nobody has used yet, and the ones later in this "
-            "lesson don't. Drop the table, and create it again with `id integer generated always as identity primary "
-            "key`.",
+            (
+                "With this table, every `insert` has to supply an unused `id`, and the inserts later in this lesson "
+                "don't. Drop the table, and create it again with `id integer generated always as identity primary "
+                "key`."
+            ),
             _DROP_BOOKS,
         ),
         "other-database": Wrong(
@@ -60,8 +62,10 @@ _DROP_BOOKS = psql_code("drop table books;")
         ),
         "no-primary-key": Wrong(
             psql_code(_CREATE_BOOKS.replace(" primary key", "") + "\n" + _INSERT_THREE_BOOKS),
-            "The numbers fill themselves in, but nothing keeps two books from getting the same one, and nothing finds "
-            "a book by its number quickly. `alter table books add primary key (id)` fixes both.",
+            (
+                "The ids are generated, but two books could still get the same one, and there's no index to find a "
+                "book by its id quickly. `alter table books add primary key (id)` fixes both."
+            ),
             _DROP_BOOKS,
         ),
         "year-as-text": Wrong(
@@ -77,8 +81,11 @@ _DROP_BOOKS = psql_code("drop table books;")
         ),
         "written-by-hand": Wrong(
             psql_code(_CREATE_BOOKS + "\n" + _INSERT_WITH_WRITTEN_BY),
-            "A default fills in a column only if the `insert` leaves it out, and only a default without quotes is a "
-            "function. Fix whichever it was, delete these rows, and insert them again.",
+            (
+                "Did your `insert` supply `written_by`? A default applies only if the column is left out. Or is the "
+                "default in quotes? Then it's text, not a function call. Fix that, delete these rows, and insert "
+                "them again."
+            ),
             _DROP_BOOKS,
         ),
     },
@@ -96,9 +103,9 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
     """The table `books` has the required columns and rows, and the lesson's login can connect with verify-full."""
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
-    columns = books_column_defaults(region, writer, LOGIN.database)
+    columns = _books_column_defaults(region, writer, LOGIN.database)
     if not columns:
-        if books_column_defaults(region, writer, "postgres"):
+        if _books_column_defaults(region, writer, "postgres"):
             raise Mistake(
                 "other-database",
                 "The table `books` is in the database postgres.",
@@ -121,9 +128,9 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
             "Nothing generates the values of `id`.",
             "An `id` that fills itself in.",
         )
-    if books_primary_key(region, writer) != ["id"]:
+    if _books_primary_key(region, writer) != ["id"]:
         raise Mistake("no-primary-key", "`id` isn't the primary key of `books`.", "The primary key `id`.")
-    if (year_type := books_column_types(region, writer)["year"]) not in NUMERIC_TYPES:
+    if (year_type := _books_column_types(region, writer)["year"]) not in NUMERIC_TYPES:
         raise Mistake("year-as-text", f"`year` has the type {year_type}.", "An integer.")
     if "aurora_db_instance_identifier" not in (columns["written_by"] or ""):
         raise Mistake(
@@ -149,7 +156,7 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
     )
 
 
-def books_column_defaults(region: RegionView, instance: str, database: str) -> dict[str, str | None]:
+def _books_column_defaults(region: RegionView, instance: str, database: str) -> dict[str, str | None]:
     """Return each column's default: an expression, `ALWAYS` for an identity column, or None."""
     query = (
         "select column_name, coalesce(column_default, identity_generation) from information_schema.columns "
@@ -158,7 +165,7 @@ def books_column_defaults(region: RegionView, instance: str, database: str) -> d
     return {str(name): default for name, default in region.sql(instance, query, database=database)}
 
 
-def books_column_types(region: RegionView, instance: str) -> dict[str, str]:
+def _books_column_types(region: RegionView, instance: str) -> dict[str, str]:
     query = (
         "select column_name, data_type from information_schema.columns "
         "where table_schema = 'public' and table_name = 'books'"
@@ -168,7 +175,7 @@ def books_column_types(region: RegionView, instance: str) -> dict[str, str]:
     }
 
 
-def books_primary_key(region: RegionView, instance: str) -> list[str]:
+def _books_primary_key(region: RegionView, instance: str) -> list[str]:
     query = (
         "select a.attname from pg_index i join pg_attribute a on a.attrelid = i.indrelid and a.attnum = any(i.indkey) "
         "where i.indisprimary and i.indrelid = 'public.books'::regclass"

@@ -79,16 +79,16 @@ def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
         )
     for name in sorted(READERS):
         require_available_status(instances[name]["DBInstanceStatus"], f"`{name}`")
-    writer_titles = count_book_titles(region, writer)
+    writer_titles = _count_book_titles(region, writer)
     for name in sorted(READERS):
-        if count_book_titles(region, name) != writer_titles:
+        if _count_book_titles(region, name) != writer_titles:
             raise Pending(
                 "behind", f"`{name}` doesn't show all the books yet.", "The writer's rows on every reader."
             )
     return Passed(f"{seen}. All three show the same {sum(writer_titles.values())} books.")
 
 
-def count_book_titles(region: RegionView, instance: str) -> Counter[str]:
+def _count_book_titles(region: RegionView, instance: str) -> Counter[str]:
     """Return the titles as a multiset, so that row order doesn't affect comparisons."""
     try:
         return Counter(

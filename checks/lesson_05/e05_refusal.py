@@ -83,7 +83,7 @@ def check_read_only_error(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "which-instance", f"psql printed: {output}", "The reader's name, from the same psql call."
         )
-    if not count_connections(region, cluster["ReaderEndpoint"])[named_readers[0]] or not has_rolled_back(
+    if not count_connections(region, cluster["ReaderEndpoint"])[named_readers[0]] or not _has_rolled_back(
         region, named_readers[0]
     ):
         raise Mistake(
@@ -95,7 +95,7 @@ def check_read_only_error(region: RegionView, evidence: Evidence) -> Passed:
     return Passed(f"{named_readers[0]} refused the insert with 25006.")
 
 
-def has_rolled_back(region: RegionView, instance: str) -> bool:
+def _has_rolled_back(region: RegionView, instance: str) -> bool:
     """Return whether the instance has rolled back a transaction, waiting briefly for its statistics.
 
     PostgreSQL updates them when a session ends, which on a busy machine is shortly after psql exits.

@@ -22,7 +22,10 @@ ferry.create(ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity"
 add("ferry-1")
 """,
     hints=[
-        "Three demands, two numbers: how far it can shrink, and how far it can grow. Only one minimum lets it pause.",
+        (
+            "The three requirements come down to two numbers: how far the cluster can shrink, and how far it can "
+            "grow. Only one minimum lets it pause."
+        ),
         "An ACU has about 2 GiB. For a cluster that never pauses, the smallest possible minimum is one step above 0.",
         'Nearly all of it: `try_range("ferry", MinCapacity=0.5, MaxCapacity=...)`, where the dots are 32 GiB in ACUs.',
     ],

@@ -3,10 +3,10 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import read_number, require_available, require_cluster
 from .looks import (
+    ABSOLUTE_TOLERANCE,
     CLUSTER,
+    CURVE_POINT_EXPLANATION,
     MIN_ACUS,
-    POINT_EXPLANATION,
-    TOLERANCE,
     WRITER,
     capacity_range,
     latest_rush,
@@ -39,12 +39,16 @@ ferry.ask("create table rush (began timestamptz, ended timestamptz, asked text)"
             "peak, share = 12, 75\n",
             "There's nothing to measure yet. `began = rush()` sends in the passengers.",
         ),
-        "a-point": Wrong(_RUN_RUSH + 'peak, share = max(curve("ferry-1", began)), 9\n', POINT_EXPLANATION),
+        "a-point": Wrong(
+            _RUN_RUSH + 'peak, share = max(curve("ferry-1", began)), 9\n', CURVE_POINT_EXPLANATION
+        ),
         "not-the-highest": Wrong(
             _RUN_RUSH + 'peak = min(acus for _, acus in curve("ferry-1", began))\nshare = 100 * peak / 16\n',
-            "That's the instance's size when nobody needs it. Did you take `max` of whole points? That finds the "
-            "latest one, so take out the ACUs first: `max(acus for _, acus in curve(...))`. And is `began` from this "
-            "rush?",
+            (
+                "That's the instance's size when it's idle. Did you take `max` of the (time, ACUs) pairs? That finds "
+                "the latest one, so extract the ACUs first: `max(acus for _, acus in curve(...))`. And is `began` "
+                "from this rush?"
+            ),
         ),
         "share-of-itself": Wrong(
             _COMPUTE_PEAK + "share = 100\n",
@@ -87,7 +91,7 @@ def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:
             "Capacity that follows the load.",
             "Did the rush print an error? Send another one, and let it finish: `began = rush()`.",
         )
-    if abs(peak - actual_peak) > TOLERANCE:
+    if abs(peak - actual_peak) > ABSOLUTE_TOLERANCE:
         seen = (
             f"`peak` is {peak:g}, but since the latest rush, `{WRITER}` has had up to {actual_peak:g} ACUs."
         )
@@ -103,7 +107,7 @@ def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:
     seen = f"At a peak of {peak:g} ACUs, your `share` is {share:g} %."
     if abs(share - 100) < 1 and peak < max_acus:
         raise Mistake("share-of-itself", seen, "The value that `ACUUtilization` shows.")
-    if abs(share - peak / max_acus) < TOLERANCE:
+    if abs(share - peak / max_acus) < ABSOLUTE_TOLERANCE:
         raise Mistake("not-percent", seen, "The value that `ACUUtilization` shows.")
     if abs(share - 100 * peak / max_acus) > 1:
         raise Mistake(

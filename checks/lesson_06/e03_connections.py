@@ -12,7 +12,10 @@ REQUIRED_CONNECTIONS = 4500
     "Forty-five hundred connections",
     leaves="",
     hints=[
-        "Look at the table: what's the first maximum with at least 4,500? Then see what `limit()` makes of it.",
+        (
+            "Look at the table: what's the first maximum that allows at least 4,500 connections? Set it, and see "
+            "what `limit()` says."
+        ),
         "With a minimum of 0 or 0.5, the limit stays at 2,000. The range has steps of half an ACU: which one comes "
         "next? And nothing changes without a reboot.",
         "Nearly all of it:\ngive(1, ...)\nreboot()",

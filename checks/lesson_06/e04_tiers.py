@@ -5,10 +5,10 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import read_dict, read_number_dict, require_available, require_cluster
 from .looks import (
+    ABSOLUTE_TOLERANCE,
     CLUSTER,
     FOLLOWING_READER,
     INDEPENDENT_READER,
-    TOLERANCE,
     WRITER,
     capacity_points,
     latest_rush,
@@ -49,7 +49,10 @@ for name, tier in (("ferry-2", 1), ("ferry-3", 15)):
         ),
         "no-new-rush": Wrong(
             _ADD_TIER_15_READER + _GUESS_PEAKS,
-            "The readers can only follow a rush that they were there for. Send in the passengers: `began = rush()`.",
+            (
+                "The readers can only follow a rush that starts after they've been added. Send in the passengers: "
+                "`began = rush()`."
+            ),
         ),
         "nobody-follows": Wrong(
             'add("ferry-2", tier=15)\nadd("ferry-3", tier=15)\n' + _GUESS_PEAKS,
@@ -129,17 +132,19 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
     for name, peak in read_dict(evidence, "peaks", *FLEET).items():
         reject_curve_point(f'peaks["{name}"]', peak)
     peaks = read_number_dict(evidence, "peaks", *FLEET)
-    mismatched = [name for name in FLEET if abs(peaks[name] - actual_peaks[name]) > TOLERANCE]
+    mismatched = [name for name in FLEET if abs(peaks[name] - actual_peaks[name]) > ABSOLUTE_TOLERANCE]
     if mismatched:
         raise Mistake(
             "other-peaks",
             f"`peaks` has {peaks[mismatched[0]]:g} for `{mismatched[0]}`. Since the latest rush: {seen}.",
             "The highest ACU value of each since the rush began.",
-            "Did you take `max` of whole points? That finds the latest one, so take out the ACUs first: "
-            "`max(acus for _, acus in curve(name, began))`. If you did that: is `began` from the latest rush, and "
-            "did `calm(*FLEET)` run before you read the curves?",
+            (
+                "Did you take `max` of the (time, ACUs) pairs? That finds the latest one, so extract the ACUs first: "
+                "`max(acus for _, acus in curve(name, began))`. If you did that: is `began` from the latest rush, "
+                "and did `calm(*FLEET)` run before you read the curves?"
+            ),
         )
-    usage = {name: billed_acu_seconds(region, name, rush.started_at, rush.ended_at + 5) for name in FLEET}
+    usage = {name: _billed_acu_seconds(region, name, rush.started_at, rush.ended_at + 5) for name in FLEET}
     billed = ", ".join(f"{name} {value / 3600:.2f}" for name, value in usage.items())
     return Passed(f"Peaks: {seen} ACUs. Billed: {billed} ACU-hours.")
 
@@ -166,7 +171,7 @@ def _inconclusive_rush_mistake(region: RegionView, rush_started_at: float, seen:
     )
 
 
-def billed_acu_seconds(region: RegionView, name: str, since: float, until: float) -> float:
+def _billed_acu_seconds(region: RegionView, name: str, since: float, until: float) -> float:
     """Return an instance's billed usage between two times, in ACUs times seconds of the lab clock."""
     points = capacity_points(region, name)
     ends = [at for at, _, _ in points[1:]] + [until]

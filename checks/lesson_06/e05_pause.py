@@ -24,8 +24,10 @@ from .looks import (
 give(0, 16)
 """,
     hints=[
-        "First the range, then patience, then the snapshot, then the knock. Any connection in between starts the "
-        "five minutes over.",
+        (
+            "Set the range, wait for the pause, take the snapshot, and then knock. Any connection in between starts "
+            "the five minutes over."
+        ),
         "A minimum of 0 lets it pause. `until_asleep(*FLEET)` returns when all three are paused.",
         "Nearly all of it:\n"
         "give(0, 16)\n"
@@ -49,8 +51,10 @@ give(0, 16)
         ),
         "already-awake": Wrong(
             'until_asleep(*FLEET)\nknock()\nsaid = knock("wrong")\n',
-            "So this doesn't show whether a wrong password wakes it. Run `until_asleep(*FLEET)`, and let "
-            '`said = knock("wrong")` be the first connection after that.',
+            (
+                "The cluster was already awake, so this doesn't show whether a wrong password wakes it. Run "
+                '`until_asleep(*FLEET)`, and let `said = knock("wrong")` be the first connection after that.'
+            ),
         ),
         "no-snapshot": Wrong(
             'until_asleep(*FLEET)\nsaid = knock("wrong")\n',
@@ -95,7 +99,7 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "Wait with `until_asleep(*FLEET)` before you knock: any connection starts the five minutes over.",
         )
-    if not any(was_resumed_by_client(region, cluster, item) for item in resumes):
+    if not any(_was_resumed_by_client(region, cluster, item) for item in resumes):
         raise Mistake(
             "woken-by-a-change",
             f"`{WRITER}` has resumed, but nobody had tried to connect to the writer endpoint.",
@@ -160,7 +164,7 @@ def _find_triggered_resume(reply: str, evidence: Evidence, resumes: list[Resume]
     return triggered[-1] if triggered else None
 
 
-def was_resumed_by_client(region: RegionView, cluster: Document, resume: Resume) -> bool:
+def _was_resumed_by_client(region: RegionView, cluster: Document, resume: Resume) -> bool:
     """Return whether a client connected to the writer endpoint between the pause and the start of the resume."""
     slack = timedelta(seconds=1)
     connection_times = [connection.at for connection in region.connections(cluster["Endpoint"])]

@@ -5,7 +5,7 @@ from ..looks import require_available, require_cluster
 from .looks import CLUSTER, PAUSING_EVENT, WRITER, instance_events, is_paused, query_writer
 
 DEFAULT_AUTO_PAUSE_SECONDS = 300
-"""See FACTS 5.14."""
+"""The default of `SecondsUntilAutoPause` (FACTS 5.14)."""
 CULPRIT = "tills"
 PROGRAMS = ("website", CULPRIT, "report")
 

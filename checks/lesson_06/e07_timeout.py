@@ -83,8 +83,7 @@ def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
     resume_seconds = (resumes[0].completed_at - resumes[0].started_at).total_seconds()
     return Passed(
         f"`{WRITER}` was asleep when you knocked, and resumed in {resume_seconds:.1f} s. Of the four settings, "
-        f"only {timeout:g} "
-        f"seconds allows for the {DEEP_RESUME_SECONDS} or more that it takes after a day."
+        f"only {timeout:g} seconds allows for the {DEEP_RESUME_SECONDS} or more that it takes after a day."
     )
 
 

@@ -17,10 +17,10 @@ PAUSING_EVENT, PAUSED_EVENT, RESUMING_EVENT, RESUMED_EVENT = (
 )
 MIN_ACUS, MAX_ACUS = 0.5, 16.0
 """The lesson's capacity range. 16 ACUs are 32 GiB (FACTS 5.1)."""
-TOLERANCE = 0.01
-POINT_EXPLANATION = (
-    "`curve` returns points, each a time and a number of ACUs, and `max` of those is the latest one, not the highest. "
-    "Take out the ACUs first: `max(acus for _, acus in curve(...))`."
+ABSOLUTE_TOLERANCE = 0.01
+CURVE_POINT_EXPLANATION = (
+    "`curve` returns (time, ACUs) pairs, so `max` finds the latest one, not the highest. Extract the ACUs first: "
+    "`max(acus for _, acus in curve(...))`."
 )
 
 
@@ -153,7 +153,9 @@ def completed_resumes(region: RegionView, name: str) -> list[Resume]:
     return resumes
 
 
-def reject_curve_point(name: str, value: Any) -> None:
+def reject_curve_point(variable: str, value: Any) -> None:
     """Raise Mistake if the value is a (time, ACUs) point instead of a number of ACUs."""
     if isinstance(value, list | tuple) and len(value) > 1:
-        raise Mistake("a-point", f"`{name}` is {str(value)[:100]}.", "One number of ACUs.", POINT_EXPLANATION)
+        raise Mistake(
+            "a-point", f"`{variable}` is {str(value)[:100]}.", "One number of ACUs.", CURVE_POINT_EXPLANATION
+        )

@@ -39,8 +39,10 @@ watch(4)
     wrong={
         "still-at-the-writer": Wrong(
             _ADD_MANUAL_READERS + "made = len(readers()) - 2\n",
-            "The readers are there, but they're idle. The passengers arrived before them and are still on the "
-            "writer, where nobody counts them. Send them home, have them come back, and then watch.",
+            (
+                "The readers are there, but they're idle. The passengers arrived before them and are still on the "
+                "writer, which the metric doesn't count. Send them home, have them come back, and then watch."
+            ),
             DELETE_READERS_CODE,
         ),
         "by-the-minimum": Wrong(
@@ -101,6 +103,5 @@ def check_first_scale_out(region: RegionView, evidence: Evidence) -> Passed:
         )
     return Passed(
         f"{len(MANUAL_READERS)} by hand plus {len(auto_scaled)} from auto scaling: {len(readers)} readers for "
-        f"{PASSENGERS} "
-        "passengers."
+        f"{PASSENGERS} passengers."
     )

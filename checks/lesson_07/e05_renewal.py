@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..looks import format_names
-from .looks import PASSENGERS, USER, WRITER, auto_scaled_readers, fetch_readers
+from .looks import AUTO_SCALED_PREFIX, PASSENGERS, USER, WRITER, auto_scaled_readers, fetch_readers
 
 SESSION_COUNT_QUERY = (
     "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"
@@ -16,7 +16,7 @@ name = max(name for name in readers() if name.startswith({target!r}))
 session = psycopg.connect(host=readers()[name]["Endpoint"]["Address"], autocommit=True)
 passengers.append((session, name))
 """
-_AUTO_SCALED_PREFIX, _MANUAL_PREFIX = "application-autoscaling-", "rail-"
+_MANUAL_PREFIX = "rail-"
 
 
 @exercise(
@@ -38,13 +38,13 @@ _AUTO_SCALED_PREFIX, _MANUAL_PREFIX = "application-autoscaling-", "rail-"
             "print(seats())\n",
             "Waiting doesn't help: a connection never moves on its own. You have to close each one and connect again.",
         ),
-        # This must precede the wrong answers whose undo connects to the reader endpoint, which may resolve to any
-        # reader.
+        # Keep this before the wrong answers whose undo code connects to the reader endpoint, because that endpoint
+        # may resolve to any reader.
         "one-is-empty": Wrong(
-            _MOVE_PASSENGER.format(source=_MANUAL_PREFIX, target=_AUTO_SCALED_PREFIX),
+            _MOVE_PASSENGER.format(source=_MANUAL_PREFIX, target=AUTO_SCALED_PREFIX),
             "One passenger has moved, but there are two new readers, and each needs at least one passenger. Keep "
             "going until no reader has 0.",
-            _MOVE_PASSENGER.format(source=_AUTO_SCALED_PREFIX, target=_MANUAL_PREFIX),
+            _MOVE_PASSENGER.format(source=AUTO_SCALED_PREFIX, target=_MANUAL_PREFIX),
         ),
         "fewer": Wrong(
             "for _ in range(4):\n    passengers.pop(0)[0].close()\n",
@@ -83,8 +83,8 @@ def check_rebalanced_connections(region: RegionView, _evidence: Evidence) -> Pas
             "Readers that auto scaling added.",
             "Solve 07.2 first.",
         )
-    sessions = {name: count_sessions(region, name) for name in sorted(readers)}
-    writer_sessions = count_sessions(region, WRITER)
+    sessions = {name: _count_sessions(region, name) for name in sorted(readers)}
+    writer_sessions = _count_sessions(region, WRITER)
     seen = (
         ", ".join(f"{name[:28]}: {session_count}" for name, session_count in sessions.items())
         + f"; the writer: {writer_sessions}."
@@ -105,7 +105,7 @@ def check_rebalanced_connections(region: RegionView, _evidence: Evidence) -> Pas
     return Passed(seen)
 
 
-def count_sessions(region: RegionView, instance: str) -> int:
+def _count_sessions(region: RegionView, instance: str) -> int:
     """Count the sessions of the lesson's user on an instance. Raise Mistake if it doesn't respond."""
     try:
         ((count,),) = region.sql(instance, SESSION_COUNT_QUERY, USER)

@@ -14,7 +14,7 @@ from .looks import (
 COOLDOWN_SECONDS = 36_000
 """Ten hours."""
 MAX_GAP_SECONDS = 300
-"""Two scale-outs this many real seconds apart are within the cooldown, on a lab clock up to 100 times as fast."""
+"""The most real time between two scale-outs that is still within the cooldown, at a clock scale of up to 100."""
 RUSH_READERS = 6
 
 
@@ -57,9 +57,11 @@ watch(5)
         ),
         "set-afterwards": Wrong(
             "policy(ScaleInCooldown=36000)\nboard(12)\nminutes = watch(6)\npolicy(ScaleOutCooldown=36000)\n",
-            "The sixth reader came first, and the long cooldown second, so it never held anything up. Go back to four "
-            "readers with `policy()`, `board(8)` and `watch(4)`. Let the fifth one come: `board(10)`, `watch(5)`. Then "
-            "set the cooldown, and only then bring in twelve.",
+            (
+                "The sixth reader was added before you set the long cooldown, so the cooldown couldn't delay it. Go "
+                "back to four readers with `policy()`, `board(8)` and `watch(4)`. Let the fifth one come: "
+                "`board(10)`, `watch(5)`. Then set the cooldown, and only then bring in twelve passengers."
+            ),
             _RESET_TO_FIVE_READERS,
         ),
         "nobody-came": Wrong(
@@ -114,7 +116,7 @@ def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
             "Run all the lines of the exercise together. If there are already too many readers, run `board(8)` "
             "and `watch(4)`, then start over.",
         )
-    last_cooldown = last_scale_out_cooldown(region)
+    last_cooldown = _last_scale_out_cooldown(region)
     if last_cooldown not in (None, COOLDOWN_SECONDS):
         raise Mistake(
             "set-afterwards",
@@ -128,6 +130,6 @@ def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
     )
 
 
-def last_scale_out_cooldown(region: RegionView) -> float | None:
+def _last_scale_out_cooldown(region: RegionView) -> float | None:
     """Return the ScaleOutCooldown in effect at the latest scale-out, or None if an older release didn't record it."""
     return region.cooldowns(CLUSTER).get(scale_out_activities(region)[-1]["ActivityId"])

@@ -26,7 +26,10 @@ while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24
     "07.7",
     "Ask why, then let go",
     hints=[
-        "`activities()` leaves out what wasn't done. Which argument adds it?",
+        (
+            "`activities()` leaves out the times when auto scaling decided not to scale. Which argument includes "
+            "them?"
+        ),
         "Take the first item with `NotScaledReasons`: the newest comes first. Then register again, with a different "
         "minimum; anything you leave out stays the same.",
         "Nearly all of it:\n"
@@ -45,8 +48,10 @@ while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24
         ),
         "other-reason": Wrong(
             'reason, left = "AlreadyAtDesiredCapacity", sorted(readers())\n',
-            "That isn't what keeps four readers here. Fewer are wanted, and something prevents it. Read the code of "
-            "the newest activity that did nothing.",
+            (
+                "That isn't what keeps four readers here. The policy wants fewer, and something prevents it. Read "
+                "the `Code` of the newest activity that didn't scale."
+            ),
         ),
         "more-than-the-code": Wrong(
             "newest = activities(IncludeNotScaledActivities=True)[0]\n"

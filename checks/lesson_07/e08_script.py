@@ -54,8 +54,10 @@ scaling.put_scaling_policy(
         ),
         "a-fraction": Wrong(
             _script_code(0.6),
-            "CPU is measured in percent, so this asks for readers that are 99.4 % idle, and that means the maximum, "
-            "forever. Sixty percent is 60.",
+            (
+                "CPU is measured in percent, so this asks for readers that are 99.4 % idle. The cluster would stay "
+                "at its maximum number of readers forever. Sixty percent is 60."
+            ),
             _DELETE_CPU_POLICY,
         ),
         "never-in": Wrong(

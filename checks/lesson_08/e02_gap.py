@@ -65,8 +65,10 @@ killed = watch("killed", plain, lambda: lab.fault("instance", reader))
         ),
         "same-incident": Wrong(
             'planned = watch("planned", plain, kill)\n' + _WATCH_KILLED + _STORE_GAPS,
-            "At the gate `planned`, call `rds.failover_db_cluster`, so that the writer is told to stop. At the gate "
-            "`killed`, use `kill`, which doesn't ask.",
+            (
+                "At the gate `planned`, call `rds.failover_db_cluster`, so that the writer is told to stop. At the "
+                "gate `killed`, use `kill`, which stops it without warning."
+            ),
             _DELETE_PAYMENTS,
         ),
     },
@@ -105,7 +107,9 @@ def check_downtime(region: RegionView, evidence: Evidence) -> Passed:
     )
 
 
-def _reject_wrong_incident(evidence: Evidence, gate: str, markers: tuple[str, ...], description: str) -> None:
+def _reject_wrong_incident(
+    evidence: Evidence, gate: str, markers: tuple[str, ...], actual_incident: str
+) -> None:
     """Raise Mistake if the output of `watch` for this gate contains one of `markers`.
 
     Notebooks of earlier releases don't keep that output, and pass.
@@ -114,6 +118,6 @@ def _reject_wrong_incident(evidence: Evidence, gate: str, markers: tuple[str, ..
     if any(marker in output for marker in markers):
         raise Mistake(
             "same-incident",
-            f"At the gate `{gate}`, the writer was {description}.",
+            f"At the gate `{gate}`, the writer was {actual_incident}.",
             "A planned failover at one gate, and a writer that's killed at the other.",
         )

@@ -35,8 +35,10 @@ for _, message in log("toll", "db-cluster"):
             _scan_events_code(
                 'if message.startswith("Completed"):\n        story.append(("0071", message.split()[-1].rstrip(".")))'
             ),
-            "0071 is how every failover ends. It doesn't say whether the failover crossed AZs. The ID of its start "
-            "does.",
+            (
+                "0071 marks the end of every failover, and doesn't say whether it crossed AZs. The ID of the start "
+                "event does."
+            ),
         ),
         "other-az": Wrong(
             _scan_events_code(
@@ -125,7 +127,7 @@ def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
 
 
 def _parse_event_pairs(story: Any) -> list[tuple[str, str]]:
-    """Return the learner's (event ID, new writer) pairs, with each ID as four digits. Raise Mistake."""
+    """Return the learner's (event ID, new writer) pairs, with each ID as four digits. Raise Mistake `not-pairs`."""
     if isinstance(story, list):
         story = [list(item.values()) if isinstance(item, dict) else item for item in story]
     if not isinstance(story, list) or not all(isinstance(item, list) and len(item) == 2 for item in story):

@@ -110,8 +110,8 @@ def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
     hosts = settings.get("hosts")
     if not isinstance(hosts, list) or len(set(map(str, hosts))) < 2:
         raise Mistake("one-name", f"`hosts` is {str(hosts)[:200]}.", "Both endpoints: `[WRITER, READER]`.")
-    # Report no durations: the cell has printed what the client saw, and the table only records when rows were
-    # written.
+    # Report no durations. The cell has already printed the downtime that the client saw, and the table only records
+    # when the rows were written.
     return Passed(
         f"{gate.instances[-1]} took over, and the client found it: no old address, and no endless wait."
     )

@@ -36,8 +36,10 @@ _QUERY_CARS = 'there = [car for (car,) in ask("select car from ticket")]\n'
         ),
         "missing": Wrong(
             _QUERY_CARS + "stored = {car: car in there for car in range(601, 605)}\n",
-            "They're still missing. Check that `stored` tells them from the others, and call `pay_later` only for the "
-            "missing ones. (A row is a tuple: `(601,)`, not `601`.)",
+            (
+                "These cars are still missing. Check that `stored` tells them apart from the others, and call "
+                "`pay_later` only for the missing ones. (A row is a tuple: `(601,)`, not `601`.)"
+            ),
             _DELETE_LATE_PAYMENTS,
         ),
         "other-answer": Wrong(

@@ -1,11 +1,10 @@
 from collections import Counter
-from datetime import datetime
 from functools import partial
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, verify_trials
+from ..looks import format_names, from_epoch, verify_trials
 from .looks import completed_failovers, query_writer
 
 EXPECTED_PAYMENTS = Counter(f"customer-{number}" for number in range(1, 29) if number not in (11, 21))
@@ -104,7 +103,7 @@ print(day(TABLE), "rows for", len(DAY_LIST), "payments")
 def check_idempotent_retry(region: RegionView, _evidence: Evidence) -> Passed:
     """Each payment is stored exactly once despite two failovers, and the table has a unique key."""
     ((opened_at,),) = query_writer(region, "select extract(epoch from at)::float8 from opened") or [(0.0,)]
-    since = datetime.fromtimestamp(float(opened_at)).astimezone()
+    since = from_epoch(opened_at)
     failovers = [failover for failover in completed_failovers(region) if failover.completed_at > since]
     customers = [
         str(name)

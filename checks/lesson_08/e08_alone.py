@@ -82,7 +82,7 @@ def check_manual_recovery(region: RegionView, _evidence: Evidence) -> Passed:
     failed_at, zone = _first_outage(region, gate)
     if len(gate.instances) < 2:
         raise _no_takeover_mistake(region, gate, failed_at, zone)
-    if not was_az_restored(region, zone, failed_at):
+    if not _was_az_restored(region, zone, failed_at):
         raise Mistake("still-out", f"{zone} is still down.", "It's back up.")
     return Passed(
         f"{zone} failed, and {gate.instances[0]} with it. It took {gate.longest_gap:.1f} s before "
@@ -90,7 +90,7 @@ def check_manual_recovery(region: RegionView, _evidence: Evidence) -> Passed:
     )
 
 
-def az_outages(region: RegionView) -> list[tuple[datetime, str]]:
+def _az_outages(region: RegionView) -> list[tuple[datetime, str]]:
     """Return (start time, AZ) for each AZ outage, oldest first."""
     return [
         (event["Date"], match[1])
@@ -99,7 +99,7 @@ def az_outages(region: RegionView) -> list[tuple[datetime, str]]:
     ]
 
 
-def was_az_restored(region: RegionView, zone: str, since: datetime, until: datetime | None = None) -> bool:
+def _was_az_restored(region: RegionView, zone: str, since: datetime, until: datetime | None = None) -> bool:
     """Return whether the AZ came back after `since`, and no later than `until` if given."""
     return any(
         event["Message"] == f"AZ {zone} is back." and since < event["Date"] <= (until or event["Date"])
@@ -111,8 +111,8 @@ def _require_writer_az_up(region: RegionView) -> None:
     """Raise Mistake if the writer's AZ is down: no other instance can take over, so no query would be answered."""
     writer = require_writer(require_cluster(region, CLUSTER))
     zone = region.instances(CLUSTER)[writer]["AvailabilityZone"]
-    outage_times = [failed_at for failed_at, name in az_outages(region) if name == zone]
-    if outage_times and not was_az_restored(region, zone, outage_times[-1]):
+    outage_times = [failed_at for failed_at, name in _az_outages(region) if name == zone]
+    if outage_times and not _was_az_restored(region, zone, outage_times[-1]):
         raise Mistake(
             "nobody-there",
             f"The writer is {writer}, in {zone}, which is down.",
@@ -124,7 +124,7 @@ def _require_writer_az_up(region: RegionView) -> None:
 
 def _first_outage(region: RegionView, gate: GatePayments) -> tuple[datetime, str]:
     """Return (start time, AZ) of the first outage since the gate's first payment, even if no payment followed it."""
-    outages = [outage for outage in az_outages(region) if outage[0] >= gate.times[0]]
+    outages = [outage for outage in _az_outages(region) if outage[0] >= gate.times[0]]
     if not outages:
         raise Mistake(
             "no-outage",
@@ -157,7 +157,7 @@ def _no_takeover_mistake(region: RegionView, gate: GatePayments, failed_at: date
             f"`{added_in_zone[0]['DBInstanceIdentifier']}` is in {zone}, the AZ that was down.",
             "An instance in an AZ that's up.",
         )
-    if was_az_restored(region, zone, failed_at, gate.times[-1]):
+    if _was_az_restored(region, zone, failed_at, gate.times[-1]):
         return Mistake(
             "waited-for-the-az",
             f"{gate.instances[0]} took all the payments: they only resumed when {zone} was back.",

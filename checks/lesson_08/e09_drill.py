@@ -16,7 +16,7 @@ _RETRY_ONCE = """time.sleep(5)  # by then, there's a writer again
             return"""
 
 
-def _program_code(columns: str, insert: str, on_error: str) -> str:
+def _drill_program_code(columns: str, insert: str, on_error: str) -> str:
     return f"""{DRILL_MAGIC_LINE}
 import itertools
 import os
@@ -66,17 +66,17 @@ for number in itertools.count(1):
     ],
     wrong={
         "stopped": Wrong(
-            _program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", "raise"),
+            _drill_program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", "raise"),
             "After an error, the program has to connect again and send the same payment again, until there's no error. "
             "Once isn't enough: for a while, there's no writer.",
         ),
         "twice": Wrong(
-            _program_code(_PLAIN_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
+            _drill_program_code(_PLAIN_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
             "This payment had been stored when the writer crashed, but the answer got lost, so the program sent it "
             "again. Make `number` the primary key, and add `on conflict do nothing` to the `insert`.",
         ),
         "missing": Wrong(
-            _program_code(
+            _drill_program_code(
                 _KEYED_COLUMNS,
                 f"{_INSERT} on conflict do nothing",
                 f"{_SLEEP_BEFORE_RETRY}\n            return",
@@ -85,12 +85,12 @@ for number in itertools.count(1):
             "has to be sent again.",
         ),
         "refused": Wrong(
-            _program_code(_KEYED_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
+            _drill_program_code(_KEYED_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
             "The table refused a payment that it already had, which is right. But to the program, that's an error: "
             "add `on conflict do nothing` to the `insert`.",
         ),
         "not-each-time": Wrong(
-            _program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", _RETRY_ONCE),
+            _drill_program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", _RETRY_ONCE),
             "After an error, the next try can fail, too. Keep sending the payment until there's no error.",
         ),
     },

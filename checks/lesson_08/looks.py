@@ -8,7 +8,7 @@ from itertools import pairwise
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import RegionView, Row, SqlError
 
-from ..looks import require_cluster, require_writer
+from ..looks import from_epoch, require_cluster, require_writer
 
 CELL_SECONDS = 120  # a drill takes long on a busy machine
 
@@ -60,9 +60,9 @@ class GatePayments:
         longest_index = intervals.index(max(intervals))
         return sum(intervals[max(0, longest_index - 1) : longest_index + 2])
 
-    def was_open_at(self, when: datetime) -> bool:
-        """Return whether `when` lies between the first payment and the last."""
-        return self.times[0] <= when <= self.times[-1]
+    def was_open_at(self, at: datetime) -> bool:
+        """Return whether `at` lies between the first payment and the last."""
+        return self.times[0] <= at <= self.times[-1]
 
 
 def completed_failovers(region: RegionView) -> list[Failover]:
@@ -114,7 +114,7 @@ def fetch_gate_payments(region: RegionView, name: str) -> GatePayments:
             f"Payments at the gate `{name}`, recorded by `watch`.",
             "Print what `watch` returned: it counts the errors that the gate saw.",
         )
-    times = [datetime.fromtimestamp(float(at)).astimezone() for at, _ in rows]
+    times = [from_epoch(at) for at, _ in rows]
     return GatePayments(name, tuple(times), tuple(str(taken_by) for _, taken_by in rows))
 
 

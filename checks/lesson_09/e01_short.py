@@ -31,8 +31,10 @@ _REMOVE_INSTANCE = 'remove("parcels-3")\n'
         ),
         "its-life": Wrong(
             _ADD_INSTANCE + _REMOVE_INSTANCE + "minutes = 2\n",
-            "The bill has more than that. Is this how long it existed, or the time of another class? Read the line of "
-            'this one: `60 * hours("db.r6g.xlarge")`.',
+            (
+                "The bill has more minutes than that. Is your number how long the instance existed, or the time of "
+                'another class? Read the line for this class: `60 * hours("db.r6g.xlarge")`.'
+            ),
         ),
         "in-hours": Wrong(
             _ADD_INSTANCE + _REMOVE_INSTANCE + 'minutes = hours("db.r6g.xlarge")\n',

@@ -17,7 +17,7 @@ SCANS = 300
 MIN_BATCH_WRITES = 4
 """300 scans write more than 16 KB of WAL."""
 MIN_SINGLE_WRITES = 270
-"""This many log writes mean one for each scan. A batch needs about 5, but the meter counts all of the server's WAL."""
+"""From this count on, each scan had its own log write. A batch needs about 5, plus the server's other WAL."""
 NOISE_NOTE = "The meter also counts what the server writes by itself, such as autovacuum's log."
 
 _MEASURE_SINGLE = 'reads, single = billed(*scans("single"))\n'

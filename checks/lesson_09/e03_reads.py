@@ -14,7 +14,7 @@ from .looks import (
     parcel_indexes,
     query_writer,
     read_io_count,
-    too_small_mistake,
+    table_too_small_mistake,
 )
 
 MIN_UNINDEXED_READS = 100
@@ -74,8 +74,11 @@ _DROP_INDEXES = (
             + 'billed("create index parcel_both on parcel (id, address)")\n'
             + _MEASURE_AFTER
             + _PRICE_SAVING,
-            "Is the address the first column of your index? An index is sorted by its first column. To find a value "
-            "of any other, PostgreSQL has to go through all of it, and that's only free while it's in the cache.",
+            (
+                "Is the address the first column of your index? An index is sorted by its first column. To find a "
+                "value in another column, PostgreSQL has to read the whole index, and that's only free while it's in "
+                "the cache."
+            ),
             _DROP_INDEXES,
         ),
         "measured-too-late": Wrong(
@@ -119,7 +122,7 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
     if before < MIN_UNINDEXED_READS:
         seen = f"`before` is {before:g} page reads."
         if is_rebuilt:
-            raise too_small_mistake(seen)
+            raise table_too_small_mistake(seen)
         if evidence.get("after") is None:
             raise Mistake(
                 "stopped-halfway",

@@ -2,9 +2,15 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import read_numbers
-from .looks import IO_KINDS, add_advice, is_table_rebuilt, parcel_indexes, too_small_mistake
+from .looks import (
+    IO_KIND_COUNT,
+    advise_on_format_mistake,
+    is_table_rebuilt,
+    parcel_indexes,
+    table_too_small_mistake,
+)
 
-ON_ADDRESS, ON_NOTE = "(address", "(note"
+ADDRESS_INDEX_PREFIX, NOTE_INDEX_PREFIX = "(address", "(note"
 """The start of the column list in an index definition."""
 MIN_WRITES = 20
 """300 new parcels have 120 KB, which is 30 billed log writes."""
@@ -90,17 +96,17 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
             definition.partition("(")[1] and f"({definition.partition('(')[2]}".startswith(prefix)
             for definition in definitions.values()
         )
-        for prefix in (ON_ADDRESS, ON_NOTE, "(id")
+        for prefix in (ADDRESS_INDEX_PREFIX, NOTE_INDEX_PREFIX, "(id")
     }
     seen = f"Indexes of `parcel`: {', '.join(sorted(definitions)) or 'none'}."
     expected = "All except the one that nobody has used."
     if is_rebuilt := is_table_rebuilt(region):
-        has_index = {ON_ADDRESS: True, ON_NOTE: False, "(id": True}
-    if not has_index[ON_ADDRESS] and not has_index[ON_NOTE]:
+        has_index = {ADDRESS_INDEX_PREFIX: True, NOTE_INDEX_PREFIX: False, "(id": True}
+    if not has_index[ADDRESS_INDEX_PREFIX] and not has_index[NOTE_INDEX_PREFIX]:
         raise Mistake("all-gone", seen, expected)
-    if not has_index[ON_ADDRESS]:
+    if not has_index[ADDRESS_INDEX_PREFIX]:
         raise Mistake("the-wrong-one", seen, expected)
-    if has_index[ON_NOTE]:
+    if has_index[NOTE_INDEX_PREFIX]:
         _read_io_counts(evidence, "with_it")  # Raises if the learner hasn't started yet.
         raise Mistake("still-there", seen, expected)
     if not has_index["(id"]:
@@ -116,7 +122,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
         if writes < MIN_WRITES:
             seen = f"`{name}` has {reads:g} page reads and {writes:g} log writes."
             raise (
-                too_small_mistake(seen)
+                table_too_small_mistake(seen)
                 if is_rebuilt
                 else Mistake("not-the-arrivals", seen, "What `arrivals()` costs.")
             )
@@ -124,7 +130,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
         seen = f"Page reads in `with_it`: {with_index[0]:g}, in `without`: {without_index[0]:g}."
         expected = "Many with the index, and few without it."
         if is_rebuilt:
-            raise too_small_mistake(seen)
+            raise table_too_small_mistake(seen)
         if with_index[0] >= MIN_READS_WITH_INDEX:
             raise Mistake("measured-too-early", seen, expected)
         if without_index[0] >= MIN_READS_WITH_INDEX:
@@ -138,5 +144,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
 
 def _read_io_counts(evidence: Evidence, name: str) -> list[float]:
     """Return the page reads and log writes that a notebook variable holds."""
-    with add_advice(f"Keep both numbers that `billed` returns: `{name} = billed(*arrivals())`."):
-        return read_numbers(evidence, name, IO_KINDS)
+    with advise_on_format_mistake(
+        f"Keep both numbers that `billed` returns: `{name} = billed(*arrivals())`."
+    ):
+        return read_numbers(evidence, name, IO_KIND_COUNT)

@@ -42,9 +42,11 @@ _REINSERT = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 4000
         ),
         "rewritten-too-early": Wrong(
             _RELOAD + 'billed("vacuum full parcel")\n' + _DELETE,
-            "The table was rewritten, but the deleted rows came along. Did `VACUUM FULL` run before the `DELETE`, or "
-            "right after it, while the reader could still need them [7.52]? Wait a few seconds, and run it again. Or "
-            "copy what's left into a new table, which needs no waiting.",
+            (
+                "The table was rewritten, but the deleted rows were copied, too. Did `VACUUM FULL` run before the "
+                "`DELETE`, or right after it, while the reader could still need them [7.52]? Wait a few seconds, and "
+                "run it again. Or copy what's left into a new table, which needs no waiting."
+            ),
             _RELOAD,
         ),
         "only-copied": Wrong(
@@ -106,10 +108,10 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
             "Every undelivered parcel, with all of its columns.",
             "Load the parcels again with `billed(*LOAD)`, and copy them with `select *`.",
         )
-    ((delivered, undelivered, size, rewritten, vacuums),) = query_writer(region, query)
+    ((delivered, undelivered, parcel_bytes, is_rewritten, vacuum_count),) = query_writer(region, query)
     seen = (
         f"`parcel` has {undelivered} of the {UNDELIVERED} original parcels that must stay, {delivered} delivered "
-        f"ones, and takes {size / 1e6:.1f} MB."
+        f"ones, and takes {parcel_bytes / 1e6:.1f} MB."
     )
     expected = f"The {UNDELIVERED} undelivered ones, any that came later, and less than {SMALL_TABLE_BYTES / 1e6:g} MB."
     if undelivered < UNDELIVERED:
@@ -128,13 +130,13 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
             expected,
             "Delete the delivered ones, or leave them out of the new table.",
         )
-    if size > SMALL_TABLE_BYTES and (copy := _find_small_copy(region)):
+    if parcel_bytes > SMALL_TABLE_BYTES and (copy := _find_small_copy(region)):
         raise Mistake("only-copied", f"{seen} The small table `{copy}` has the same columns.", expected)
-    if size > SMALL_TABLE_BYTES and rewritten:
+    if parcel_bytes > SMALL_TABLE_BYTES and is_rewritten:
         raise Mistake("rewritten-too-early", seen, expected)
-    if size > SMALL_TABLE_BYTES:
+    if parcel_bytes > SMALL_TABLE_BYTES:
         # The initial load runs one VACUUM itself.
-        raise Mistake("only-vacuumed" if vacuums > 1 else "only-deleted", seen, expected)
+        raise Mistake("only-vacuumed" if vacuum_count > 1 else "only-deleted", seen, expected)
     sizes_query = (
         "select relname::text, pg_total_relation_size(relid) from pg_stat_user_tables order by 2 desc"
     )

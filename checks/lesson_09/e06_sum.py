@@ -9,7 +9,7 @@ from .looks import (
     CORRECT,
     MILLION,
     MONTH_HOURS,
-    add_advice,
+    advise_on_format_mistake,
     classify_amount,
     format_dollars,
     io_price,
@@ -21,7 +21,7 @@ ROUNDS_TO_ZERO_DOLLARS = 0.5
 RETRY_ADVICE = "Run `used = quantities()` again, then your cell."
 
 
-def _bill_cell(
+def _bill_code(
     compute: str = 'used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE',
     storage: str = 'used["volume"] * STORAGE',
     ios: str = '(used["page reads"] + used["log writes"]) * IO',
@@ -45,32 +45,32 @@ def _bill_cell(
     ],
     wrong={
         "one-class": Wrong(
-            _bill_cell(compute='used["db.r6g.large"] * LARGE'),
+            _bill_code(compute='used["db.r6g.large"] * LARGE'),
             "The short test from 09.1 is on the bill, too: the hours of `db.r6g.xlarge`, at its own price.",
         ),
         "one-price": Wrong(
-            _bill_cell(compute='(used["db.r6g.large"] + used["db.r6g.xlarge"]) * LARGE'),
+            _bill_code(compute='(used["db.r6g.large"] + used["db.r6g.xlarge"]) * LARGE'),
             "An `xlarge` is twice as large as a `large`, and has a price of its own: it's at the top of the lesson.",
         ),
         "counted-twice": Wrong(
-            _bill_cell(compute='2 * used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE'),
+            _bill_code(compute='2 * used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE'),
             "That counts `db.r6g.large` twice. Its hours in `used` are already those of the writer and the reader "
             "together.",
         ),
         "six-copies": Wrong(
-            _bill_cell(storage='6 * used["volume"] * STORAGE'),
+            _bill_code(storage='6 * used["volume"] * STORAGE'),
             "Storage keeps six copies, but you pay for one. The price already includes the copies.",
         ),
         "a-month-each": Wrong(
-            _bill_cell(storage='used["volume"] * STORAGE * MONTH'),
+            _bill_code(storage='used["volume"] * STORAGE * MONTH'),
             "`volume` is already in GB-months, the unit that the price is for. Leave out the 730 hours.",
         ),
         "a-million-each": Wrong(
-            _bill_cell(ios='(used["page reads"] + used["log writes"]) * 0.20'),
+            _bill_code(ios='(used["page reads"] + used["log writes"]) * 0.20'),
             "You billed each I/O as if it were a million. `IO` is the price of one.",
         ),
         "reads-only": Wrong(
-            _bill_cell(ios='used["page reads"] * IO'),
+            _bill_code(ios='used["page reads"] * IO'),
             "That's only one kind of I/O. Page reads and log writes both count, at the same price: add them up.",
         ),
     },
@@ -89,7 +89,7 @@ def _bill_cell(
 def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
     """Check the learner's compute, storage and I/O costs against the quantities that the region metered."""
     require_writer(require_cluster(region, CLUSTER))
-    with add_advice(RETRY_ADVICE):
+    with advise_on_format_mistake(RETRY_ADVICE):
         used = read_number_dict(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes")
     metered = region.metered_usage(CLUSTER)
     assert metered is not None, "its writer is there"
@@ -97,12 +97,12 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
         line.what: float(line.quantity) for line in bill(price_book(), metered.usage, 0, metered.end).lines
     }
     for name, quantity in used.items():
-        counted = quantities.get(name, 0.0) * (MILLION if name.endswith(("reads", "writes")) else 1)
+        metered_quantity = quantities.get(name, 0.0) * (MILLION if name.endswith(("reads", "writes")) else 1)
         # A learner who skipped 09.1 has no xlarge hours.
-        if not (0 < quantity <= counted * 1.05 or quantity == counted == 0):
+        if not (0 < quantity <= metered_quantity * 1.05 or quantity == metered_quantity == 0):
             raise Mistake(
                 "other-quantity",
-                f"`used[{name!r}]` is {quantity:g}, but the lab counted {counted:g}.",
+                f"`used[{name!r}]` is {quantity:g}, but the lab counted {metered_quantity:g}.",
                 "The quantities that the lab counted.",
                 RETRY_ADVICE,
             )
@@ -133,17 +133,17 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
             "Each quantity times its price.",
             "The bill is small, but it isn't 0. If you round, keep the cents.",
         )
-    for part, amount in correct.items():
-        rounded_away = answer[part] == 0 and amount < ROUNDS_TO_ZERO_DOLLARS and part != "compute"
+    for category, amount in correct.items():
+        rounded_away = answer[category] == 0 and amount < ROUNDS_TO_ZERO_DOLLARS and category != "compute"
         if (
             not rounded_away
-            and (outcome := classify_amount(answer[part], amount, known_errors[part])) != CORRECT
+            and (outcome := classify_amount(answer[category], amount, known_errors[category])) != CORRECT
         ):
             raise Mistake(
                 outcome,
-                f"`mine[{part!r}]` is {format_dollars(answer[part])}.",
+                f"`mine[{category!r}]` is {format_dollars(answer[category])}.",
                 "Each quantity times its price.",
                 "Compute this part again from `used` and the prices at the top of the lesson.",
             )
     total = sum(correct.values())
-    return Passed(", ".join(f"{part} {amount / total:.1%}" for part, amount in correct.items()) + ".")
+    return Passed(", ".join(f"{category} {amount / total:.1%}" for category, amount in correct.items()) + ".")

@@ -7,7 +7,15 @@ from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.price_book import price_book
 
 from ..looks import read_numbers
-from .looks import MILLION, MONTH_HOURS, add_advice, is_close, is_rounded_from, parse_cluster_plan, unit_price
+from .looks import (
+    MILLION,
+    MONTH_HOURS,
+    advise_on_format_mistake,
+    is_close,
+    is_rounded_from,
+    parse_cluster_plan,
+    unit_price,
+)
 
 CLUSTER_PLANS = (
     'storage_gb = 150\ninstances = [ { class = "db.r6g.2xlarge", count = 2 } ]',
@@ -16,7 +24,7 @@ CLUSTER_PLANS = (
 )
 
 
-def _break_even_cell(crossing: str, share: str = "spent / (hourly * MONTH + gb * STORAGE + spent)") -> str:
+def _break_even_code(crossing: str, share: str = "spent / (hourly * MONTH + gb * STORAGE + spent)") -> str:
     return f"""
 def crossing(hourly, hourly_optimized, gb):
     return {crossing}
@@ -48,29 +56,29 @@ shares = [share(*each) for each in CLUSTERS.values()]
     ],
     wrong={
         "instances-only": Wrong(
-            _break_even_cell("(hourly_optimized - hourly) * MONTH / IO"),
+            _break_even_code("(hourly_optimized - hourly) * MONTH / IO"),
             "Storage costs more, too: $0.225 instead of $0.10 per GB-month (2026-07). With 10,000 GB, that's nearly "
             "all of the difference.",
         ),
         "whole-storage": Wrong(
-            _break_even_cell("((hourly_optimized - hourly) * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
+            _break_even_code("((hourly_optimized - hourly) * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
             "You pay for storage on Standard, too. Only the difference between the two storage prices is extra.",
         ),
         "one-hour": Wrong(
-            _break_even_cell("(hourly_optimized - hourly + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO"),
+            _break_even_code("(hourly_optimized - hourly + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO"),
             "The instance prices are for an hour, and the storage prices for a month. Multiply the difference in "
             "instance prices by `MONTH`.",
         ),
         "a-quarter": Wrong(
-            _break_even_cell("0.25 * (hourly * MONTH + gb * STORAGE) / IO"),
+            _break_even_code("0.25 * (hourly * MONTH + gb * STORAGE) / IO"),
             "That's the rule of thumb, and the question is when it's wrong. Compute how much more I/O-Optimized costs.",
         ),
         "all-of-it": Wrong(
-            _break_even_cell("(hourly_optimized * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
+            _break_even_code("(hourly_optimized * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
             "Instances and storage cost something on Standard, too. I/O only has to make up for the difference.",
         ),
         "share-of-the-rest": Wrong(
-            _break_even_cell(
+            _break_even_code(
                 "((hourly_optimized - hourly) * MONTH + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO",
                 "spent / (hourly * MONTH + gb * STORAGE)",
             ),
@@ -89,7 +97,9 @@ shares = [share(*each) for each in CLUSTERS.values()]
 )
 def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
     """Check the learner's break-even points and I/O shares for three clusters against the billing model."""
-    with add_advice("The last lines of the answer cell make one for each cluster. Leave them as they were."):
+    with advise_on_format_mistake(
+        "The last lines of the answer cell compute one number for each cluster. Leave them as they were."
+    ):
         crossings, shares = (
             read_numbers(evidence, name, len(CLUSTER_PLANS)) for name in ("crossings", "shares")
         )
@@ -146,7 +156,9 @@ def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "other-share", seen, expected, "A number from 0 to 1: I/O, divided by instances + storage + I/O."
         )
-    summary = ", ".join(f"{float(comparison.share):.1%} ({comparison.driver})" for comparison in comparisons)
+    summary = ", ".join(
+        f"{float(comparison.share):.1%} ({comparison.largest_term})" for comparison in comparisons
+    )
     return Passed(
         f"{crossings[0] / 1e9:.3f} billion I/Os for the first. Shares, and what drives them: {summary}."
     )

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exerci
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import read_numbers
-from .looks import MONTH_HOURS, add_advice, format_dollars, io_price, is_close, unit_price
+from .looks import MONTH_HOURS, advise_on_format_mistake, format_dollars, io_price, is_close, unit_price
 
 DESIGNS = (
     (0.26, 1, 0, 0, False),
@@ -15,7 +15,7 @@ DESIGNS = (
 _CORRECT_FACTOR, _CORRECT_IO = "(1.30 if optimized else 1)", "(0 if optimized else ios * IO)"
 
 
-def _calculator_cell(factor: str, ios: str) -> str:
+def _calculator_code(factor: str, ios: str) -> str:
     return f"""
 def monthly(hourly, count, gb, ios, optimized):
     compute = hourly * {factor} * count * MONTH
@@ -40,19 +40,19 @@ totals = [monthly(*each) for each in DESIGNS]
     ],
     wrong={
         "as-it-was": Wrong(
-            _calculator_cell("1.30", "ios * IO"),
+            _calculator_code("1.30", "ios * IO"),
             "These are still the tool's numbers. The first design is Standard, and 0.26 × 730 is $189.80.",
         ),
         "io-always": Wrong(
-            _calculator_cell(_CORRECT_FACTOR, "ios * IO"),
+            _calculator_code(_CORRECT_FACTOR, "ios * IO"),
             "You found one of the two. The third and fourth designs are I/O-Optimized: what do they pay for an I/O?",
         ),
         "always-dearer": Wrong(
-            _calculator_cell("1.30", _CORRECT_IO),
+            _calculator_code("1.30", _CORRECT_IO),
             "You found one of the two. The factor 1.30 is applied to every cluster, even those on Standard.",
         ),
         "never-dearer": Wrong(
-            _calculator_cell("1", _CORRECT_IO),
+            _calculator_code("1", _CORRECT_IO),
             "Now all instances cost the same. Only I/O-Optimized ones should cost 1.30 times as much.",
         ),
     },
@@ -60,7 +60,9 @@ totals = [monthly(*each) for each in DESIGNS]
 )
 def check_fixed_calculator(_region: RegionView, evidence: Evidence) -> Passed:
     """Check the totals that the corrected function returns for four designs."""
-    with add_advice("The last lines of the answer cell make one for each design. Leave them as they were."):
+    with advise_on_format_mistake(
+        "The last lines of the answer cell compute one total for each design. Leave them as they were."
+    ):
         totals = read_numbers(evidence, "totals", len(DESIGNS))
     seen = f"Totals: {', '.join(format_dollars(total) for total in totals)}."
     expected = "What each of the four designs costs a month."

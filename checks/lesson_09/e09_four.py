@@ -13,7 +13,7 @@ ADVICE_BY_TEAM = {
 """Shown for an amount that matches no known error."""
 
 
-def _savings_cell(
+def _savings_code(
     a: str = "1095 * 500 * 0.021",
     b: str = "2 * 8 * 0.10 * MONTH",
     c: str = "2 * (6 - 0.5) * 0.12 * MONTH",
@@ -35,33 +35,33 @@ def _savings_cell(
     ],
     wrong={
         "incremental": Wrong(
-            _savings_cell(a="500 * 0.021"),
+            _savings_code(a="500 * 0.021"),
             "That's the price of one snapshot. Each of the 1,095 is billed as a full copy, however little has "
             "changed.",
         ),
         "by-the-instance": Wrong(
-            _savings_cell(b="2 * 0.10 * MONTH"),
+            _savings_code(b="2 * 0.10 * MONTH"),
             "Extended Support is charged per vCPU-hour, and each of these instances has eight vCPUs.",
         ),
         "writer-only": Wrong(
-            _savings_cell(b="8 * 0.10 * MONTH"),
+            _savings_code(b="8 * 0.10 * MONTH"),
             "Readers pay for Extended Support, too: every vCPU of every instance counts.",
         ),
         "all-of-the-readers": Wrong(
-            _savings_cell(c="2 * 6 * 0.12 * MONTH"),
+            _savings_code(c="2 * 6 * 0.12 * MONTH"),
             "In tier 15, the readers are small, but they still exist: each stays at the minimum of 0.5 ACU. Subtract "
             "that.",
         ),
         "what-is-left": Wrong(
-            _savings_cell(c="2 * 0.5 * 0.12 * MONTH"),
+            _savings_code(c="2 * 0.5 * 0.12 * MONTH"),
             "That's what the two readers would still cost. Subtract it from what they cost today.",
         ),
         "one-reader": Wrong(
-            _savings_cell(c="(6 - 0.5) * 0.12 * MONTH"),
+            _savings_code(c="(6 - 0.5) * 0.12 * MONTH"),
             "That's what one reader would save, and C has two.",
         ),
         "one-way": Wrong(
-            _savings_cell(d="5_000 * 0.01"),
+            _savings_code(d="5_000 * 0.01"),
             "Traffic between AZs is charged in both directions: what goes there and what comes back.",
         ),
     },

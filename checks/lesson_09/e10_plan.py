@@ -22,7 +22,7 @@ MEMORY_GIB = {
     "2xlarge": 64,
     "4xlarge": 128,
 }
-"""The memory of each class in the price book."""
+"""The memory of each instance class that the price book lists."""
 MIN_MEMORY_GIB = 16
 DAY_HOURS, NIGHT_HOURS = range(8, 18), (*range(8), *range(18, 24))
 
@@ -33,7 +33,7 @@ _PROVISIONED_PAIR = 'instances = [ { class = "db.r6g.large", count = 2 } ]'
 _SERVERLESS_PAIR = "serverless = [ { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]"
 
 
-def _plan_cell(
+def _plan_code(
     storage: str = "aurora-iopt1",
     instances: str = _PROVISIONED_PAIR,
     snapshots: int = 12,
@@ -79,25 +79,25 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
     ],
     wrong={
         "standard-storage": Wrong(
-            _plan_cell(storage="aurora"),
+            _plan_code(storage="aurora"),
             "Two billion I/Os cost $400 on Standard (2026-07). Price the same plan with `aurora-iopt1`.",
         ),
         "serverless": Wrong(
-            _plan_cell(instances=_SERVERLESS_PAIR),
+            _plan_code(instances=_SERVERLESS_PAIR),
             "Even if it follows the day, serverless costs more here: ACUs are expensive, and this day averages 49% of "
             "the 8. Price the provisioned pair.",
         ),
         "one-instance": Wrong(
-            _plan_cell(instances='instances = [ { class = "db.r6g.large" } ]'),
+            _plan_code(instances='instances = [ { class = "db.r6g.large" } ]'),
             "You need two instances, each with at least 16 GiB during the day. With one, there's nobody to take over "
             "when the writer is lost. With two smaller ones, there isn't enough memory.",
         ),
         "left-out": Wrong(
-            _plan_cell(snapshots=1),
+            _plan_code(snapshots=1),
             "Plans can only be compared if they do the same job. Go through the list of requirements, line by line.",
         ),
         "a-total": Wrong(
-            _plan_cell(differences="better_storage, better_instances = 885.20, 1053.18\n"),
+            _plan_code(differences="better_storage, better_instances = 885.20, 1053.18\n"),
             "That's what the other plan costs. The question was how much more that is than yours, so subtract.",
         ),
     },

@@ -1,4 +1,4 @@
-"""Prices, comparisons of amounts and queries that the checks of lesson 09 share."""
+"""Shared by the checks of lesson 09: prices, comparisons of amounts, and queries."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -19,12 +19,12 @@ DATABASE = "parcels"
 MONTH_HOURS = 730
 MONTH_SECONDS = MONTH_HOURS * 3600
 MILLION = 1_000_000
-TOLERANCE = 0.01
+RELATIVE_TOLERANCE = 0.01
 """The relative error that an amount may have, because learners round."""
 MAX_DECIMALS = 15
 """The precision of a float."""
 CORRECT, OTHER_AMOUNT = "right", "other-amount"
-IO_KINDS = 2
+IO_KIND_COUNT = 2
 """The notebook's `billed` returns two numbers: page reads and log writes."""
 SMALL_TABLE_BYTES = 8_000_000
 """The loaded table is three times this size."""
@@ -40,7 +40,7 @@ def io_price() -> float:
     return unit_price("io.standard") / MILLION
 
 
-def is_close(value: float, target: float, tolerance: float = TOLERANCE) -> bool:
+def is_close(value: float, target: float, tolerance: float = RELATIVE_TOLERANCE) -> bool:
     """Return whether `value` is within a relative tolerance of `target`."""
     return abs(value - target) <= tolerance * max(abs(target), 1e-12)
 
@@ -60,8 +60,8 @@ def is_rounded_from(value: float, amount: float) -> bool:
 def classify_amount(value: float, correct: float, known_errors: Mapping[str, float]) -> str:
     """Return CORRECT, the name of the known error that gives `value`, or OTHER_AMOUNT.
 
-    The closest match wins, because an error can be within TOLERANCE of the correct amount: for example, ten forgotten
-    minutes on a long bill.
+    The closest match wins, because an error can be within RELATIVE_TOLERANCE of the correct amount: for example, ten
+    forgotten minutes on a long bill.
     """
     if is_rounded_from(value, correct):
         return CORRECT
@@ -82,7 +82,7 @@ def format_dollars(amount: float) -> str:
 def read_io_count(evidence: Evidence, name: str) -> float:
     """Return the page reads or log writes in a notebook variable. Raise Mistake unless it holds one number."""
     value = need(evidence, name)
-    if isinstance(value, list | tuple) and len(value) == IO_KINDS:
+    if isinstance(value, list | tuple) and len(value) == IO_KIND_COUNT:
         raise Mistake(
             "not-a-number",
             f"`{name}` holds {str(value)[:100]}, which is two numbers.",
@@ -93,7 +93,7 @@ def read_io_count(evidence: Evidence, name: str) -> float:
 
 
 @contextmanager
-def add_advice(advice: str) -> Iterator[None]:
+def advise_on_format_mistake(advice: str) -> Iterator[None]:
     """Append `advice` to the explanation of a `not-numbers` or `not-a-dictionary` mistake from the block."""
     try:
         yield
@@ -119,7 +119,7 @@ def is_table_rebuilt(region: RegionView) -> bool:
     return bool(size < SMALL_TABLE_BYTES)
 
 
-def too_small_mistake(seen: str) -> Mistake:
+def table_too_small_mistake(seen: str) -> Mistake:
     """Return the Mistake for a measurement that can't be repeated after 09.5 has shrunk the table."""
     return Mistake(
         "too-small",

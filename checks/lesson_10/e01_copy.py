@@ -3,8 +3,8 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import count_connections, format_names, require_cluster
 from .looks import (
-    CREATE_IRELAND,
-    DELETE_IRELAND,
+    CREATE_IRELAND_CODE,
+    DELETE_IRELAND_CODE,
     cluster_region,
     global_members,
     ireland_hosts,
@@ -52,18 +52,18 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
     ],
     wrong={
         "headless": Wrong(
-            _CREATE_GLOBAL + CREATE_IRELAND,
+            _CREATE_GLOBAL + CREATE_IRELAND_CODE,
             "The copy is there, but nobody can read it: a cluster created through the API has no instance. Give it one "
             'with `ireland.add(size="db.r6g.large")`.',
-            DELETE_IRELAND + _DETACH_OREGON + _DELETE_GLOBAL,
+            DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "other-class": Wrong(
             _CREATE_GLOBAL
-            + CREATE_IRELAND
+            + CREATE_IRELAND_CODE
             + 'ireland.add()\nattempt(ireland.about()["ReaderEndpoint"], "Aoife")\n',
             "One day, this instance has to do the work of Oregon's, so it should be just as large. Delete it with "
             '`ireland.remove(*ireland.instances())`, then run `ireland.add(size="db.r6g.large")`.',
-            DELETE_IRELAND + _DETACH_OREGON + _DELETE_GLOBAL,
+            DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "own-shop": Wrong(
             _CREATE_GLOBAL
@@ -72,15 +72,15 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
             "This `ireland` is a separate shop that doesn't follow Oregon. Was it created without "
             "`GlobalClusterIdentifier`? Delete it with `ireland.delete()`, then repeat steps 2 to 4. A copy doesn't "
             "need a user and password.",
-            DELETE_IRELAND + _DETACH_OREGON + _DELETE_GLOBAL,
+            DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "two-shops": Wrong(
             'rds["oregon"].create_global_cluster(\n'
             '    GlobalClusterIdentifier="tickets", Engine="aurora-postgresql")\n'
-            + CREATE_IRELAND.replace(")\n", f",\n    {_STANDALONE_ARGUMENTS})\n"),
+            + CREATE_IRELAND_CODE.replace(")\n", f",\n    {_STANDALONE_ARGUMENTS})\n"),
             "The first member of a global database becomes its writer, and here that's Ireland, without a single sale. "
             "Delete both with `ireland.delete()`, and start again with `SourceDBClusterIdentifier`.",
-            DELETE_IRELAND,  # also deletes the global database, since Ireland is its only member
+            DELETE_IRELAND_CODE,  # also deletes the global database, since Ireland is its only member
         ),
     },
     prediction=Prediction(

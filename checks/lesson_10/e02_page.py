@@ -23,7 +23,7 @@ _RUN_EVENING = "visits = evening()\n"
 _READ_FROM_IRELAND = "return seats_of(fan, NEAR)"
 
 
-def _page_cell(*lines: str) -> str:
+def _page_code(*lines: str) -> str:
     return _BUY + "".join(["def my_seats(fan):\n", *(f"    {line}\n" for line in lines), "\n", _RUN_EVENING])
 
 
@@ -41,29 +41,31 @@ def _page_cell(*lines: str) -> str:
     ],
     wrong={
         "no-ticket": Wrong(
-            _page_cell("time.sleep(0.2)", _READ_FROM_IRELAND),
+            _page_code("time.sleep(0.2)", _READ_FROM_IRELAND),
             "Does the page still ask the copy? It doesn't have the sale yet. Waiting a little is a guess, and on a bad "
             "day it's wrong. Who is sure to have the sale?",
         ),
         "everybody-waits": Wrong(
-            _page_cell("time.sleep(1.2)", _READ_FROM_IRELAND),
+            _page_code("time.sleep(1.2)", _READ_FROM_IRELAND),
             "That's the time of `buy` and `my_seats` together. Does one of them wait for the copy to catch up? The "
             "writer has the seat right away, so ask it. If neither waits, the machine may have been busy: run the "
             "evening again.",
         ),
         "everybody-crosses": Wrong(
-            _page_cell("return seats_of(fan, WORLD)"),
+            _page_code("return seats_of(fan, WORLD)"),
             "Does the page call `seats_of(fan, NEAR)` for them? If all of Ireland asks Oregon, it's slow for everyone. "
             "Only the fans who just bought a ticket need the writer. Does the shop still remember the buyers of an "
             "earlier evening? Then forget them in this cell.",
         ),
         "both-asked": Wrong(
-            _page_cell("return seats_of(fan, NEAR) + seats_of(fan, WORLD)"),
-            "The copy is asked, but fans who are just looking wait for the ocean anyway. Decide first who to ask: the "
-            "shop knows who has just bought a ticket.",
+            _page_code("return seats_of(fan, NEAR) + seats_of(fan, WORLD)"),
+            (
+                "The page asks the copy, but it also asks Oregon, so fans who are just looking still wait for the "
+                "trip across the ocean. Decide first who to ask: the shop knows who has just bought a ticket."
+            ),
         ),
         "no-seat-number": Wrong(
-            _page_cell(_READ_FROM_IRELAND).replace("return sell", "sell"),
+            _page_code(_READ_FROM_IRELAND).replace("return sell", "sell"),
             "The check has to know which seat to look for on the page. Have `buy` return what `sell` returns.",
         ),
     },
@@ -84,11 +86,14 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
     global_cluster = require_global_cluster(region)
     visits = read_dict(evidence, "visits")
     try:
-        began, browsing_ended = from_epoch(visits["began"]), from_epoch(visits.get("looked", visits["began"]))
+        started_at, browsing_ended_at = (
+            from_epoch(visits["began"]),
+            from_epoch(visits.get("looked", visits["began"])),
+        )
         pages = [(page["bought"], page["shown"]) for page in visits["pages"]]
         seconds = [float(page["seconds"]) for page in visits["pages"]]
         # Allow one more second: on a busy machine, the fans don't all start at once.
-        quickest, ended = min(seconds), browsing_ended + timedelta(seconds=max(seconds) + 1)
+        fastest_seconds, ended_at = min(seconds), browsing_ended_at + timedelta(seconds=max(seconds) + 1)
     except (KeyError, TypeError, ValueError, OverflowError, OSError):
         raise Mistake(
             "no-evening",
@@ -96,12 +101,12 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
             "`visits = evening()`, as the last line of your answer cell.",
             "Put that line back, and run the cell again.",
         ) from None
-    sold = {
+    sold_seats = {
         seat
         for (seat,) in query_cluster(region, primary_cluster_name(global_cluster), "select seat from sales")
     }
     for bought, displayed in pages:
-        if not _extract_seats(bought) & sold:
+        if not _extract_seats(bought) & sold_seats:
             raise Mistake(
                 "no-seat-number",
                 f"`buy` returned {str(bought)[:60]}.",
@@ -114,33 +119,38 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
                 "The fan's seats.",
                 "Does every branch have a `return`?",
             )
-    if missed := sum(not _extract_seats(bought) & _extract_seats(displayed) for bought, displayed in pages):
+    if missed_count := sum(
+        not _extract_seats(bought) & _extract_seats(displayed) for bought, displayed in pages
+    ):
         raise Mistake(
             "no-ticket",
-            f"{missed} of {len(pages)} fans didn't see the seat they had just bought.",
+            f"{missed_count} of {len(pages)} fans didn't see the seat they had just bought.",
             "Everyone sees it right away.",
         )
     ireland_connections = sum(
-        count_connections(region, host, began).total() for host in ireland_hosts(region)
+        count_connections(region, host, started_at).total() for host in ireland_hosts(region)
     )
     oregon = require_cluster(region, "oregon")
     oregon_hosts = (global_cluster["Endpoint"], oregon["Endpoint"], oregon["ReaderEndpoint"])
     oregon_connection_times = [
-        item.at for host in oregon_hosts for item in region.connections(host) if began <= item.at < ended
+        item.at
+        for host in oregon_hosts
+        for item in region.connections(host)
+        if started_at <= item.at < ended_at
     ]
     # Each fan reads one page before buying. A slow machine alone must not count as waiting for the secondary.
     if (
-        quickest > MAX_PAGE_SECONDS
+        fastest_seconds > MAX_PAGE_SECONDS
         and ireland_connections >= 2 * len(pages)
-        and not _was_page_read_from_writer(region, global_cluster, oregon_connection_times, ended)
+        and not _was_page_read_from_writer(region, global_cluster, oregon_connection_times, ended_at)
     ):
         raise Mistake(
             "everybody-waits",
-            f"Even the fastest fan waited {quickest:.1f} s, from buying the ticket to seeing it.",
+            f"Even the fastest fan waited {fastest_seconds:.1f} s, from buying the ticket to seeing it.",
             "The seat is there right away: nobody waits for the copy.",
         )
     expected = "Fans who haven't bought anything get their answer from Ireland."
-    early_oregon_connections = sum(at < browsing_ended for at in oregon_connection_times)
+    early_oregon_connections = sum(at < browsing_ended_at for at in oregon_connection_times)
     if ireland_connections < len(pages):
         raise Mistake(
             "everybody-crosses",
@@ -155,20 +165,20 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
             expected,
         )
     return Passed(
-        f"All {len(pages)} fans saw their seats, the first after {quickest:.2f} s. {ireland_connections} pages "
+        f"All {len(pages)} fans saw their seats, the first after {fastest_seconds:.2f} s. {ireland_connections} pages "
         "were read in Ireland."
     )
 
 
 def _was_page_read_from_writer(
-    region: RegionView, global_cluster: dict[str, Any], connection_times: list[datetime], ended: datetime
+    region: RegionView, global_cluster: dict[str, Any], connection_times: list[datetime], ended_at: datetime
 ) -> bool:
     """Return whether a page was read from Oregon.
 
     Sales connect to Oregon too, so only connections after the evening's last sale count.
     """
     query = "select extract(epoch from max(at))::float8 from sales where at < %s::timestamptz"
-    ((last_sale,),) = query_cluster(region, primary_cluster_name(global_cluster), query, ended.isoformat())
+    ((last_sale,),) = query_cluster(region, primary_cluster_name(global_cluster), query, ended_at.isoformat())
     return last_sale is not None and any(at > from_epoch(last_sale) for at in connection_times)
 
 

@@ -51,8 +51,10 @@ _MOVE_TO_OREGON = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
             _DEFINE_MOVE
             + _MOVE_TO_IRELAND
             + 'offices(lambda: move(oregon), bend=ireland.about()["Endpoint"], cork=WORLD)\n',
-            "Which host did you give it? The name of a single cluster leads to the writer only while that cluster "
-            "writes. One name follows the writer. Move there and back once more.",
+            (
+                "Which host did you give that office? A cluster's own endpoint leads to the writer only while that "
+                "cluster is the primary. Only one name follows the writer. Move there and back once more."
+            ),
         ),
         "closed-abroad": Wrong(
             _DEFINE_MOVE
@@ -125,20 +127,20 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
     if any(change.kind == "failover" for change in latest_by_target.values()):
         raise Mistake("lossy", "The writer was moved by a failover.", "One switchover there, and one back.")
     returned_at, primary = latest_by_target["oregon"].at, primary_cluster_name(global_cluster)
-    openings = _office_opening_times(region, primary)
-    if openings and openings[-1] > all_changes[-1].at:
+    opening_times = _office_opening_times(region, primary)
+    if opening_times and opening_times[-1] > all_changes[-1].at:
         raise Mistake(
             "nothing-moved",
             "The last time that the offices were open, the writer didn't move.",
             "It moves back to `oregon` while they sell.",
         )
-    sold = query_cluster(
+    sales_by_office = query_cluster(
         region,
         primary,
         "select fan, count(*) from sales where fan in ('bend', 'cork') and at > %s::timestamptz group by fan",
         returned_at.isoformat(),
     )
-    if not sold:
+    if not sales_by_office:
         raise Mistake(
             "no-offices",
             "Neither `bend` nor `cork` has sold a seat since the move back.",
@@ -146,7 +148,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
             "Did `offices` make that move, with these two names, and with hosts that follow the writer? Move there "
             "and back once more.",
         )
-    if closed_offices := {"bend", "cork"} - {fan for fan, _ in sold}:
+    if closed_offices := {"bend", "cork"} - {fan for fan, _ in sales_by_office}:
         raise Mistake(
             "one-closed",
             f"No sales since the move back: {closed_offices.pop()}.",
@@ -156,7 +158,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
         region,
         primary,
         "select count(*) from sales where fan = 'bend' and at between %s::timestamptz and %s::timestamptz",
-        max([latest_by_target["ireland"].at, *(at for at in openings if at < returned_at)]).isoformat(),
+        max([latest_by_target["ireland"].at, *(at for at in opening_times if at < returned_at)]).isoformat(),
         _writes_stopped_at(region, "ireland", returned_at).isoformat(),
     )
     if not sales_in_ireland:
@@ -165,7 +167,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
             "On the way back, `bend` sold nothing while `ireland` was still the writer.",
             "Both offices also sell before that move.",
         )
-    counts = " and ".join(f"{count} at `{fan}`" for fan, count in sorted(sold))
+    counts = " and ".join(f"{count} at `{fan}`" for fan, count in sorted(sales_by_office))
     return Passed(f"There and back with two switchovers. Since then: {counts}.")
 
 

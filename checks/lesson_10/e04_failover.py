@@ -6,8 +6,8 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import count_connections
 from .looks import (
-    CREATE_IRELAND,
-    DELETE_IRELAND,
+    CREATE_IRELAND_CODE,
+    DELETE_IRELAND_CODE,
     END_OUTAGE_COMMAND,
     cluster_region,
     global_members,
@@ -20,7 +20,7 @@ from .looks import (
 )
 
 SCRIPTED_FANS = re.compile(r"fan \d+|Oisin|Sean|Tadhg|Una")
-"""The fans that the lesson's own cells sell to. Any other buyer counts as Niamh, however it is spelled."""
+"""The fans that the lesson's own cells sell to. Any other buyer counts as Niamh, so that misspellings pass."""
 
 _FAILOVER_ARGUMENTS = (
     'GlobalClusterIdentifier="tickets",\n    TargetDbClusterIdentifier=ireland.about()["DBClusterArn"]'
@@ -56,9 +56,12 @@ attempt(WORLD, "Niamh")
     wrong={
         "still-closed": Wrong(
             f'rds["ireland"].failover_global_cluster({_FAILOVER_ARGUMENTS})\nireland.settle()\n',
-            'No failover has begun. What did the cell say? If it couldn\'t connect: `rds["oregon"]` and `oregon` are '
-            "dark, too, so ask Ireland. If it was refused: a switchover needs the old writer [9.7], and so does a "
-            "failover with just two arguments. Call `failover_global_cluster`, and add the one the error names.",
+            (
+                'No failover has begun. What did the cell print? If it couldn\'t connect: `rds["oregon"]` and '
+                "`oregon` are down with their Region, so ask Ireland. If it was refused: a switchover needs the old "
+                "writer [9.7], and so does a failover with just two arguments. Call `failover_global_cluster`, and "
+                "add the argument that the error names."
+            ),
         ),
         "brought-back": Wrong(
             _END_OUTAGE + 'oregon.settle()\nattempt(WORLD, "Niall")\n',
@@ -74,8 +77,8 @@ attempt(WORLD, "Niamh")
             f"and two shops would sell the same seats. Bring Oregon back with {END_OUTAGE_COMMAND}, run "
             "`ireland.delete()`, repeat steps 2 and 3 of 10.1, and then Saturday.",
             _END_OUTAGE
-            + DELETE_IRELAND
-            + CREATE_IRELAND
+            + DELETE_IRELAND_CODE
+            + CREATE_IRELAND_CODE
             + 'ireland.add(size="db.r6g.large")\noregon.settle()\n'
             + _REPLAY_SATURDAY,
         ),
@@ -126,23 +129,23 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
     # The event is emitted shortly after Ireland starts to accept writes.
     since = failover.at - timedelta(seconds=1)
     query = "select seat, fan from sales where at > %s::timestamptz order by seat"
-    sold = [
+    new_sales = [
         (seat, fan)
         for seat, fan in query_cluster(region, "ireland", query, since.isoformat())
         if not SCRIPTED_FANS.fullmatch(str(fan))
     ]
-    if not sold:
+    if not new_sales:
         raise Mistake(
             "nothing-sold",
             "Ireland has taken over, but hasn't sold Niamh a seat since.",
             expected,
             'Run `ireland.settle()`, then `attempt(WORLD, "Niamh")`. Don\'t repeat the failover: it would be refused.',
         )
-    seat, fan = sold[0]
+    seat, fan = new_sales[0]
     seen = f"Ireland has taken over, and {fan} has seat {seat}."
     # Notebooks of earlier releases name no host, so a sale through Ireland's own endpoint counts, too.
-    reached = count_connections(region, global_cluster["Endpoint"], since).keys()
-    if not reached & cluster_region(region, "ireland").instances("ireland"):
+    reached_instances = count_connections(region, global_cluster["Endpoint"], since).keys()
+    if not reached_instances & cluster_region(region, "ireland").instances("ireland"):
         seen += (
             " But the lab has seen no connection reach Ireland through the global endpoint since then, and that's "
             "the only name that follows the writer. Use `WORLD` for your next sale."

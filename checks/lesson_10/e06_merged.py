@@ -7,7 +7,7 @@ from .looks import format_seats, query_cluster, require_oregon_up, require_outag
 RESTORED_CLUSTER = "saturday"
 EXPECTED_LETTERS = "In `sorry`: each seat that was sold again, with its old fan, and nothing else."
 
-_START_OVER_ADVICE = "Take this try back with `start_over()`."
+_START_OVER_ADVICE = "Undo this try with `start_over()`."
 _DELETE_ROWS_ADVICE = "First delete the rows that this try has added to `sales`."
 _EXPLANATIONS = {
     "new-codes": (
@@ -40,11 +40,11 @@ _RESTORE_SALES = "insert into sales select * from old_sales on conflict do nothi
 _FROM_RESOLD_SEATS = "from old_sales old join sales using (seat) where old.fan <> sales.fan"
 
 
-def _explain(mistake_name: str) -> str:
+def _explanation_with_advice(mistake_name: str) -> str:
     return f"{_EXPLANATIONS[mistake_name][0]} {_START_OVER_ADVICE}"
 
 
-def _sql_cell(*statements: str) -> str:
+def _run_statements_code(*statements: str) -> str:
     return "start_over()\n" + "".join(f'ask(WORLD, "{statement}")\n' for statement in statements)
 
 
@@ -67,34 +67,38 @@ oregon.settle()
     ],
     wrong={
         "new-codes": Wrong(
-            _sql_cell("insert into sales (seat, fan) select seat, fan from old_sales on conflict do nothing"),
-            _explain("new-codes"),
+            _run_statements_code(
+                "insert into sales (seat, fan) select seat, fan from old_sales on conflict do nothing"
+            ),
+            _explanation_with_advice("new-codes"),
         ),
         "taken-away": Wrong(
-            _sql_cell(
+            _run_statements_code(
                 _RESTORE_SALES.replace(
                     "do nothing", "(seat) do update set fan = excluded.fan, code = excluded.code"
                 )
             ),
-            _explain("taken-away"),
+            _explanation_with_advice("taken-away"),
         ),
         "other-seats": Wrong(
             "start_over()\nfor fan in lost.values():\n    sell(WORLD, fan)\n",
-            _explain("other-seats"),
+            _explanation_with_advice("other-seats"),
         ),
         "other-columns": Wrong(
-            _sql_cell(
+            _run_statements_code(
                 "insert into sales (seat, fan, code) select seat, code, fan from old_sales on conflict do nothing"
             ),
-            _explain("other-columns"),
+            _explanation_with_advice("other-columns"),
         ),
         "nobody-told": Wrong(
-            _sql_cell(_RESTORE_SALES),
+            _run_statements_code(_RESTORE_SALES),
             "The sales are right. But the fans who lost their seats for good will find out at the door: put each seat "
             "and its old fan into `sorry`.",
         ),
         "other-letters": Wrong(
-            _sql_cell(_RESTORE_SALES, f"insert into sorry select seat, sales.fan {_FROM_RESOLD_SEATS}"),
+            _run_statements_code(
+                _RESTORE_SALES, f"insert into sorry select seat, sales.fan {_FROM_RESOLD_SEATS}"
+            ),
             "A letter goes to the fan who had the seat on Saturday, and only if someone else has it now. Which rows "
             "does your statement select, and from which table does it take the fan? Empty `sorry` before the next try.",
             "start_over()\n",

@@ -1,4 +1,4 @@
-"""Helpers that the checks of lesson 10 share to inspect the global database and its event logs."""
+"""Shared by the checks of lesson 10: the global database, its event logs, and notebook code for wrong answers."""
 
 import re
 from dataclasses import dataclass
@@ -20,12 +20,11 @@ PROMOTION_EVENTS = {
 AZ_EVENT = re.compile(r"AZ \S+ is (out|back)")
 END_OUTAGE_COMMAND = '`lab.fault("region", "us-west-2", "undo")`'
 
-# Notebook code for the known wrong answers.
-CREATE_IRELAND = (
+CREATE_IRELAND_CODE = (
     'rds["ireland"].create_db_cluster(DBClusterIdentifier="ireland", Engine="aurora-postgresql",\n'
     '    GlobalClusterIdentifier="tickets")\n'
 )
-DELETE_IRELAND = "ireland.delete()\n"
+DELETE_IRELAND_CODE = "ireland.delete()\n"
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,13 +25,15 @@ _START_DUEL = "ann, ben = connect(), connect()\nduel(ann, ben)\n"
             _START_DUEL
             + 'commit("Ann", ann)\nben.rollback()\n'
             + 'ben.execute("update seat set buyer = \'Ben\' where number = 7")\ncommit("Ben", ben)\n',
-            "Did Ann commit, too? Until she does, she doesn't find out anything. Or was she done before Ben started? "
-            "Then he took her seat away, and nobody told her. Let both of them write, then let both commit.",
+            (
+                "Did Ann commit, too? She only learns about the conflict when she does. Or had she finished before "
+                "Ben started? Then he overwrote her seat, and she got no error. Let both of them write, then let "
+                "both commit."
+            ),
         ),
         "ann-gave-up": Wrong(
             _START_DUEL + 'ann.rollback()\ncommit("Ben", ben)\n',
-            "If you roll back, you don't find out anything: Ann may think she could have had the seat. Let her commit, "
-            "too.",
+            "A rollback reports no conflict, so Ann may think she could have had the seat. Let her commit, too.",
         ),
     },
     prediction=Prediction(
@@ -52,11 +54,13 @@ def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
     if buyer not in ("Ann", "Ben") and _has_past_duel(region):
         return Passed("Ben had the seat, and Ann got `OC000`. The rush has since cleared the hall.")
     if buyer != "Ben":
-        name = "ann-won" if buyer == "Ann" else "no-duel"
-        raise Mistake(name, seen, expected, "Run your answer cell again: both write, then both commit.")
+        mistake_name = "ann-won" if buyer == "Ann" else "no-duel"
+        raise Mistake(
+            mistake_name, seen, expected, "Run your answer cell again: both write, then both commit."
+        )
     transactions = recent_transactions(region)
     ben = next((item for item in reversed(transactions) if item.outcome == COMMITTED), None)
-    overlapping = [item for item in transactions if ben and item.overlaps(ben) and item.rows]
+    overlapping = [item for item in transactions if ben and item.overlaps(ben) and item.changed_rows]
     conflicts = [item for item in overlapping if item.outcome == CONFLICT]
     if ben is None or not overlapping:
         raise Mistake(
@@ -65,19 +69,21 @@ def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
     if not conflicts:
         raise Mistake("ann-gave-up", f"{seen} The other transaction was {overlapping[-1].outcome}.", expected)
     return Passed(
-        f"{seen} The transaction that started {ben.began - conflicts[-1].began:.2f} s before his got `OC000`."
+        f"{seen} The transaction that started {ben.started_at - conflicts[-1].started_at:.2f} s before his got `OC000`."
     )
 
 
 def _has_past_duel(region: RegionView) -> bool:
     """Return whether a one-row transaction (Ann's) lost a conflict to one that began later (Ben's).
 
-    Other exercises don't match: a sale in a rush changes more rows, and of the two guards the later one loses.
+    Other exercises can't match: a sale in a rush changes more rows, and in 11.5 the later transaction loses.
     """
     try:
-        single_row = [item for item in recent_transactions(region) if item.rows == 1]
+        single_row = [item for item in recent_transactions(region) if item.changed_rows == 1]
     except Mistake:
         return False  # the region has restarted, or there was no transaction
     committed = [item for item in single_row if item.outcome == COMMITTED]
     conflicts = [item for item in single_row if item.outcome == CONFLICT]
-    return any(ann.overlaps(ben) and ann.began < ben.began for ann in conflicts for ben in committed)
+    return any(
+        ann.overlaps(ben) and ann.started_at < ben.started_at for ann in conflicts for ben in committed
+    )

@@ -9,7 +9,7 @@ from .looks import CONFLICT, CUSTOMERS, latest_rush_transactions, max_concurrenc
 _RUN_RUSH = "happy, tries = rush(sale)\n"
 
 
-def _retry_cell(exception: str, *handler_lines: str) -> str:
+def _retry_sale_code(exception: str, *handler_lines: str) -> str:
     """Return a cell whose `sell` retries on `exception` until it commits."""
     handler = "".join(f"            {line}\n" for line in ("session.rollback()", *handler_lines))
     return (
@@ -49,10 +49,13 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
             "            return\n"
             "        except OC000:\n"
             "            time.sleep(0.01)\n" + _RUN_RUSH,
-            "They went home happy, but without a seat. Did you give up after a few tries, and return? Or use `commit` "
-            "from 11.2, which only prints the error? Or try only the `commit` again? After `OC000`, the whole "
-            "transaction is gone, so a second `commit` has nothing left to commit, and always succeeds. Do the sale "
-            "itself again, and don't return until its own `session.commit()` succeeds.",
+            (
+                "`sell` returned without an error, but these customers have no seat. Does it return after a few "
+                "failed tries? Does it use `commit` from 11.2, which only prints the error? Or does it retry only "
+                "the `commit`? After `OC000`, the whole transaction is gone, so a second `commit` has nothing to "
+                "commit, and always succeeds. Repeat the sale itself, and don't return until its `session.commit()` "
+                "succeeds."
+            ),
         ),
         "went-away": Wrong(
             "def sell(session, sale, customer):\n"
@@ -89,7 +92,7 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
             "doesn't have this lock. Leave it out, and try again after `OC000`.",
         ),
         "catches-everything": Wrong(
-            _retry_cell("Exception", "time.sleep(random.random() / 50)"),
+            _retry_sale_code("Exception", "time.sleep(random.random() / 50)"),
             "Your `sell` also tries again after errors that will never go away. With a real typo, it would go on "
             "forever, and nobody would know why. Catch `OC000`, and nothing else.",
         ),
@@ -109,22 +112,22 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
 def check_retry_on_conflict(region: RegionView, evidence: Evidence) -> Passed:
     """Check that each customer paid once for a different seat, while several offices sold concurrently."""
     rush = latest_rush_transactions(region)
-    paid = query_dsql(region, "select customer, seat from payment")
-    taken = query_dsql(region, "select buyer, number from seat where buyer is not null")
-    payments, seats = Counter(name for name, _ in paid), Counter(seat for _, seat in paid)
-    seen = f"{len(payments)} customers have paid, for {len(seats)} seats, and {len(taken)} seats are taken."
+    payment_rows = query_dsql(region, "select customer, seat from payment")
+    taken_seats = query_dsql(region, "select buyer, number from seat where buyer is not null")
+    payments, seats = Counter(name for name, _ in payment_rows), Counter(seat for _, seat in payment_rows)
+    seen = f"{len(payments)} customers have paid, for {len(seats)} seats, and {len(taken_seats)} seats are taken."
     expected = f"{CUSTOMERS} customers, {CUSTOMERS} payments, {CUSTOMERS} seats."
     if max(seats.values()) > 1:
-        seat, times = seats.most_common(1)[0]
-        raise Mistake("sold-twice", f"{seen} Seat {seat} was sold {times} times.", expected)
+        seat, sale_count = seats.most_common(1)[0]
+        raise Mistake("sold-twice", f"{seen} Seat {seat} was sold {sale_count} times.", expected)
     if len(payments) < CUSTOMERS:
         happy = read_number(evidence, "happy")
         name = "empty-handed" if happy > len(payments) else "went-away"
         raise Mistake(name, f"`rush` counted {happy:g} happy customers. {seen}", expected)
-    if len(paid) > CUSTOMERS or set(paid) != set(taken):
+    if len(payment_rows) > CUSTOMERS or set(payment_rows) != set(taken_seats):
         raise Mistake(
             "other-books",
-            f"{seen} There are {len(paid)} payments.",
+            f"{seen} There are {len(payment_rows)} payments.",
             expected,
             "The payment and the seat belong in one transaction, and each customer buys once.",
         )
@@ -144,24 +147,25 @@ def check_retry_on_conflict(region: RegionView, evidence: Evidence) -> Passed:
     )
 
 
-def _verify_rival_trials(region: RegionView, sales: int) -> str:
+def _verify_rival_trials(region: RegionView, trial_count: int) -> str:
     """Verify the trials in which a rival bought the seat first, and return a sentence about them.
 
-    Return '' for an earlier notebook, which has no trials. Raise Mistake `not-each-time` if a trial failed.
+    Return '' for a notebook of an earlier release, which has no trials. Raise Mistake `not-each-time` if a trial
+    failed.
     """
-    if not sales:
+    if not trial_count:
         return ""
     rows = query_dsql(region, "select customer, seat, buyer from trial")
-    paid = Counter(str(customer) for customer, _, _ in rows)
-    seated = {str(customer) for customer, _, buyer in rows if customer == buyer}
-    for seed in range(1, sales + 1):
+    payment_counts = Counter(str(customer) for customer, _, _ in rows)
+    seated_customers = {str(customer) for customer, _, buyer in rows if customer == buyer}
+    for seed in range(1, trial_count + 1):
         customer = f"trial {seed}"
-        if paid[customer] != 1 or customer not in seated:
+        if payment_counts[customer] != 1 or customer not in seated_customers:
             raise Mistake(
                 "not-each-time",
                 f"The rush went well. But before that, a rival bought the seat first, and {customer} paid "
-                f"{paid[customer]} times: see `lab.replay({seed})`.",
+                f"{payment_counts[customer]} times: see `lab.replay({seed})`.",
                 "One payment, for a seat of their own, however often a rival is faster.",
                 "After `OC000`, do all of it again: the sale, and its `commit`.",
             )
-    return f"Before that, a rival was faster up to five times in a row, and each of {sales} customers got a seat."
+    return f"Before that, a rival was faster up to five times in a row, and each of {trial_count} customers got a seat."

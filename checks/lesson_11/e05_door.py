@@ -38,8 +38,10 @@ _RUN_EVENING = "    return stays\nevening()\n"
         ),
         "both-left": Wrong(
             _DEFINE_MAY_LEAVE + _READ_OTHER_GUARD + _RUN_EVENING,
-            "However you ask, both see the evening as it was at their `begin`. The row you rely on has to be compared "
-            "at `commit`: read it `for update`.",
+            (
+                "Whatever query you use, each guard sees the table as it was at their `begin`. DSQL has to compare "
+                "the row that you rely on at `commit`: read it `for update`."
+            ),
         ),
         "last-one-left": Wrong(
             _DEFINE_MAY_LEAVE
@@ -84,13 +86,13 @@ def check_no_write_skew(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake("both-stay", seen, expected)
     if not on_duty:
         # If both guards left at once, there was no third transaction an hour later.
-        locked = any(item.locked for item in transactions[-2:])
+        locked = any(item.has_locked_rows for item in transactions[-2:])
         raise Mistake(
             "last-one-left" if _has_conflict(latest) else "own-row" if locked else "both-left", seen, expected
         )
     # Updating the other guard's row instead of reading it FOR UPDATE is correct too. Such a transaction isn't marked
     # as locked, but it is among the latest.
-    if not _has_conflict([item for item in transactions if item.locked] + latest):
+    if not _has_conflict([item for item in transactions if item.has_locked_rows] + latest):
         raise Mistake(
             "by-hand",
             f"{seen} But nobody got `OC000`.",

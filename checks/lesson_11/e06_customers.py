@@ -70,13 +70,13 @@ _DELETE_CUSTOMERS = "".join(
 )
 def check_customers_loaded(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that all customers of the old shop were loaded."""
-    ((total, original, max_id),) = query_dsql(region, CUSTOMER_COUNTS_QUERY)
+    ((total, original_count, max_id),) = query_dsql(region, CUSTOMER_COUNTS_QUERY)
     seen = f"`customer` has {total:,} rows."
     expected = f"All {CUSTOMERS:,} customers from the old shop."
     if not total:
         raise Mistake("nothing-came", seen, expected)
     if total < CUSTOMERS:
         raise Mistake("some-missing" if max_id == total else "gaps", seen, expected)
-    if original != CUSTOMERS or total != CUSTOMERS:
-        raise Mistake("other-people", f"{seen} {original:,} of them are from the old shop.", expected)
+    if original_count != CUSTOMERS or total != CUSTOMERS:
+        raise Mistake("other-people", f"{seen} {original_count:,} of them are from the old shop.", expected)
     return Passed(f"{seen} They all made it.")

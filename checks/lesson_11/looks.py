@@ -1,4 +1,4 @@
-"""Helpers that the checks of lesson 11 share to query the DSQL cluster and inspect its transactions."""
+"""Shared by the checks of lesson 11: queries on the DSQL cluster, and its recent transactions."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -19,17 +19,17 @@ SEATS, CUSTOMERS = 50, 24
 class Transaction:
     """An explicit transaction (BEGIN … COMMIT) on the DSQL cluster."""
 
-    began: float
+    started_at: float
     """Seconds since the epoch."""
-    ended: float
+    ended_at: float
     outcome: str
-    rows: int
-    locked: bool
+    changed_rows: int
+    has_locked_rows: bool
     """Whether it read rows with FOR UPDATE."""
 
     def overlaps(self, other: "Transaction") -> bool:
         """Return whether the two transactions were open at the same time."""
-        return self is not other and self.began < other.ended and other.began < self.ended
+        return self is not other and self.started_at < other.ended_at and other.started_at < self.ended_at
 
 
 def require_dsql_cluster_id(region: RegionView) -> str:
@@ -87,7 +87,10 @@ def recent_transactions(region: RegionView) -> list[Transaction]:
             "The transactions from your answer cell.",
             "Run your answer cell again. The lab forgets transactions when it restarts.",
         )
-    return sorted((item for item in transactions if item.rows or item.locked), key=lambda item: item.ended)
+    return sorted(
+        (item for item in transactions if item.changed_rows or item.has_locked_rows),
+        key=lambda item: item.ended_at,
+    )
 
 
 def latest_rush_transactions(region: RegionView) -> list[Transaction]:
@@ -101,12 +104,19 @@ def latest_rush_transactions(region: RegionView) -> list[Transaction]:
             "A rush, with `rush(...)`.",
             "Does `sell` make any sales? It has to call `sale` and commit, and `rush` opens the offices.",
         )
-    return [item for item in recent_transactions(region) if item.ended > first and item.began <= last + 0.05]
+    return [
+        item
+        for item in recent_transactions(region)
+        if item.ended_at > first and item.started_at <= last + 0.05
+    ]
 
 
 def max_concurrency(transactions: Sequence[Transaction]) -> int:
     """Return the highest number of transactions that were open at once."""
     return max(
-        (sum(item.began <= current.began < item.ended for item in transactions) for current in transactions),
+        (
+            sum(item.started_at <= current.started_at < item.ended_at for item in transactions)
+            for current in transactions
+        ),
         default=0,
     )

@@ -5,16 +5,16 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import require_cluster, require_writer
 from .looks import (
-    ADD_RESTORED_INSTANCE,
+    ADD_RESTORED_INSTANCE_CODE,
     DELETED_LOANS,
     LIBRARY,
     RESTORED_CLUSTER,
     accidental_delete_time,
-    build_delete_cell,
-    build_restore_cell,
+    delete_cluster_code,
     format_loan_range,
     loan_times,
     query_writer,
+    restore_cluster_code,
 )
 
 _READ_DELETE_TIME = "((deleted,),) = library.ask(\"select at from diary where who = 'Pat'\")\n"
@@ -51,25 +51,26 @@ friday.add()
     ],
     wrong={
         "too-late": Wrong(
-            build_restore_cell("library-friday", "UseLatestRestorableTime=True") + ADD_RESTORED_INSTANCE,
+            restore_cluster_code("library-friday", "UseLatestRestorableTime=True")
+            + ADD_RESTORED_INSTANCE_CODE,
             "The restored cluster includes Pat's mistake: you restored to the latest time, or to one after the "
             "`delete`. Remove it with `friday.delete()`, and restore to a moment before the line in the diary.",
-            build_delete_cell("friday"),
+            delete_cluster_code("friday"),
         ),
         "too-early": Wrong(
             _READ_DELETE_TIME
-            + build_restore_cell("library-friday", "RestoreToTime=deleted - timedelta(seconds=2.6)")
-            + ADD_RESTORED_INSTANCE,
+            + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=2.6)")
+            + ADD_RESTORED_INSTANCE_CODE,
             "At that moment, Kim hadn't lent out all 60 books yet. Pat came two seconds after the last one. Remove the "
             "cluster with `friday.delete()`, and don't go back as far.",
-            build_delete_cell("friday"),
+            delete_cluster_code("friday"),
         ),
         "no-instance": Wrong(
             _READ_DELETE_TIME
-            + build_restore_cell("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)"),
+            + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)"),
             "The volume is restored, but nothing can run queries: a restored cluster has no instance [11.3]. Give it "
             "one with `friday.add()`.",
-            ADD_RESTORED_INSTANCE + build_delete_cell("friday"),
+            ADD_RESTORED_INSTANCE_CODE + delete_cluster_code("friday"),
         ),
     },
     copied=accidental_delete_time,

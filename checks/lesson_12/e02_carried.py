@@ -8,9 +8,9 @@ from .looks import (
     RESTORED_CLUSTER,
     TOTAL_LOANS,
     accidental_delete_time,
-    build_psql_cell,
     format_loan_range,
     loan_times,
+    psql_code,
 )
 
 _EXPORT_FRIDAY_HOST = 'os.environ["FRIDAY"] = friday.about()["Endpoint"]\n'
@@ -28,11 +28,11 @@ _COPY_LOANS = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" 
     ],
     wrong={
         "new-ones-lost": Wrong(
-            _EXPORT_FRIDAY_HOST + build_psql_cell("WRITER", "truncate loans") + _COPY_LOANS,
+            _EXPORT_FRIDAY_HOST + psql_code("WRITER", "truncate loans") + _COPY_LOANS,
             "Now Friday is complete, but the 20 loans after Pat's mistake are gone. Luckily, you have a backup of "
             "those, too: restore `library` to a moment shortly before your own mistake, under another name, and copy "
             "them over.",
-            build_psql_cell("WRITER", "truncate loans") + "lend(61, 80)\n",
+            psql_code("WRITER", "truncate loans") + "lend(61, 80)\n",
         ),
         "wrong-way": Wrong(
             _EXPORT_FRIDAY_HOST
@@ -40,14 +40,14 @@ _COPY_LOANS = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" 
             "You copied in the wrong direction: the restored cluster now has all 80, and the desk still works with 20. "
             "Delete the extra ones there (`delete from loans where number > 60`). Then copy from the cluster that has "
             "the missing loans: that's where `to stdout` goes.",
-            build_psql_cell("FRIDAY", "delete from loans where number > 60"),
+            psql_code("FRIDAY", "delete from loans where number > 60"),
         ),
         "made-up": Wrong(
-            build_psql_cell("WRITER", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
+            psql_code("WRITER", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
             "The numbers are right, but these aren't the original rows: their times are later than Pat's mistake, and "
             "their books may be made up, too. Delete these rows, and copy whole rows from the restored cluster, times "
             "included.",
-            build_psql_cell("WRITER", "delete from loans where number <= 60"),
+            psql_code("WRITER", "delete from loans where number <= 60"),
         ),
     },
     prediction=Prediction(
@@ -65,16 +65,16 @@ def check_loans_copied_back(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that `library` has all 80 loans, and that the first 60 date from before Pat's `delete`."""
     deleted_at = accidental_delete_time(region)
     loans = loan_times(region, require_cluster(region, LIBRARY))
-    old = {number for number in loans if number <= DELETED_LOANS}
-    new = {number for number in loans if DELETED_LOANS < number <= TOTAL_LOANS}
+    recovered_loans = {number for number in loans if number <= DELETED_LOANS}
+    later_loans = {number for number in loans if DELETED_LOANS < number <= TOTAL_LOANS}
     seen = f"`library` has {format_loan_range(loans)}."
     expected = (
         f"All {TOTAL_LOANS}: {DELETED_LOANS} from before Pat's mistake, and {TOTAL_LOANS - DELETED_LOANS} from "
         "after it."
     )
-    if len(new) < TOTAL_LOANS - DELETED_LOANS:
+    if len(later_loans) < TOTAL_LOANS - DELETED_LOANS:
         raise Mistake("new-ones-lost", seen, expected)
-    if not old:
+    if not recovered_loans:
         friday = region.cluster(RESTORED_CLUSTER)
         if friday is not None and len(loan_times(region, friday)) > DELETED_LOANS:
             raise Mistake("wrong-way", seen, expected)
@@ -84,13 +84,13 @@ def check_loans_copied_back(region: RegionView, _evidence: Evidence) -> Passed:
             expected,
             "Nothing has been copied yet. Did psql print an error? It comes from one side of the `|`.",
         )
-    if len(old) < DELETED_LOANS:
+    if len(recovered_loans) < DELETED_LOANS:
         raise Mistake("too-few", seen, expected, "Copy over the whole table from the restored cluster.")
-    late = [number for number in old if loans[number] >= deleted_at]
-    if late:
+    recreated_loans = [number for number in recovered_loans if loans[number] >= deleted_at]
+    if recreated_loans:
         raise Mistake(
             "made-up",
-            f"The times of {len(late)} of the first {DELETED_LOANS} loans are later than Pat's `delete`.",
+            f"The times of {len(recreated_loans)} of the first {DELETED_LOANS} loans are later than Pat's `delete`.",
             "The original loans, with their books and times.",
         )
     return Passed(f"{seen} Nothing is missing, from Friday or from later.")

@@ -2,11 +2,11 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from .looks import (
-    ADD_RESTORED_INSTANCE,
+    ADD_RESTORED_INSTANCE_CODE,
     RESTORED_CLUSTER,
-    build_delete_cell,
-    build_restore_cell,
-    build_snapshot_cell,
+    create_snapshot_code,
+    delete_cluster_code,
+    restore_cluster_code,
 )
 
 FINAL_SNAPSHOT = "friday-evidence"
@@ -15,7 +15,7 @@ _DELETE_SNAPSHOT = (
     'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="friday-evidence")\n'
     'rds.get_waiter("db_cluster_snapshot_deleted").wait(DBClusterSnapshotIdentifier="friday-evidence")\n'
 )
-_RESTORE_FRIDAY = build_restore_cell("library-friday", "RestoreToTime=moment") + ADD_RESTORED_INSTANCE
+_RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment") + ADD_RESTORED_INSTANCE_CODE
 
 
 @exercise(
@@ -29,19 +29,19 @@ _RESTORE_FRIDAY = build_restore_cell("library-friday", "RestoreToTime=moment") +
     ],
     wrong={
         "still-there": Wrong(
-            build_snapshot_cell("friday-evidence", "library-friday"),
+            create_snapshot_code("friday-evidence", "library-friday"),
             "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Remove it. A "
             "final snapshot would need a different name, and you already have one, so use `SkipFinalSnapshot=True`.",
             _DELETE_SNAPSHOT,
         ),
         "nothing-left": Wrong(
-            build_delete_cell("friday"),
+            delete_cluster_code("friday"),
             "Nothing is left of it. But `library` has backups of its own, and as long as they go back to Friday, you "
             "can restore again: repeat 12.1, then delete the cluster with a final snapshot.",
             _RESTORE_FRIDAY,
         ),
         "other-cluster": Wrong(
-            build_snapshot_cell("friday-evidence", "library") + build_delete_cell("friday"),
+            create_snapshot_code("friday-evidence", "library") + delete_cluster_code("friday"),
             "The evidence should show that Friday, but this snapshot shows `library` as it is now. Delete it with "
             "`rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=...)`, repeat 12.1, and delete the cluster "
             "with a final snapshot.",
@@ -73,8 +73,11 @@ def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
             "not-deleted",
             f"`{RESTORED_CLUSTER}` is {cluster['Status']}, and there is no snapshot `{FINAL_SNAPSHOT}`.",
             expected,
-            "Did AWS refuse to delete it? It wants to know whether to keep a final snapshot. Call `friday.delete` "
-            "again, with that argument. It doesn't matter that some of it is already deleted.",
+            (
+                "Did AWS refuse to delete it? The call has to say whether to keep a final snapshot. Call "
+                "`friday.delete` again, with that argument. That works even if the first call has already deleted "
+                "the instance."
+            ),
         )
     if snapshot is None:
         snapshot_names = ", ".join(region.snapshots()) or "none"

@@ -2,14 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import read_number, require_cluster, was_cluster_deleted
-from .looks import (
-    CLONE_CLUSTER,
-    LIBRARY,
-    build_delete_cell,
-    build_psql_cell,
-    build_restore_cell,
-    query_writer,
-)
+from .looks import CLONE_CLUSTER, LIBRARY, delete_cluster_code, psql_code, query_writer, restore_cluster_code
 
 LAST_CHANGED_NUMBER = 2000
 UPPERCASE_COUNTS_QUERY = (
@@ -18,7 +11,7 @@ UPPERCASE_COUNTS_QUERY = (
 TABLE_MB_QUERY = "select pg_table_size('catalogue') / 1e6::float8"
 
 _CREATE_CLONE = (
-    build_restore_cell("library-try", 'RestoreType="copy-on-write", UseLatestRestorableTime=True')
+    restore_cluster_code("library-try", 'RestoreType="copy-on-write", UseLatestRestorableTime=True')
     + "clone.add()\n"
 )
 _EXPORT_CLONE_HOST = 'os.environ["TRY"] = clone.about()["Endpoint"]\n'
@@ -44,43 +37,43 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = size(clone)\n", "changed = size(clon
     ],
     wrong={
         "on-the-original": Wrong(
-            _CREATE_CLONE + _MEASURE_FRESH + build_psql_cell("WRITER", _UPPERCASE_SQL) + _MEASURE_CHANGED,
+            _CREATE_CLONE + _MEASURE_FRESH + psql_code("WRITER", _UPPERCASE_SQL) + _MEASURE_CHANGED,
             "`$WRITER` leads to the library itself, and now its readers see a catalog in uppercase. Fix that with "
             "`lower(text)`, and send the update to the clone's endpoint.",
-            build_psql_cell("WRITER", "update catalogue set text = lower(text) where number <= 2000")
-            + build_delete_cell("clone"),
+            psql_code("WRITER", "update catalogue set text = lower(text) where number <= 2000")
+            + delete_cluster_code("clone"),
         ),
         "full-copy": Wrong(
-            build_restore_cell("library-try", "UseLatestRestorableTime=True")
+            restore_cluster_code("library-try", "UseLatestRestorableTime=True")
             + "clone.add()\n"
             + _MEASURE_FRESH
             + _EXPORT_CLONE_HOST
-            + build_psql_cell("TRY", _UPPERCASE_SQL)
+            + psql_code("TRY", _UPPERCASE_SQL)
             + _MEASURE_CHANGED,
             "This is a full copy: it has its own copy of every page, and you pay for all of them. `RestoreType` makes "
             "the difference. Remove the cluster, and create it again.",
-            build_delete_cell("clone"),
+            delete_cluster_code("clone"),
         ),
         "too-much": Wrong(
             _CREATE_CLONE
             + _MEASURE_FRESH
             + _EXPORT_CLONE_HOST
-            + build_psql_cell("TRY", "update catalogue set text = upper(text)")
-            + build_psql_cell("TRY", "update catalogue set text = lower(text) where number > 2000")
+            + psql_code("TRY", "update catalogue set text = upper(text)")
+            + psql_code("TRY", "update catalogue set text = lower(text) where number > 2000")
             + _MEASURE_CHANGED,
             "The right texts are in uppercase now, but every row was rewritten on the way, so the clone has a copy of "
             "every page. Remove it with `clone.delete()`, create another one, and only touch the texts up to 2000.",
-            build_delete_cell("clone"),
+            delete_cluster_code("clone"),
         ),
         "not-measured-apart": Wrong(
             _CREATE_CLONE
             + _EXPORT_CLONE_HOST
-            + build_psql_cell("TRY", _UPPERCASE_SQL)
+            + psql_code("TRY", _UPPERCASE_SQL)
             + _MEASURE_FRESH
             + _MEASURE_CHANGED,
             "You measured both after the update, so there's nothing to compare. Remove the clone with "
             "`clone.delete()`, create another one, and measure it before you write.",
-            build_delete_cell("clone"),
+            delete_cluster_code("clone"),
         ),
     },
     variables=("fresh", "changed"),

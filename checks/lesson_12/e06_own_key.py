@@ -3,23 +3,23 @@ from aurora_lab.course.region_view import Document, RegionView
 
 from ..looks import read_string, require_cluster
 from .looks import (
+    CUSTOMER_KEY_CLUSTER,
     LIBRARY,
-    OWN_KEY_CLUSTER,
     TOTAL_LOANS,
-    build_delete_cell,
-    build_snapshot_cell,
+    create_snapshot_code,
+    delete_cluster_code,
     format_loan_range,
     loan_times,
 )
 
-_CREATE_SNAPSHOT = build_snapshot_cell("library-move", "library")
+_CREATE_SNAPSHOT = create_snapshot_code("library-move", "library")
 _DELETE_SNAPSHOT = (
     'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="library-move")\n'
     'rds.get_waiter("db_cluster_snapshot_deleted").wait(DBClusterSnapshotIdentifier="library-move")\n'
 )
 
 
-def _snapshot_restore_cell(key_argument: str) -> str:
+def _restore_snapshot_code(key_argument: str) -> str:
     return (
         _CREATE_SNAPSHOT
         + "rds.restore_db_cluster_from_snapshot(\n"
@@ -50,16 +50,16 @@ def _snapshot_restore_cell(key_argument: str) -> str:
             "need a new cluster, from a snapshot.",
         ),
         "still-awss-key": Wrong(
-            _snapshot_restore_cell(""),
+            _restore_snapshot_code(""),
             "A restore keeps the source's encryption, unless you name a key. Remove the cluster with "
             "`moved.delete()`, and restore the same snapshot with `KmsKeyId=key`.",
-            build_delete_cell("moved") + _DELETE_SNAPSHOT,
+            delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
         "managed-key": Wrong(
-            _snapshot_restore_cell('KmsKeyId="alias/aws/rds", '),
+            _restore_snapshot_code('KmsKeyId="alias/aws/rds", '),
             "`alias/aws/rds` is a key in your account that AWS manages, so the library can't turn it off. Remove the "
             "cluster, and restore the same snapshot with `KmsKeyId=key`.",
-            build_delete_cell("moved") + _DELETE_SNAPSHOT,
+            delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
     },
     variables=("key",),
@@ -77,27 +77,29 @@ def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed
     """Check that `library-own` is encrypted with the learner's KMS key, and has all loans."""
     cluster = require_cluster(
         region,
-        OWN_KEY_CLUSTER,
-        f"The third call creates it: `restore_db_cluster_from_snapshot`, as `{OWN_KEY_CLUSTER}`.",
+        CUSTOMER_KEY_CLUSTER,
+        f"The third call creates it: `restore_db_cluster_from_snapshot`, as `{CUSTOMER_KEY_CLUSTER}`.",
     )
     _require_learner_key(cluster, evidence)
     loans = loan_times(region, cluster)
     if len(loans) < TOTAL_LOANS:
         raise Mistake(
             "fewer-loans",
-            f"`{OWN_KEY_CLUSTER}` has {format_loan_range(loans)}.",
+            f"`{CUSTOMER_KEY_CLUSTER}` has {format_loan_range(loans)}.",
             f"The {TOTAL_LOANS} loans from `{LIBRARY}`.",
             "Is it a snapshot of `library`, taken after 12.2?",
         )
     return Passed(
-        f"`{OWN_KEY_CLUSTER}` is encrypted with your key ({cluster['StorageEncryptionType']}), and has "
+        f"`{CUSTOMER_KEY_CLUSTER}` is encrypted with your key ({cluster['StorageEncryptionType']}), and has "
         f"{format_loan_range(loans)}."
     )
 
 
 def _require_learner_key(cluster: Document, evidence: Evidence) -> None:
     """Raise Mistake unless the cluster is encrypted with the notebook's key."""
-    seen = f"`{OWN_KEY_CLUSTER}`: {cluster['StorageEncryptionType']}, KmsKeyId {cluster.get('KmsKeyId')}."
+    seen = (
+        f"`{CUSTOMER_KEY_CLUSTER}`: {cluster['StorageEncryptionType']}, KmsKeyId {cluster.get('KmsKeyId')}."
+    )
     expected = "The key in the variable `key`."
     if not cluster.get("KmsKeyId"):
         raise Mistake("still-awss-key", seen, expected)

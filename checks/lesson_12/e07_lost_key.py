@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import require_cluster, require_writer
-from .looks import OWN_KEY_CLUSTER, format_loan_range, loan_times
+from .looks import CUSTOMER_KEY_CLUSTER, format_loan_range, loan_times
 
 INACCESSIBLE_STATUS = "inaccessible-encryption-credentials"
 
@@ -59,31 +59,31 @@ _START_CLUSTER = 'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved
 )
 def check_disabled_key_recovery(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the event log reports the disabled key, and that the cluster is available again."""
-    cluster = require_cluster(region, OWN_KEY_CLUSTER, "12.6 creates it.")
+    cluster = require_cluster(region, CUSTOMER_KEY_CLUSTER, "12.6 creates it.")
     created_at = cluster["ClusterCreateTime"]  # an earlier cluster may have had the same name
     key_event_times = [
         event["Date"]
-        for event in region.events(OWN_KEY_CLUSTER)
+        for event in region.events(CUSTOMER_KEY_CLUSTER)
         if "key" in event["Message"].lower() and event["Date"] >= created_at
     ]
     status = cluster["Status"]
     if status.startswith(INACCESSIBLE_STATUS):
         state = region.key_state(str(cluster["KmsKeyId"]))
-        name = "not-started" if state == "Enabled" else "key-still-off"
+        mistake_name = "not-started" if state == "Enabled" else "key-still-off"
         raise Mistake(
-            name,
-            f"`{OWN_KEY_CLUSTER}` is {status}, and its key is {state}.",
+            mistake_name,
+            f"`{CUSTOMER_KEY_CLUSTER}` is {status}, and its key is {state}.",
             "The cluster is available again.",
         )
     if not key_event_times:
         raise Mistake(
             "never-lost",
-            f"`{OWN_KEY_CLUSTER}` is {status}, and its event log doesn't mention a lost key.",
+            f"`{CUSTOMER_KEY_CLUSTER}` is {status}, and its event log doesn't mention a lost key.",
             "A cluster that lost its key, and is back.",
         )
     require_writer(cluster)
     loans = loan_times(region, cluster)
     return Passed(
-        f"The key was gone at {key_event_times[-1]:%H:%M:%S}. `{OWN_KEY_CLUSTER}` is back, with "
+        f"The key was gone at {key_event_times[-1]:%H:%M:%S}. `{CUSTOMER_KEY_CLUSTER}` is back, with "
         f"{format_loan_range(loans)}."
     )

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import require_cluster
-from .looks import BRANCH, LIBRARY, build_delete_cell, build_restore_cell, require_branch
+from .looks import BRANCH, LIBRARY, delete_cluster_code, require_branch, restore_cluster_code
 
 TTL_DAYS, DAY_SECONDS = 3, 24 * 60 * 60
 
@@ -17,7 +17,7 @@ _RECREATE_ADVICE = (
 )
 
 
-def _branch_cell(extra_arguments: str) -> str:
+def _create_branch_code(extra_arguments: str) -> str:
     return (
         f'rds.create_branch(BranchName="pr-7", SourceDBClusterIdentifier="library"{extra_arguments})\n'
         'rds.get_waiter("branch_available").wait(BranchName="pr-7", DBClusterIdentifier="library")\n'
@@ -37,20 +37,20 @@ def _branch_cell(extra_arguments: str) -> str:
     ],
     wrong={
         "a-day": Wrong(
-            _branch_cell(""),
+            _create_branch_code(""),
             f"Unless you say otherwise, a branch lives for 24 hours [17.2]. {_RECREATE_ADVICE}, with `TtlSeconds`.",
             _DELETE_BRANCH,
         ),
         "other-life": Wrong(
-            _branch_cell(", TtlSeconds=3 * 60 * 60"),
+            _create_branch_code(", TtlSeconds=3 * 60 * 60"),
             f"`TtlSeconds` takes seconds: 3 days × 24 hours × 60 × 60. {_RECREATE_ADVICE}.",
             _DELETE_BRANCH,
         ),
         "a-clone": Wrong(
-            build_restore_cell("pr-7", 'RestoreType="copy-on-write", UseLatestRestorableTime=True'),
+            restore_cluster_code("pr-7", 'RestoreType="copy-on-write", UseLatestRestorableTime=True'),
             'That\'s a clone. Nobody deletes it for you. Remove it with `lab.cluster("pr-7").delete()`, and call '
             "`rds.create_branch`.",
-            build_delete_cell('lab.cluster("pr-7")'),
+            delete_cluster_code('lab.cluster("pr-7")'),
         ),
     },
     prediction=Prediction(

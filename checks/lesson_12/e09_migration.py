@@ -2,11 +2,11 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exerci
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..looks import require_cluster
-from .looks import BRANCH, LIBRARY, LOGIN, build_psql_cell, query_writer, require_branch
+from .looks import BRANCH, LIBRARY, LOGIN, psql_code, query_writer, require_branch
 
 _CREATE_TITLES = "create table titles (title text primary key)"
 _INSERT_TITLES = "insert into titles select distinct book from loans"
-_DROP_TITLES = build_psql_cell("BRANCH", "drop table if exists titles")
+_DROP_TITLES = psql_code("BRANCH", "drop table if exists titles")
 
 
 @exercise(
@@ -23,35 +23,37 @@ _DROP_TITLES = build_psql_cell("BRANCH", "drop table if exists titles")
     ],
     wrong={
         "on-the-original": Wrong(
-            build_psql_cell("WRITER", f"{_CREATE_TITLES}; {_INSERT_TITLES}"),
+            psql_code("WRITER", f"{_CREATE_TITLES}; {_INSERT_TITLES}"),
             "`$WRITER` leads to the library itself, and the pull request isn't merged yet. Drop the table there (`drop "
             "table titles`), and run the migration on `$BRANCH`.",
-            build_psql_cell("WRITER", "drop table titles"),
+            psql_code("WRITER", "drop table titles"),
         ),
         "other-data": Wrong(
-            build_psql_cell(
+            psql_code(
                 "BRANCH", "delete from loans a using loans b where a.book = b.book and a.number > b.number"
             )
             + '!psql -q -h "$BRANCH" -c "$MIGRATION"\n',
             "The migration works now, but only because you deleted loans on the branch. In production, they'd still be "
             "there. Put them back, drop `titles`, and change the migration instead.",
-            build_psql_cell("BRANCH", "drop table titles; truncate loans")
+            psql_code("BRANCH", "drop table titles; truncate loans")
             + '!psql -h "$WRITER" -c "copy loans to stdout" | psql -h "$BRANCH" -c "copy loans from stdin"\n',
         ),
         "missing-titles": Wrong(
-            build_psql_cell("BRANCH", f"{_CREATE_TITLES}; insert into titles select min(book) from loans"),
+            psql_code("BRANCH", f"{_CREATE_TITLES}; insert into titles select min(book) from loans"),
             "It's not enough that the migration runs: the table should have every title. Drop it, and remove only the "
             "duplicates.",
             _DROP_TITLES,
         ),
         "written-out": Wrong(
-            build_psql_cell(
+            psql_code(
                 "BRANCH",
                 f"{_CREATE_TITLES}; insert into titles select 'Encyclopedia, volume ' || n from "
                 "generate_series(1, 40) n",
             ),
-            "You've written the titles yourself, and production's loans will be others. Drop the table, and let the "
-            "migration read them from `loans`.",
+            (
+                "You've written out the titles yourself, but production will have different ones. Drop the table, "
+                "and let the migration read them from `loans`."
+            ),
             _DROP_TITLES,
         ),
     },

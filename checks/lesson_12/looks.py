@@ -1,4 +1,4 @@
-"""Queries, and notebook code for known wrong answers, that the checks of lesson 12 share."""
+"""Shared by the checks of lesson 12: queries on the loans, the branch, and notebook code for wrong answers."""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -14,11 +14,11 @@ RESTORED_CLUSTER = "library-friday"
 DATABASE = "library"
 DELETED_LOANS, TOTAL_LOANS = 60, 80
 """The number of loans that Pat deleted, and the total with those that came later."""
-CLONE_CLUSTER, OWN_KEY_CLUSTER = "library-try", "library-own"
+CLONE_CLUSTER, CUSTOMER_KEY_CLUSTER = "library-try", "library-own"
 BRANCH = "pr-7"
 LOGIN = Login("librarian", "quiet-please-12", DATABASE)
 
-ADD_RESTORED_INSTANCE = "friday.add()\n"
+ADD_RESTORED_INSTANCE_CODE = "friday.add()\n"
 
 
 def query_writer(
@@ -93,12 +93,12 @@ def format_loan_range(numbers: Iterable[int]) -> str:
     return f"{len(ordered)} loans ({ordered[0]} to {ordered[-1]})" if ordered else "no loans"
 
 
-def build_delete_cell(cluster: str) -> str:
+def delete_cluster_code(cluster: str) -> str:
     """Return notebook code that deletes a cluster, given as a Python expression."""
     return f"{cluster}.delete()\n"
 
 
-def build_restore_cell(cluster: str, arguments: str) -> str:
+def restore_cluster_code(cluster: str, arguments: str) -> str:
     """Return notebook code for a point-in-time restore of `library` into a new cluster."""
     return (
         "rds.restore_db_cluster_to_point_in_time(\n"
@@ -107,12 +107,12 @@ def build_restore_cell(cluster: str, arguments: str) -> str:
     )
 
 
-def build_psql_cell(host_variable: str, statement: str) -> str:
+def psql_code(host_variable: str, statement: str) -> str:
     """Return notebook code that runs a statement on the host that an environment variable names."""
     return f'!psql -q -h "${host_variable}" -c "{statement}"\n'
 
 
-def build_snapshot_cell(name: str, cluster: str) -> str:
+def create_snapshot_code(name: str, cluster: str) -> str:
     """Return notebook code that creates a cluster snapshot and waits for it."""
     return (
         f'rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="{name}", DBClusterIdentifier="{cluster}")\n'

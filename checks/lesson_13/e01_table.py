@@ -20,7 +20,7 @@ _ORIGINAL_LINES = {
 }
 
 
-def _table_cell(unfixed_line: str) -> str:
+def _feature_table_code(unfixed_line: str) -> str:
     """Return a cell in which all lines of the table are corrected except one."""
     correct = {requirement: " ".join(sorted(rule.candidates)) for requirement, rule in RULES.items()}
     return f"can = {correct | {unfixed_line: _ORIGINAL_LINES[unfixed_line]}!r}\n"
@@ -38,21 +38,21 @@ def _table_cell(unfixed_line: str) -> str:
     ],
     wrong={
         "as-it-was": Wrong(
-            _table_cell("foreign keys"),
+            _feature_table_code("foreign keys"),
             "All of them have foreign keys: DSQL was the last to get them, in August 2026 [10.20].",
         ),
         "never-sleeps": Wrong(
-            _table_cell("sleeps by itself"),
+            _feature_table_code("sleeps by itself"),
             "Serverless v2 pauses when its minimum is 0 [5.14], with either engine [5.2], but not in a global database "
             "[5.18]. An idle DSQL cluster only costs its storage [10.34]. The two RDS candidates keep running.",
         ),
         "backtrack-for-all": Wrong(
-            _table_cell("rewind in place"),
+            _feature_table_code("rewind in place"),
             "Rewinding in place is called Backtrack, and only Aurora MySQL has it [11.10]. It isn't offered in a "
             "global database [9.14].",
         ),
         "one-region": Wrong(
-            _table_cell("outlives a Region"),
+            _feature_table_code("outlives a Region"),
             "A Global Database has a copy in another Region, with either engine [12.10], and so does DSQL [10.32]. "
             "The other candidates are in one Region. RDS can have a read replica in another [12.15], but the two RDS "
             "candidates only have a standby.",
@@ -94,10 +94,11 @@ def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
     ]
     if not wrong_lines:
         return Passed(f"All {len(RULES)} lines match the facts.")
-    first = wrong_lines[0]
+    first_wrong_line = wrong_lines[0]
     raise Mistake(
-        MISTAKE_BY_LINE.get(first, "spoiled"),
-        f"Wrong lines: {len(wrong_lines)} of {len(RULES)}. One is {first!r}: it has {format_names(candidates[first])}.",
+        MISTAKE_BY_LINE.get(first_wrong_line, "spoiled"),
+        f"Wrong lines: {len(wrong_lines)} of {len(RULES)}. One is {first_wrong_line!r}: it has "
+        f"{format_names(candidates[first_wrong_line])}.",
         "On each line, every candidate that can do it, according to the facts above.",
-        f"This line was right before. {RULES[first].explanation}",
+        f"This line was right before. {RULES[first_wrong_line].explanation}",
     )

@@ -17,7 +17,7 @@ CUSTOMERS = {
 }
 
 
-def _loop_cell(condition: str, value: str) -> str:
+def _decision_loop_code(condition: str, value: str) -> str:
     return (
         "for customer, needs in CUSTOMERS.items():\n"
         "    for need in needs:\n"
@@ -49,14 +49,16 @@ def _loop_cell(condition: str, value: str) -> str:
             "different answer?",
         ),
         "the-other-way": Wrong(
-            _loop_cell("choose(others) == choose(needs)", "need"),
+            _decision_loop_code("choose(others) == choose(needs)", "need"),
             "Dropping these requirements changes nothing. Is the comparison in your loop backwards?",
         ),
         "rules-out-most": Wrong(
             "for customer, needs in CUSTOMERS.items():\n"
             "    decides[customer] = min(needs, key=lambda need: len(can[need].split()))\n",
-            "This requirement rules out a lot of candidates. But they come later in the list, or are "
-            "out anyway. Drop it, and see who gets chosen.",
+            (
+                "This requirement rules out a lot of candidates, but they come later in the list, or another "
+                "requirement rules them out, too. Drop it, and see who gets chosen."
+            ),
         ),
         "already-out": Wrong(
             "for customer, needs in CUSTOMERS.items():\n"
@@ -118,10 +120,10 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
             )
             + "."
         )
-    first = wrong_customers[0]
-    requirement, requirements = str(answers[first]), CUSTOMERS[first]
+    first_wrong_customer = wrong_customers[0]
+    requirement, requirements = str(answers[first_wrong_customer]), CUSTOMERS[first_wrong_customer]
     seen = (
-        f"Without {requirement!r}, the {first} would still get "
+        f"Without {requirement!r}, the {first_wrong_customer} would still get "
         f"`{_simplest_candidate(set(requirements) - {requirement})}`."
     )
     if len(wrong_customers) == len(CUSTOMERS):

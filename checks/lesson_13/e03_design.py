@@ -26,7 +26,7 @@ from .looks import (
 _RUSH_HOUR_CAPACITY = "count = 2, repeat_hours = 24, capacity = [[0, 1], [7, 4], [9, 1], [16, 4], [19, 1]]"
 
 
-def _plan_cell(instances: str, days: int = 7) -> str:
+def _plan_code(instances: str, days: int = 7) -> str:
     kind = "instances" if "class" in instances else "serverless"
     return (
         'plan = """\n[cluster]\nstorage_gb = 1000\npage_reads = 100_000_000\nlog_writes = 105_000_000\n'
@@ -52,32 +52,32 @@ def _plan_cell(instances: str, days: int = 7) -> str:
     ],
     wrong={
         "test-class": Wrong(
-            _plan_cell('class = "db.t4g.large", count = 2'),
+            _plan_code('class = "db.t4g.large", count = 2'),
             "T classes are cheap. But AWS recommends them only for development, test and other "
             "servers that aren't in production [12.14].",
         ),
         "nobody-takes-over": Wrong(
-            _plan_cell('class = "db.r6g.large", count = 1'),
+            _plan_code('class = "db.r6g.large", count = 1'),
             "If your only instance fails, nobody can take over. When its AZ is down, Aurora doesn't create another one "
             "on its own [4.12], and the brief says that nobody gets woken up.",
         ),
         "too-small": Wrong(
-            _plan_cell("count = 2, acu = 1"),
+            _plan_code("count = 2, acu = 1"),
             "Both instances need the memory from the brief at every hour, since either may be the writer. 1 ACU has "
             "2 GiB [5.1].",
         ),
         "first-day-only": Wrong(
-            _plan_cell(_RUSH_HOUR_CAPACITY.replace("repeat_hours = 24, ", "")),
+            _plan_code(_RUSH_HOUR_CAPACITY.replace("repeat_hours = 24, ", "")),
             "There's enough memory on the first day, but not on every day. Does the plan say `repeat_hours = 24`? "
             "Without that, a curve stays at its last value for the rest of the month.",
         ),
         "one-day": Wrong(
-            _plan_cell(_RUSH_HOUR_CAPACITY, days=1),
+            _plan_code(_RUSH_HOUR_CAPACITY, days=1),
             "It may take a week until somebody notices a mistake, and by then, these backups are gone. You can keep "
             "them for up to 35 days [11.1].",
         ),
         "over-budget": Wrong(
-            _plan_cell('class = "db.r6g.large", count = 2'),
+            _plan_code('class = "db.r6g.large", count = 2'),
             "It would do the job, but it costs more than the budget allows. A provisioned instance has all its memory "
             "around the clock, and the bikes need 8 GiB for only five hours a day.",
         ),
@@ -97,28 +97,28 @@ def _plan_cell(instances: str, days: int = 7) -> str:
 def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
     """Check the plan's load, memory, failover target, backup retention and cost against the brief."""
     usage, cost = read_priced_plan(evidence)
-    sizes, large_enough = planned_instances(usage)
+    sizes, large_enough_count = planned_instances(usage)
     load = {
         f"page_reads ({MONTHLY_READS:,})": (usage.reads, MONTHLY_READS),
         f"log_writes ({MONTHLY_REPORTS:,})": (usage.writes, MONTHLY_REPORTS),
         f"storage_gb ({STORAGE_GB:,})": (usage.volume, STORAGE_GB * 730),
     }
-    lacking = [
+    underplanned = [
         name
         for name, (curve, minimum) in load.items()
         if curve is None or curve.integral(0, 730) < minimum * 0.999
     ]
-    if lacking:
+    if underplanned:
         raise Mistake(
             "left-out",
-            f"Less than the brief asks for: {', '.join(lacking)}.",
+            f"Less than the brief asks for: {', '.join(underplanned)}.",
             "The whole load.",
             "Put these numbers into the plan, below `[cluster]`.",
         )
     seen = f"The plan has {format_instances(sizes)}."
     if _burstable_classes(sizes):
         raise Mistake("test-class", seen, "Classes for production: customers' bills depend on these reports.")
-    if large_enough < 2:
+    if large_enough_count < 2:
         if sizes.total() < 2:
             raise Mistake(
                 "nobody-takes-over", seen, "If the writer fails, another instance takes over within a minute."

@@ -25,7 +25,7 @@ REQUIRED_SETTINGS = {"Engine": "aurora-postgresql", "DatabaseName": CLUSTER, "Ma
 _DELETE_CLUSTER = "bikes.delete()\n"
 
 
-def _cluster_cell(
+def _create_cluster_code(
     size: str = "db.serverless",
     zones: str = "ab",
     retention_argument: str = "BackupRetentionPeriod=7,",
@@ -61,35 +61,35 @@ def _cluster_cell(
     ],
     wrong={
         "alone": Wrong(
-            _cluster_cell(zones="a"),
+            _create_cluster_code(zones="a"),
             "One instance writes, and another one takes over if it fails. Create what's missing with `bikes.add`.",
             _DELETE_CLUSTER,
         ),
         "one-az": Wrong(
-            _cluster_cell(zones="aa"),
+            _create_cluster_code(zones="aa"),
             "If this AZ fails, they're all gone at once. Delete one of the instances, and create it in another AZ.",
             _DELETE_CLUSTER,
         ),
         "small": Wrong(
-            _cluster_cell(max_acus=2),
+            _create_cluster_code(max_acus=2),
             "Serverless instances stop growing at `MaxCapacity`, and 1 ACU has 2 GiB [5.1]. "
             "`rds.modify_db_cluster` changes it.",
             _DELETE_CLUSTER,
         ),
         "high-minimum": Wrong(
-            _cluster_cell(min_acus=2, max_acus=8),
+            _create_cluster_code(min_acus=2, max_acus=8),
             "An instance never shrinks below `MinCapacity`, so this costs more than you planned. It's in ACUs, and "
             "1 ACU has 2 GiB [5.1]. `rds.modify_db_cluster` changes it.",
             _DELETE_CLUSTER,
         ),
         "default-retention": Wrong(
-            _cluster_cell(retention_argument=""),
+            _create_cluster_code(retention_argument=""),
             "That's set by `BackupRetentionPeriod`, which is one day by default [11.1]. You can change it in place, "
             "with `rds.modify_db_cluster` and `ApplyImmediately=True`.",
             _DELETE_CLUSTER,
         ),
         "not-the-plan": Wrong(
-            _cluster_cell(size="db.r6g.large"),
+            _create_cluster_code(size="db.r6g.large"),
             "This isn't what you priced. Build what the plan says, or change the plan and check 13.3 again.",
             _DELETE_CLUSTER,
         ),

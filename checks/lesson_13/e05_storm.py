@@ -10,7 +10,7 @@ from .looks import failed_azs, format_report_numbers, latest_ride, query_writer
 MAX_DOWNTIME_SECONDS = 60
 DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
 """In every ten reports, the radio sends the one at this offset twice."""
-TRIAL_ROWS_SQL = " + ".join(
+TRIAL_ROW_COUNT_SQL = " + ".join(
     f"(select count(*) from {table} where number = -t.number)" for table in ("report", "past")
 )
 """Counts the rows of a report whose connection was cut at a random moment. A later ride moves them to `past`."""
@@ -19,7 +19,7 @@ _INSERT = '"insert into report values (%s, %s)'
 _ON_CONFLICT = " on conflict do nothing"
 
 
-def _report_cell(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CONFLICT) -> str:
+def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CONFLICT) -> str:
     return (
         "def report(number):\n"
         f"    {loop}:\n"
@@ -52,18 +52,20 @@ def _report_cell(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
     ],
     wrong={
         "not-sent-again": Wrong(
-            _report_cell("for _ in range(2)"),
+            _report_code("for _ in range(2)"),
             "An error means that the report may not be there, and nobody else will send it again. Keep trying until "
             "it's there: a failover takes longer than a few tries.",
         ),
         "stuck": Wrong(
-            _report_cell("while True", conflict_clause=""),
-            "The last one is a report that the radio sends twice. Does the second copy run into the first one's row, "
-            "and your loop try again forever? Then tell the database what to do `on conflict`.",
+            _report_code("while True", conflict_clause=""),
+            (
+                "The last stored report is one that the radio sends twice. Does the second copy conflict with the "
+                "first one's row, so that your loop retries forever? Then tell the database what to do `on conflict`."
+            ),
         ),
         "one-machine": Wrong(
             'MACHINE = bikes.instances()[bikes.writer()]["Endpoint"]["Address"]\n'
-            + _report_cell("while True", host="MACHINE"),
+            + _report_code("while True", host="MACHINE"),
             "No report reached the instance that took over. Does `report` connect to `WRITER`, the endpoint that "
             "follows the writer? And after an error, does it open a new connection, within a few seconds?",
         ),
@@ -124,4 +126,4 @@ def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
         f"{seen} None is missing. {failed_zones[0]} failed, and the longest time without a report was "
         f"{downtime:.1f} s."
     )
-    return Passed(f"{seen} {verify_trials(partial(query_writer, region), TRIAL_ROWS_SQL)}".rstrip())
+    return Passed(f"{seen} {verify_trials(partial(query_writer, region), TRIAL_ROW_COUNT_SQL)}".rstrip())

@@ -111,15 +111,16 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
         )
     if missing_before:
         raise Mistake("still-missing", seen, expected)
-    late = [
+    recreated_numbers = [
         report.number
         for report in ride.reports
         if report.number <= last_before_typo and report.at > typo_time
     ]
-    if late:
+    if recreated_numbers:
         raise Mistake(
             "made-up",
-            f"{format_report_numbers(late)} of the reports from before the typo have a later time than the typo.",
+            f"{format_report_numbers(recreated_numbers)} of the reports from before the typo have a later time "
+            "than the typo.",
             "The original reports.",
         )
     if _has_changed_sensor_data(region, last_before_typo):
@@ -128,9 +129,11 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
             "The reports are back, but what the bikes' sensors said isn't what it was before the typo.",
             "The original reports, with all of their columns.",
         )
-    recovered = sum(report.bike < TYPO_BIKE for report in ride.reports if report.number <= last_before_typo)
+    recovered_count = sum(
+        report.bike < TYPO_BIKE for report in ride.reports if report.number <= last_before_typo
+    )
     return Passed(
-        f"{recovered} reports are back, with their original data. {len(later_reports)} have come in since the "
+        f"{recovered_count} reports are back, with their original data. {len(later_reports)} have come in since the "
         "typo. Backtrack would have deleted those."
     )
 
@@ -138,8 +141,8 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
 def _has_changed_sensor_data(region: RegionView, last_before_typo: int) -> bool:
     """Return whether the recovered reports have different sensor data than before the typo.
 
-    Return False once the next ride has begun, which removes them, or if the diary has no checksum, as in an older
-    lesson.
+    Return False if there is nothing to compare: the next ride removes these reports, and notebooks of earlier
+    releases store no checksum in the diary.
     """
     query = """select last_report from diary
       where (to_jsonb(diary) ->> 'checksum')::bigint <>

@@ -22,7 +22,7 @@ from .looks import (
     typos_during,
 )
 
-TOLERANCE = 0.05
+RELATIVE_TOLERANCE = 0.05
 """The relative error that the measured log writes may have. The nearest whole number is accepted too."""
 SECOND = timedelta(seconds=1)
 MIN_RIDE_SECONDS = 3.5
@@ -85,10 +85,10 @@ def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
     ratio = writes / reports
     seen = f"`each` is {writes_per_report:,.2f}."
     expected = f"The log writes for one report: the bill has {writes:,.0f} for {reports:,} reports."
-    if abs(writes_per_report - ratio) > TOLERANCE * ratio and writes_per_report != round(ratio):
-        if abs(writes_per_report - writes) < TOLERANCE * writes:
+    if abs(writes_per_report - ratio) > RELATIVE_TOLERANCE * ratio and writes_per_report != round(ratio):
+        if abs(writes_per_report - writes) < RELATIVE_TOLERANCE * writes:
             raise Mistake("not-divided", seen, expected)
-        if abs(writes_per_report - 1 / ratio) < TOLERANCE / ratio:
+        if abs(writes_per_report - 1 / ratio) < RELATIVE_TOLERANCE / ratio:
             raise Mistake("upside-down", seen, expected)
         if writes_per_report == 1:
             raise Mistake("still-a-guess", seen, expected)
@@ -145,16 +145,16 @@ def _measured_writes_and_reports(region: RegionView) -> tuple[float, int]:
 
     def is_undisturbed(ride: Ride) -> bool:
         long_enough = any(
-            (report.at - ride.began).total_seconds() > MIN_RIDE_SECONDS for report in ride.reports
+            (report.at - ride.started_at).total_seconds() > MIN_RIDE_SECONDS for report in ride.reports
         )
         return long_enough and not typos_during(typos, ride) and not failed_azs(region, ride)
 
     ride = latest_ride(region, is_undisturbed)
-    last = ride.reports[-1].at
+    last_report_at = ride.reports[-1].at
     # CloudWatch's timestamps are whole seconds. Start a second later to skip the data point from before the ride.
-    samples = region.metric(CLUSTER, "VolumeWriteIOPs", ride.began + SECOND)
-    until = next((at for at, _ in samples if at >= last), None)
-    if not is_undisturbed(ride) or not samples or samples[-1][0] + SECOND < last:
+    samples = region.metric(CLUSTER, "VolumeWriteIOPs", ride.started_at + SECOND)
+    until = next((at for at, _ in samples if at >= last_report_at), None)
+    if not is_undisturbed(ride) or not samples or samples[-1][0] + SECOND < last_report_at:
         raise Mistake(
             "not-measured",
             "CloudWatch has no log writes from a calm ride.",

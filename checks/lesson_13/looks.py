@@ -1,4 +1,4 @@
-"""Helpers that the checks of lesson 13 share: the brief and the plan, the rides, and the feature table."""
+"""Shared by the checks of lesson 13: the brief and the plan, the rides, and the feature table."""
 
 import re
 import sys
@@ -29,7 +29,7 @@ RUSH_GIB, QUIET_GIB = 8, 2
 RUSH_HOURS = (7, 8, 16, 17, 18)
 """The hours of the day in which an instance needs RUSH_GIB of memory."""
 GIB_PER_ACU = 2
-"""FACTS 5.1."""
+"""See FACTS 5.1."""
 MONTHLY_REPORTS, MONTHLY_READS, STORAGE_GB = 105_000_000, 100_000_000, 1000
 RETENTION_DAYS, BUDGET_DOLLARS = 7, 500
 FIRST_DAY, LAST_DAY = 0, 29
@@ -58,9 +58,9 @@ def read_priced_plan(evidence: Evidence) -> tuple[ClusterUsage, Fraction]:
         ) from error
 
 
-def class_has_rush_memory(size: str) -> bool:
+def class_has_rush_memory(instance_class: str) -> bool:
     """Return whether a provisioned instance class has enough memory for rush hour."""
-    spec = vcpus_and_memory(size)
+    spec = vcpus_and_memory(instance_class)
     return spec is not None and spec[1] >= RUSH_GIB * GIB
 
 
@@ -121,8 +121,8 @@ class Ride:
     """One run of the bikes' workload. It ends when the next one begins, and its reports are ordered by number."""
 
     first_number: int
-    began: datetime
-    ended: datetime
+    started_at: datetime
+    ended_at: datetime
     reports: tuple[Report, ...]
 
     @property
@@ -137,9 +137,9 @@ class Ride:
         return [number for number in range(self.first_number, self.last_number + 1) if number not in stored]
 
 
-def query_writer(region: RegionView, query: str, *values: Any) -> list[tuple[Any, ...]]:
+def query_writer(region: RegionView, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
     cluster = require_cluster(region, CLUSTER, "You build it in 13.4.")
-    return query_instance(region, require_writer(cluster), CLUSTER, query, *values)
+    return query_instance(region, require_writer(cluster), CLUSTER, query, *parameters)
 
 
 def query_optional_table(region: RegionView, query: str) -> list[tuple[Any, ...]]:
@@ -172,8 +172,13 @@ def latest_ride(region: RegionView, predicate: Callable[[Ride], bool]) -> Ride:
         key=lambda report: report.number,
     )
     rides = [
-        Ride(first, began, ended, tuple(item for item in reports if first <= item.number < following))
-        for (first, began), (following, ended) in pairwise(
+        Ride(
+            first,
+            started_at,
+            ended_at,
+            tuple(item for item in reports if first <= item.number < next_first_number),
+        )
+        for (first, started_at), (next_first_number, ended_at) in pairwise(
             [*((int(first), from_epoch(at)) for first, at in ride_starts), END_OF_RIDES]
         )
     ]
@@ -250,7 +255,7 @@ RULES = {
 
 
 def parse_candidates(line: Any) -> set[str]:
-    """Return the names on a line of the feature table, which is text or a list, as the notebook reads them."""
+    """Return the candidate names on a line of the feature table, which may be a string or a list."""
     return set(re.findall(r"[\w-]+", str(line)))
 
 
@@ -263,11 +268,11 @@ def recorded_typos(region: RegionView) -> list[tuple[datetime, int]]:
 
 
 def typos_during(typos: list[tuple[datetime, int]], ride: Ride) -> list[tuple[datetime, int]]:
-    return [typo for typo in typos if ride.began <= typo[0] < ride.ended]
+    return [typo for typo in typos if ride.started_at <= typo[0] < ride.ended_at]
 
 
 def failed_azs(region: RegionView, ride: Ride) -> list[str]:
     """Return the AZs that failed during a ride."""
-    events = [event for event in region.events(CLUSTER) if ride.began <= event["Date"] < ride.ended]
+    events = [event for event in region.events(CLUSTER) if ride.started_at <= event["Date"] < ride.ended_at]
     matches = [AZ_OUTAGE_EVENT.match(event["Message"]) for event in events]
     return [match[1] for match in matches if match]

@@ -19,8 +19,10 @@ found = florist.each(pool, query)
     "Find them",
     hints=[
         "Ask each connection two things in one query: where it is, and whether it can write.",
-        "`current_setting('transaction_read_only')` says what `show` says, but inside a `select`. Count the rows "
-        "with `on`.",
+        (
+            "`current_setting('transaction_read_only')` returns the same value as `show`, but works inside a "
+            "`select`. Count the rows with `on`."
+        ),
         "Nearly all of it:\n"
         "query = \"select aurora_db_instance_identifier(), current_setting('transaction_read_only')\"\n"
         'found = [name for name, read_only in florist.each(pool, query) if read_only == "on"]\n'
@@ -40,8 +42,10 @@ found = florist.each(pool, query)
         ),
         "none-now": Wrong(
             "pool.close()\npool = shop()\n" + _QUERY_EACH_CONNECTION + "stuck, where = 0, florist.writer()\n",
-            "A restart did help, and it took the evidence with it. Run the cell with `florist.bad_day` again, and look "
-            "before you close the pool.",
+            (
+                "Restarting the pool fixed it, but also closed the connections that you were to count. Run the cell "
+                "with `florist.bad_day` again, and look before you close the pool."
+            ),
             'florist.bad_day(sell, "Tuesday")',
         ),
     },

@@ -4,7 +4,7 @@ from aurora_lab.course.region_view import RegionView
 from .looks import verify_no_orders_lost
 
 
-def _pool_cell(arguments: str) -> str:
+def _recreate_pool_code(arguments: str) -> str:
     return f"""
 pool.close()
 pool = shop({arguments})
@@ -22,11 +22,11 @@ florist.bad_day(sell, "fixed")
     ],
     wrong={
         "some-lost": Wrong(
-            _pool_cell(""),
+            _recreate_pool_code(""),
             "The pool still keeps connections to the old writer. Tell `shop` which kind of session it should accept.",
         ),
         "all-lost": Wrong(
-            _pool_cell('target_session_attrs="read-only"'),
+            _recreate_pool_code('target_session_attrs="read-only"'),
             "The pool accepted no session that can write. The answer cell prints why it couldn't connect. It only "
             "needs `target_session_attrs`, set to `read-write`.",
         ),

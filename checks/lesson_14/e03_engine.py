@@ -4,7 +4,7 @@ from aurora_lab.course.region_view import RegionView
 from .looks import verify_no_orders_lost
 
 
-def _engine_cell(extra_arguments: str) -> str:
+def _recreate_engine_code(extra_arguments: str) -> str:
     return f"""
 engine.dispose()
 engine = create_engine(URL, **options{extra_arguments})
@@ -22,13 +22,15 @@ florist.bad_day(bill, "accounting, fixed")
     ],
     wrong={
         "some-lost": Wrong(
-            _engine_cell(""),
-            "The engine pings its connections, and they answer. It should never have kept them: pass on what helped "
-            "in 14.2, in `connect_args`. (`pool_recycle` replaces them, too, but until then, orders are lost. And "
-            "keep the name `engine`: `bill` uses it.)",
+            _recreate_engine_code(""),
+            (
+                "The engine pings its connections, and those to a reader answer, too. It should never have kept "
+                "them: pass the setting from 14.2 in `connect_args`. (`pool_recycle` also replaces them, but orders "
+                "are lost until it does. And keep the name `engine`: `bill` uses it.)"
+            ),
         ),
         "all-lost": Wrong(
-            _engine_cell(', connect_args={"target_session_attrs": "standby"}'),
+            _recreate_engine_code(', connect_args={"target_session_attrs": "standby"}'),
             "The engine refuses every session that can write. It needs the same value as the pool in 14.2.",
         ),
         "no-failover": Wrong(

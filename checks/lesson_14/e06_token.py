@@ -10,7 +10,7 @@ TOKEN_LIFETIME_SECONDS = 9.0
 _DELETE_LOGINS = "florist.ask(\"delete from logins where name = 'reports'\")\n"
 
 
-def _login_cell(setup: str, password: str, user: str = "reporter") -> str:
+def _login_code(setup: str, password: str, user: str = "reporter") -> str:
     return f"""
 {setup}
 def login():
@@ -33,19 +33,19 @@ reports = florist.again(login, "reports", meanwhile=twenty_minutes)
     ],
     wrong={
         "refused": Wrong(
-            _login_cell("", "TOKEN"),
+            _login_code("", "TOKEN"),
             "The cell prints why. A token is good for 15 minutes, and for one user on one host: `reporter` on "
             "`WRITER`. Create it inside `login()`.",
             _DELETE_LOGINS,
         ),
         "only-the-first": Wrong(
-            _login_cell('fresh = rds.generate_db_auth_token(WRITER, PORT, "reporter")', "fresh"),
+            _login_code('fresh = rds.generate_db_auth_token(WRITER, PORT, "reporter")', "fresh"),
             "The new token worked for 15 minutes. After that, the program connected again with the same one. Create "
             "it inside `login()`, so that every connection gets its own.",
             _DELETE_LOGINS,
         ),
         "other-user": Wrong(
-            _login_cell("", 'os.environ["PGPASSWORD"]', "florist"),
+            _login_code("", 'os.environ["PGPASSWORD"]', "florist"),
             "A password doesn't expire, but then it's stored somewhere, and that's what the reports were supposed to "
             "avoid. Sign in as `reporter`, with a token.",
             _DELETE_LOGINS,

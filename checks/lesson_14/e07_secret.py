@@ -13,7 +13,7 @@ with psycopg.connect(host=WRITER, user="florist", password=read_secret()["passwo
 _RETURN_CURRENT_LOGIN = 'return {"host": WRITER, "user": "florist", "password": read_secret()["password"]}'
 
 
-def _till_cell(setup: str, body: str, meanwhile: str = "new_password") -> str:
+def _till_code(setup: str, body: str, meanwhile: str = "new_password") -> str:
     return f"""
 {setup}
 def till():
@@ -27,8 +27,8 @@ sales = florist.again(till, "till", meanwhile={meanwhile})
     "14.7",
     "Nobody notices",
     hints=[
-        "`MORNING` is what the secret said this morning.",
-        "`read_secret()` says what it says now. Call it where you need it.",
+        "`MORNING` holds the secret's value from this morning.",
+        "`read_secret()` returns the current value. Call it where you need it.",
         "Nearly all of it:\n"
         "def till():\n"
         "    now = ...\n"
@@ -36,7 +36,7 @@ sales = florist.again(till, "till", meanwhile={meanwhile})
     ],
     wrong={
         "refused-at-noon": Wrong(
-            _till_cell(
+            _till_code(
                 "MORNING = read_secret()",
                 'return {"host": WRITER, "user": MORNING["username"], "password": MORNING["password"]}',
             ),
@@ -44,13 +44,13 @@ sales = florist.again(till, "till", meanwhile={meanwhile})
             _DELETE_LOGINS,
         ),
         "same-password": Wrong(
-            _till_cell("", _RETURN_CURRENT_LOGIN, "lambda: None"),
+            _till_code("", _RETURN_CURRENT_LOGIN, "lambda: None"),
             "As long as the password stays the same, any till works. Let `florist.again` change it in between: "
             "`meanwhile=new_password`.",
             _DELETE_LOGINS,
         ),
         "not-the-master": Wrong(
-            _till_cell(
+            _till_code(
                 "",
                 'token = rds.generate_db_auth_token(WRITER, PORT, "reporter")\n'
                 '    return {"host": WRITER, "user": "reporter", "password": token}',

@@ -3,13 +3,13 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import verify_drill
 
-DRILL_MAGIC = "%%drill florist old-names"
+DRILL_MAGIC_LINE = "%%drill florist old-names"
 
 _READ_WRITE_SESSIONS = 'connect_args={"target_session_attrs": "read-write"}'
 
 
-def _drill_cell(settings: str, on_error: str = "") -> str:
-    return f"""{DRILL_MAGIC}
+def _drill_program_code(settings: str, on_error: str = "") -> str:
+    return f"""{DRILL_MAGIC_LINE}
 import itertools
 import os
 import time
@@ -48,16 +48,16 @@ for number in itertools.count(1):
     ],
     wrong={
         "stopped": Wrong(
-            _drill_cell("pool_pre_ping=True, pool_size=20"),
+            _drill_program_code("pool_pre_ping=True, pool_size=20"),
             "The program's connection leads to the old writer, which is a reader now. It passes every test, so the "
             "pool keeps it. Have the engine accept only sessions that can write, as in 14.2.",
         ),
         "missing": Wrong(
-            _drill_cell(_READ_WRITE_SESSIONS, "True"),
+            _drill_program_code(_READ_WRITE_SESSIONS, "True"),
             "The engine is fine now. But a bill that can't be stored has to be tried again, not left out.",
         ),
         "never-wrote": Wrong(
-            _drill_cell('connect_args={"target_session_attrs": "read-only"}'),
+            _drill_program_code('connect_args={"target_session_attrs": "read-only"}'),
             "The program never stored a bill. The drill shows its last lines, which say why. Is "
             "`target_session_attrs` set to `read-write`, as in 14.2?",
         ),
@@ -77,4 +77,4 @@ for number in itertools.count(1):
 )
 def check_stale_dns_drill(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the program stored each bill once, across a failover with stale DNS."""
-    return verify_drill(region, DRILL_MAGIC, "bill")
+    return verify_drill(region, DRILL_MAGIC_LINE, "bill")

@@ -1,4 +1,4 @@
-"""Helpers that the checks of lesson 14 share to read the shop's rushes and logins."""
+"""Shared by the checks of lesson 14: the shop's rushes and logins."""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -24,10 +24,10 @@ class Rush:
 
 
 @dataclass(frozen=True, slots=True)
-class Login:
-    """One of the two connections that the notebook's scenario opens. `part` is 1 or 2."""
+class LoginRecord:
+    """One of the two connections that the notebook's scenario opens. `number` is 1 or 2."""
 
-    part: int
+    number: int
     user: str
     opened_at: datetime
 
@@ -36,10 +36,10 @@ def require_shop_cluster(region: RegionView) -> Document:
     return require_cluster(region, CLUSTER)
 
 
-def query_writer(region: RegionView, query: str, *values: object) -> list[Row]:
+def query_writer(region: RegionView, query: str, *parameters: object) -> list[Row]:
     """Run a query in the shop's database. Raise Mistake if the writer isn't available."""
     return query_instance(
-        region, require_available_writer(region, require_shop_cluster(region)), DATABASE, query, *values
+        region, require_available_writer(region, require_shop_cluster(region)), DATABASE, query, *parameters
     )
 
 
@@ -67,15 +67,15 @@ def latest_rush(region: RegionView, name: str) -> Rush:
     return Rush(customers, customers - int(stored), new_writer)
 
 
-def latest_logins(region: RegionView, name: str) -> list[Login]:
+def latest_logins(region: RegionView, name: str) -> list[LoginRecord]:
     """Return the one or two logins of the latest run of this name, oldest first."""
     rows = query_writer(
         region,
         "select part, by, extract(epoch from opened)::float8 from logins where name = %s order by at desc limit 2",
         name,
     )
-    newest = [Login(int(part), str(user), from_epoch(opened)) for part, user, opened in rows]
-    return [newest[1], newest[0]] if newest and newest[0].part == 2 else newest[:1]
+    newest = [LoginRecord(int(number), str(user), from_epoch(opened_at)) for number, user, opened_at in rows]
+    return [newest[1], newest[0]] if newest and newest[0].number == 2 else newest[:1]
 
 
 def verify_no_orders_lost(region: RegionView, name: str) -> Passed:

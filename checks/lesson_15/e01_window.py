@@ -17,7 +17,7 @@ _SCHEDULE_UPGRADE = (
 )
 
 
-def _window_cell(hours: str) -> str:
+def _set_window_code(hours: str) -> str:
     """Return a cell that sets the maintenance window on the day after tomorrow, so that it isn't open now."""
     return f"""
 from datetime import UTC, datetime, timedelta
@@ -27,7 +27,7 @@ rds.modify_db_cluster(DBClusterIdentifier="depot", PreferredMaintenanceWindow=wi
 """
 
 
-_SET_NIGHT_WINDOW = _window_cell("08:00 08:30")
+_SET_NIGHT_WINDOW = _set_window_code("08:00 08:30")
 
 
 @exercise(
@@ -47,19 +47,21 @@ tonight = depot.scan("tonight", depot.open_window)
     ],
     wrong={
         "still-waiting": Wrong(
-            _window_cell("21:00 21:30"),
+            _set_window_code("21:00 21:30"),
             "The upgrade will start as soon as the window opens, whenever that is. Call it off: ask for the version "
             "that the cluster has, with `ApplyImmediately=True`.",
             _SET_NIGHT_WINDOW,
         ),
         "busy-window": Wrong(
             _CANCEL_UPGRADE,
-            "Whatever waits for that window next will stop the belts again. Pick an hour without a bar, and convert "
-            "it to UTC.",
+            (
+                "The next maintenance in that window will stop the belts again. Pick an hour without a bar, and "
+                "convert it to UTC."
+            ),
             _SCHEDULE_UPGRADE,
         ),
         "local-time": Wrong(
-            _CANCEL_UPGRADE + _window_cell("13:00 13:30"),
+            _CANCEL_UPGRADE + _set_window_code("13:00 13:30"),
             "On the depot's own clocks, that would be a quiet hour. But Aurora reads the window as UTC, so it would "
             "open early in the morning in Portland.",
             _SET_NIGHT_WINDOW + _SCHEDULE_UPGRADE,

@@ -3,11 +3,11 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import format_names, require_available, require_cluster
 from .looks import (
-    BOTH_DATABASES,
+    BOTH_DATABASES_CODE,
     CLUSTER,
     REHEARSAL,
-    REHEARSAL_HOST,
-    build_analyze_cell,
+    REHEARSAL_HOST_CODE,
+    analyze_databases_code,
     latest_major_version,
     major_version,
     query_writer,
@@ -28,7 +28,7 @@ from .looks import (
     ],
     wrong={
         "only-vacuumed": Wrong(
-            build_analyze_cell(REHEARSAL_HOST, BOTH_DATABASES, "vacuum"),
+            analyze_databases_code(REHEARSAL_HOST_CODE, BOTH_DATABASES_CODE, "vacuum"),
             "`vacuum` cleans up, but it doesn't look at what's in the columns. `analyze` does.",
         ),
         "some-tables": Wrong(

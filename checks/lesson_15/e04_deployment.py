@@ -93,12 +93,14 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
     if has_switched_over(region):
         return Passed(f"The deployment was good enough: its green cluster is `{CLUSTER}` now.")
     deployment = require_deployment(region, CLUSTER)
-    status, green = deployment["Status"], green_cluster_name(deployment)
+    status, green_name = deployment["Status"], green_cluster_name(deployment)
     seen, expected = f"The deployment is {status}.", "One that's AVAILABLE."
     if status == "INVALID_CONFIGURATION":
-        by_hand = green and region.cluster(green) and query_writer(region, green, column_query)[0][0]
+        is_repaired_by_hand = (
+            green_name and region.cluster(green_name) and query_writer(region, green_name, column_query)[0][0]
+        )
         raise Mistake(
-            "repaired-by-hand" if by_hand else "still-spoilt",
+            "repaired-by-hand" if is_repaired_by_hand else "still-spoilt",
             seen,
             expected,
             f"It can't be repaired. {deployment.get('StatusDetails', '')}",
@@ -107,7 +109,7 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
         raise Pending(
             "not-ready", seen, expected, 'Wait for it: `depot.deployment("AVAILABLE")`. Then check again.'
         )
-    green_cluster = require_cluster(region, green)
+    green_cluster = require_cluster(region, green_name)
     if major_version(green_cluster["EngineVersion"]) < latest_major_version(region):
         raise Mistake(
             "same-version",
@@ -116,5 +118,5 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
             "Delete this deployment, and call `deploy()`: it asks for that version, with `TargetEngineVersion`.",
         )
     return Passed(
-        f"`{green}` has version {green_cluster['EngineVersion']} and the new column, and follows `{CLUSTER}`."
+        f"`{green_name}` has version {green_cluster['EngineVersion']} and the new column, and follows `{CLUSTER}`."
     )

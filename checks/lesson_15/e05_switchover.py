@@ -3,11 +3,11 @@ from aurora_lab.course.region_view import RegionView
 
 from ..looks import format_names, require_cluster
 from .looks import (
-    BOTH_DATABASES,
+    BOTH_DATABASES_CODE,
     CLUSTER,
-    GREEN_HOST,
+    GREEN_HOST_CODE,
     REHEARSAL,
-    build_analyze_cell,
+    analyze_databases_code,
     green_cluster_name,
     has_switched_over,
     require_deployment,
@@ -31,7 +31,7 @@ from .looks import (
     ],
     wrong={
         "not-analyzed": Wrong(
-            build_analyze_cell('depot.about()["Endpoint"]', BOTH_DATABASES),
+            analyze_databases_code('depot.about()["Endpoint"]', BOTH_DATABASES_CODE),
             "Run `analyze` in the green cluster, before anybody works with it. That's `green`, not `depot`.",
         ),
         "one-database": Wrong(
@@ -40,7 +40,7 @@ from .looks import (
             "One database is done. As in the rehearsal, there's a second one: `customs`.",
         ),
         "not-switched": Wrong(
-            build_analyze_cell(GREEN_HOST, BOTH_DATABASES),
+            analyze_databases_code(GREEN_HOST_CODE, BOTH_DATABASES_CODE),
             "The green cluster is ready, and `depot` is still the old one. Now switch over, with `depot.scan`.",
         ),
     },
@@ -67,12 +67,12 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
             "One that's AVAILABLE.",
             "Has a table changed again? Start over, as in 15.4.",
         )
-    green = CLUSTER if switched else green_cluster_name(deployment)
-    if missing := tables_without_statistics(region, green):
+    green_name = CLUSTER if switched else green_cluster_name(deployment)
+    if missing := tables_without_statistics(region, green_name):
         seen = "; ".join(f"in `{database}`: {format_names(tables)}" for database, tables in missing.items())
         raise Mistake(
             "too-late" if switched else "not-analyzed" if CLUSTER in missing else "one-database",
-            f"`{green}` has no statistics for these tables: {seen}.",
+            f"`{green_name}` has no statistics for these tables: {seen}.",
             "Statistics for every table.",
             f"The green cluster has taken over without them. It's called `{CLUSTER}` now, and its queries are slow "
             f'until you run `analyze` there, in both databases. The host is `{CLUSTER}.about()["Endpoint"]`.',

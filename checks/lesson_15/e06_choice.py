@@ -20,11 +20,11 @@ WEEKEND_MINUTES = (5 * MINUTES_PER_DAY + 18 * 60, 7 * MINUTES_PER_DAY + 6 * 60)
 """Tacoma is closed from Saturday 6 p.m. until Monday 6 a.m. Both are in minutes of the week, local time."""
 
 
-def _tacoma_cell(arguments: str) -> str:
+def _modify_tacoma_code(arguments: str) -> str:
     return f'rds.modify_db_cluster(DBClusterIdentifier="tacoma", {arguments})\n'
 
 
-_CANCEL_UPGRADE = _tacoma_cell("EngineVersion=OLD, ApplyImmediately=True")
+_CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True")
 
 
 @exercise(
@@ -42,18 +42,18 @@ _CANCEL_UPGRADE = _tacoma_cell("EngineVersion=OLD, ApplyImmediately=True")
     ],
     wrong={
         "not-planned": Wrong(
-            _tacoma_cell('PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
+            _modify_tacoma_code('PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
             "A window alone doesn't upgrade anything to a new major version. Ask for it, without `ApplyImmediately`, "
             "and Aurora waits for the window.",
-            _tacoma_cell('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
+            _modify_tacoma_code('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "only-a-minor": Wrong(
-            _tacoma_cell('EngineVersion=MINOR, PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
+            _modify_tacoma_code('EngineVersion=MINOR, PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
             "That's only a minor upgrade. The owner wants `MAJOR`, and that needs `AllowMajorVersionUpgrade=True`.",
-            _CANCEL_UPGRADE + _tacoma_cell('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
+            _CANCEL_UPGRADE + _modify_tacoma_code('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "working-day": Wrong(
-            _tacoma_cell("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
+            _modify_tacoma_code("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
             "It's planned, and it'll happen when Tacoma is at work. Move the window to Sunday. (It's in UTC.)",
             _CANCEL_UPGRADE,
         ),

@@ -1,4 +1,4 @@
-"""Helpers that the checks of lesson 15 share: maintenance windows, versions, statistics and deployments."""
+"""Shared by the checks of lesson 15: maintenance windows, versions, statistics and blue/green deployments."""
 
 import re
 from dataclasses import dataclass
@@ -22,12 +22,12 @@ _DATABASES_QUERY = "select datname from pg_database where datallowconn and not d
 CELL_SECONDS = 120
 """Some cells wait for an upgrade."""
 
-REHEARSAL_HOST, GREEN_HOST, BOTH_DATABASES = (
+REHEARSAL_HOST_CODE, GREEN_HOST_CODE, BOTH_DATABASES_CODE = (
     'rehearsal.about()["Endpoint"]',
     'green.about()["Endpoint"]',
     '("depot", "customs")',
 )
-"""Python expressions for `build_analyze_cell`."""
+"""Python expressions for `analyze_databases_code`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,10 +73,10 @@ def pending_engine_version(cluster: Document) -> str:
     return str((cluster.get("PendingModifiedValues") or {}).get("EngineVersion") or "")
 
 
-def query_writer(region: RegionView, cluster: str, query: str, *values: object) -> list[Row]:
+def query_writer(region: RegionView, cluster: str, query: str, *parameters: object) -> list[Row]:
     """Run a query in the depot's database of a cluster. Raise Mistake if its writer isn't available."""
     document = require_cluster(region, cluster)
-    return query_instance(region, require_available_writer(region, document), DATABASE, query, *values)
+    return query_instance(region, require_available_writer(region, document), DATABASE, query, *parameters)
 
 
 def tables_without_statistics(region: RegionView, cluster: str) -> dict[str, list[str]]:
@@ -134,7 +134,7 @@ def upgrade_downtime_seconds(region: RegionView, cluster: str, belt: str) -> flo
     return round(float(longest), 1) if versions > 1 and longest is not None else None
 
 
-def build_analyze_cell(host: str, databases: str, statement: str = "analyze") -> str:
+def analyze_databases_code(host: str, databases: str, statement: str = "analyze") -> str:
     """Return notebook code that runs a statement in each database. `host` and `databases` are Python expressions."""
     return f"""
 for database in {databases}:

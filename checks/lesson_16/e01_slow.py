@@ -14,7 +14,7 @@ _NAME_CAUSE = 'cause_1 = "CPU", "vouchers"\n'
 _RESTART_INCIDENT = "pizza.incident(1, seed=16)\n"
 
 
-def _resize_cell(instance_class: str) -> str:
+def _resize_instance_code(instance_class: str) -> str:
     return f"""
 rds.modify_db_instance(
     DBInstanceIdentifier="pizza-1", DBInstanceClass="{instance_class}", ApplyImmediately=True)
@@ -27,17 +27,19 @@ pizza.settle()
     "Everything is slow",
     leaves="",
     hints=[
-        "The plot's largest area is the wait. Below it, the statement with the most load says which column it looks "
-        "for, and the text above says whose column that is.",
+        (
+            "The largest area in the plot is the wait. Below the plot, the statement with the most load shows which "
+            "column it searches. The text above says which program uses that column."
+        ),
         "PostgreSQL can build an index without locking anybody out. It takes one more word after `create index`.",
         'Nearly all of it:\ncause_1 = "CPU", "..."\npizza.ask("create index concurrently on orders (...)")',
     ],
     wrong={
         "bigger": Wrong(
-            _NAME_CAUSE + _resize_cell("db.r6g.4xlarge"),
+            _NAME_CAUSE + _resize_instance_code("db.r6g.4xlarge"),
             "The caller wanted a bigger instance. But on any class, a lookup without an index reads the whole "
             "table. Change the class back, run the cell with `pizza.incident` again, and build an index.",
-            _resize_cell("db.t4g.medium") + _RESTART_INCIDENT,
+            _resize_instance_code("db.t4g.medium") + _RESTART_INCIDENT,
         ),
         "locked-out": Wrong(
             _NAME_CAUSE + 'pizza.ask("create index on orders (voucher)")\n',

@@ -2,9 +2,9 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from .looks import (
-    START_INCIDENT_2,
+    START_INCIDENT_2_CODE,
     count_sessions,
-    culprit_pid_finder,
+    make_culprit_pid_finder,
     require_incident,
     require_instances_unchanged,
     require_no_program_errors,
@@ -19,7 +19,7 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
     "Nothing moves",
     leaves="",
     hints=[
-        "Which session is in everybody's `blocked_by`, and has nobody in its own?",
+        "Which session appears in every other session's `blocked_by`, and isn't blocked itself?",
         "It isn't running anything, so there's nothing to cancel. Its pid is in the first column.",
         'Nearly all of it:\ncause_2 = "transactionid", "..."\n'
         'pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
@@ -38,24 +38,24 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
             '  where state = \'idle in transaction\'""")\n',
             "The tills are selling again, but you've also thrown out somebody who was in nobody's way. Run the cell "
             "with `pizza.incident` again, and end only the session that the tills are `blocked_by`.",
-            START_INCIDENT_2,
+            START_INCIDENT_2_CODE,
         ),
         "restarted": Wrong(
             _NAME_CAUSE + 'rds.reboot_db_instance(DBInstanceIdentifier="pizza-1")\npizza.settle()\n',
             "A restart cuts off all the programs to get rid of one. Run the cell with `pizza.incident` again, and end "
             "that one session.",
-            START_INCIDENT_2,
+            START_INCIDENT_2_CODE,
         ),
         "other-program": Wrong(
             'cause_2 = "transactionid", "till"\npizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'till\'""")\n',
             "Follow `blocked_by`, from a till to the session that nobody blocks: the numbers are pids. (If you've "
             "ended any other sessions, run the cell with `pizza.incident` again.)",
-            START_INCIDENT_2,
+            START_INCIDENT_2_CODE,
         ),
     },
     variables=("cause_2",),
-    copied=culprit_pid_finder(2),
+    copied=make_culprit_pid_finder(2),
     prediction=Prediction(
         "abc",
         "b",

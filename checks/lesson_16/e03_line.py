@@ -8,7 +8,7 @@ from aurora_lab.course.scenarios.pizzeria_workloads import PAID_LATE_MESSAGE
 from .looks import (
     POLL_SECONDS,
     SAMPLE_COUNT,
-    WITH_TRANSACTION,
+    WITH_TRANSACTION_CODE,
     errors_by_program,
     query_writer,
     require_incident,
@@ -33,7 +33,7 @@ pizza.incident(3, seed=16, till=sell)
 """
 
 
-def _cell_defining_sell(*lines: str) -> str:
+def _deploy_sell_code(*lines: str) -> str:
     body = "\n".join(f"    {line}" for line in lines)
     return f"""
 cause_3 = "transactionid", "till"
@@ -62,19 +62,19 @@ pizza.deploy(till=sell)
     ],
     wrong={
         "still-in-line": Wrong(
-            _cell_defining_sell(WITH_TRANSACTION, _INSERT_ORDER, _UPDATE_TAKINGS, "    pay()"),
+            _deploy_sell_code(WITH_TRANSACTION_CODE, _INSERT_ORDER, _UPDATE_TAKINGS, "    pay()"),
             "The row with the takings is locked from the `update` until the transaction ends. Is `pay()` still in "
             "between? Then move it out. If you have, did `pizza.deploy` say that the new version is in use?",
         ),
         "books": Wrong(
-            _cell_defining_sell("pay()", WITH_TRANSACTION, _INSERT_ORDER),
+            _deploy_sell_code("pay()", WITH_TRANSACTION_CODE, _INSERT_ORDER),
             "Each sale has to store both, the order and the takings, in one transaction. If yours does by now, an "
             "earlier version may have left the difference: run the cell with `pizza.incident` again, and then your "
             "answer.",
             _RESTART_INCIDENT,
         ),
         "paid-late": Wrong(
-            _cell_defining_sell(WITH_TRANSACTION, _INSERT_ORDER, _UPDATE_TAKINGS, "pay()"),
+            _deploy_sell_code(WITH_TRANSACTION_CODE, _INSERT_ORDER, _UPDATE_TAKINGS, "pay()"),
             "Does `sell` call `pay()` first? If yours does by now, it was an earlier version: errors stay on record. "
             "Once `sell` is right, run the cell with `pizza.incident` again, and then your answer.",
             _RESTART_INCIDENT,

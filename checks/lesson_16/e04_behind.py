@@ -5,7 +5,7 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 from .looks import (
     POLL_SECONDS,
     RETRY_ADVICE,
-    WITH_TRANSACTION,
+    WITH_TRANSACTION_CODE,
     query_writer,
     require_incident,
     require_instances_unchanged,
@@ -29,7 +29,7 @@ pizza.incident(4, seed=16, scooters=save)
 """
 
 
-def _cell_defining_save(*lines: str) -> str:
+def _deploy_save_code(*lines: str) -> str:
     body = "\n".join(f"    {line}" for line in lines)
     return f"""
 cause_4 = "XactSync", "scooters"
@@ -57,21 +57,19 @@ pizza.deploy(scooters=save)
     ],
     wrong={
         "still-single": Wrong(
-            _cell_defining_save(
-                'session.execute("set synchronous_commit = off")', _FOR_EACH_POSITION, _INSERT
-            ),
+            _deploy_save_code('session.execute("set synchronous_commit = off")', _FOR_EACH_POSITION, _INSERT),
             "Each commit is one more trip to the storage. Put the whole loop into one transaction. If you have, did "
             "`pizza.deploy` say that the new version is in use?",
         ),
         "lost": Wrong(
-            _cell_defining_save(
-                WITH_TRANSACTION,
+            _deploy_save_code(
+                WITH_TRANSACTION_CODE,
                 '    session.execute("insert into positions values (%s, %s, %s)", positions[-1])',
             ),
             "`save` gets a hundred positions at a time. Store all of them.",
         ),
         "no-commit": Wrong(
-            _cell_defining_save('session.execute("begin")', _FOR_EACH_POSITION, _INSERT),
+            _deploy_save_code('session.execute("begin")', _FOR_EACH_POSITION, _INSERT),
             "Does `save` begin a transaction, and never commit it? If yours commits by now, an earlier version may "
             "have left one open: `pizza.deploy` keeps the connections. Once `save` is right, run the cell with "
             "`pizza.incident` again, and then your answer.",
@@ -79,7 +77,7 @@ pizza.deploy(scooters=save)
         ),
         "unlogged": Wrong(
             'pizza.ask("alter table positions set unlogged")\n'
-            + _cell_defining_save(_FOR_EACH_POSITION, _INSERT),
+            + _deploy_save_code(_FOR_EACH_POSITION, _INSERT),
             "Now nobody waits for the storage, because nothing gets there: after a crash or a failover, the table is "
             "empty. Undo it with `alter table positions set logged`, and put the loop into one transaction.",
             'pizza.ask("alter table positions set logged")\n',

@@ -3,8 +3,8 @@ from aurora_lab.course.region_view import RegionView
 
 from .looks import (
     count_sessions,
-    culprit_pid_finder,
     errors_by_program,
+    make_culprit_pid_finder,
     query_writer,
     require_incident,
     require_instances_unchanged,
@@ -28,8 +28,10 @@ _RESTART_INCIDENT = "pizza.incident(5, seed=16)\n"
     "Nobody can order",
     leaves="",
     hints=[
-        "Who was the last to come before everything stopped? Start there: nothing is lost if that one tries again "
-        "later.",
+        (
+            "Which session arrived last before everything stopped? Start there: nothing is lost if that one tries "
+            "again later."
+        ),
         "`pg_cancel_backend(pid)` stops the migration's statement. Then run `alter table` yourself, in a session with "
         "a `lock_timeout`, and in a loop.",
         "Nearly all of it:\n"
@@ -49,8 +51,10 @@ _RESTART_INCIDENT = "pizza.incident(5, seed=16)\n"
         ),
         "report-lost": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION.replace("cancel", "terminate").replace("migration", "accountant"),
-            "The report has to start over, after hours. Run the cell with `pizza.incident` again, and end only the "
-            "one that can try again at no cost.",
+            (
+                "The report has to start over, after hours of work. Run the cell with `pizza.incident` again, and "
+                "end only the session that can try again at no cost."
+            ),
             _RESTART_INCIDENT,
         ),
         "no-column": Wrong(
@@ -68,7 +72,7 @@ _RESTART_INCIDENT = "pizza.incident(5, seed=16)\n"
         ),
     },
     variables=("cause_5",),
-    copied=culprit_pid_finder(5),
+    copied=make_culprit_pid_finder(5),
     prediction=Prediction(
         "abc",
         "c",

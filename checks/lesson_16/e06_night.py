@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exerci
 from aurora_lab.course.region_view import RegionView
 
 from .looks import (
-    START_INCIDENT_2,
+    START_INCIDENT_2_CODE,
     query_writer,
     require_incident,
     require_instances_unchanged,
@@ -10,14 +10,14 @@ from .looks import (
 )
 
 
-def _timeout_cell(target: str, value: str = "2s") -> str:
+def _set_timeout_code(target: str, value: str = "2s") -> str:
     return (
         f"pizza.ask(\"alter {target} set idle_in_transaction_session_timeout = '{value}'\")\n"
         "pizza.night(seed=16)\n"
     )
 
 
-def _timeout_reset_cell(target: str) -> str:
+def _reset_timeout_code(target: str) -> str:
     return f'pizza.ask("alter {target} reset idle_in_transaction_session_timeout")\n'
 
 
@@ -25,27 +25,27 @@ def _timeout_reset_cell(target: str) -> str:
     "16.6",
     "Sleep well",
     hints=[
-        "The setting belongs to one user, the one whose program forgets.",
+        "The setting belongs to one user: the one whose program forgets to end its transaction.",
         "In 16.2 you found out which program that is. Its user has the same name.",
         "Nearly all of it: `pizza.ask(\"alter role ... set idle_in_transaction_session_timeout = '2s'\")`",
     ],
     wrong={
         "woken": Wrong(
-            _timeout_cell("role till"),
+            _set_timeout_code("role till"),
             "Is the setting there for the user of the program that forgets, before the night begins? Is it as short "
             "as 2 seconds? (The tills don't need one: they never forget.)",
-            _timeout_reset_cell("role till"),
+            _reset_timeout_code("role till"),
         ),
         "harmed": Wrong(
-            _timeout_cell("database pizza"),
+            _set_timeout_code("database pizza"),
             "Does the setting apply to others, too? If you've set it for the database, take that back with `alter "
             "database pizza reset idle_in_transaction_session_timeout`; for another user, it's `alter role NAME "
             "reset all`. Then run your answer again.",
-            _timeout_reset_cell("database pizza"),
+            _reset_timeout_code("database pizza"),
         ),
         "no-night": Wrong(
             "pizza.ask(\"alter role stocktake set idle_in_transaction_session_timeout = '2s'\")\n"
-            + START_INCIDENT_2,
+            + START_INCIDENT_2_CODE,
             "Run your whole answer cell, down to `pizza.night`, and no `pizza.incident` after it: that resets the "
             "users' settings.",
         ),

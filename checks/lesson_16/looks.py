@@ -1,6 +1,6 @@
-"""Helpers that the checks of lesson 16 share.
+"""Shared by the checks of lesson 16: incidents, their causes, and notebook code for wrong answers.
 
-Each check verifies that the learner named the cause of the incident, that the fix works, and that it harmed no
+Each check verifies that the learner named the incident's cause, that the fix works, and that the fix harmed no
 instance or program.
 """
 
@@ -34,9 +34,8 @@ RETRY_ADVICE = "To start over, run the cell with `pizza.incident` again, and the
 PROGRAMS = (*PROGRAM_USERS, MIGRATION_PROGRAM)
 EXPECTED_CAUSE = "The wait that makes up most of the load, and the program behind it: two words."
 
-# Notebook code for the known wrong answers.
-START_INCIDENT_2 = "pizza.incident(2, seed=16)\n"
-WITH_TRANSACTION = "with session.transaction():"
+START_INCIDENT_2_CODE = "pizza.incident(2, seed=16)\n"
+WITH_TRANSACTION_CODE = "with session.transaction():"
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,17 +45,17 @@ class ActiveIncident:
     number: int
     culprit: str
     """The program that causes the incident."""
-    instances: dict[str, str]
+    instance_classes: dict[str, str]
     """The class of each instance when the incident began."""
-    began: datetime
+    started_at: datetime
     ended_by: str | None
     """The error that ended the culprit's session in 16.6."""
 
 
-def query_writer(region: RegionView, query: str, *values: object) -> list[Row]:
+def query_writer(region: RegionView, query: str, *parameters: object) -> list[Row]:
     """Run a query in the pizzeria's database. Raise Mistake if the writer isn't available."""
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
-    return query_instance(region, writer, DATABASE, query, *values)
+    return query_instance(region, writer, DATABASE, query, *parameters)
 
 
 def require_incident(region: RegionView, number: int) -> ActiveIncident:
@@ -72,7 +71,7 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
             f"Incident {number}.",
             f"Run the cell with `pizza.incident({number}, ...)` again, and then your answer.",
         )
-    ((_, seed, instances, began, ended_by),) = rows
+    ((_, seed, instance_classes, started_at, ended_by),) = rows
     time.sleep(ERROR_REPORT_SECONDS)
     deadline = time.monotonic() + RECONNECT_TIMEOUT_SECONDS
     while not count_sessions(region, "till"):
@@ -85,7 +84,9 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
             "They sell while you work.",
             "Has the kernel been restarted? The programs run in it, and end with it. " + RETRY_ADVICE,
         )
-    return ActiveIncident(number, choose_culprit(number, seed), instances, from_epoch(began), ended_by)
+    return ActiveIncident(
+        number, choose_culprit(number, seed), instance_classes, from_epoch(started_at), ended_by
+    )
 
 
 def verify_cause(region: RegionView, incident: ActiveIncident, evidence: Evidence, variable: str) -> str:
@@ -166,22 +167,24 @@ def _find_program_by_pid(region: RegionView, pid: int) -> str:
 def require_instances_unchanged(region: RegionView, incident: ActiveIncident) -> None:
     """Raise Mistake if an instance was added, resized or restarted during the incident."""
     classes = {name: item["DBInstanceClass"] for name, item in region.instances(CLUSTER).items()}
-    if added := classes.keys() - incident.instances.keys():
+    if added := classes.keys() - incident.instance_classes.keys():
         raise Mistake(
             "another-instance",
             f"There's a new instance: {format_names(added)}.",
             "The instances that were there.",
             "A reader takes no writes, and none of this load moves to it by itself. Delete it: it costs money.",
         )
-    if classes.items() - incident.instances.items():
+    if classes.items() - incident.instance_classes.items():
         raise Mistake(
             "bigger",
             f"The instances are {format_names(f'{name} ({size})' for name, size in classes.items())}.",
-            f"The class they had: {format_names(incident.instances.values())}.",
+            f"The class they had: {format_names(incident.instance_classes.values())}.",
             "Hardware isn't the problem here. Change the class back. " + RETRY_ADVICE,
         )
-    ((started,),) = query_writer(region, "select extract(epoch from pg_postmaster_start_time())::float8")
-    if from_epoch(started) > incident.began:
+    ((server_start_epoch,),) = query_writer(
+        region, "select extract(epoch from pg_postmaster_start_time())::float8"
+    )
+    if from_epoch(server_start_epoch) > incident.started_at:
         raise Mistake(
             "restarted",
             "The writer was restarted during the incident.",
@@ -216,7 +219,7 @@ def count_sessions(region: RegionView, program: str) -> int:
     return int(query_writer(region, query, program)[0][0])
 
 
-def culprit_pid_finder(number: int) -> Copied:
+def make_culprit_pid_finder(number: int) -> Copied:
     """Return a function that finds the pid of the session that causes an incident, for answers that contain it."""
 
     def find_pid(region: RegionView) -> int:

@@ -23,8 +23,10 @@ LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
         ),
         "too-old": Wrong(
             'from_writer = "b"\n',
-            "Right so far, but one is missing. If it's read a moment too early, the last bid isn't there yet, and the "
-            "house does something that it can't take back.",
+            (
+                "Right so far, but one read is missing. If it's a moment out of date, it misses the last bid, and "
+                "the house does something that it can't take back."
+            ),
         ),
         "other-way-round": Wrong(
             'from_writer = "a c d"\n',

@@ -7,7 +7,7 @@ from ..looks import require_available_writer
 from .looks import CLUSTER, query_writer, require_auction_cluster
 
 MAX_PAGE_SECONDS = 1.5
-"""A page with a 0.2 s timeout stays below this, even on a busy machine. The replica lag is above it."""
+"""A page with a 0.2 s timeout is faster than this, even on a busy machine. One that waits out the lag is slower."""
 LAGGED_BIDDERS = 5
 """The number of bidders at the end of the evening for whom the readers are seconds behind."""
 TIMED_OUT_SECONDS = 0.18
@@ -49,8 +49,10 @@ _RUN_EVENING = '\n\nhammer.evening(page, "after")\n'
             "    time.sleep(0.2)\n"
             "    there = reader.execute(REACHED).fetchone()[0] >= position\n"
             "    return (reader if there else writer).execute(MINE, [bidder]).fetchall()" + _RUN_EVENING,
-            "The reader usually has the bid after a tenth of that time. Does `page` look at its position again and "
-            "again, and return as soon as it's there?",
+            (
+                "The reader usually has the bid after a tenth of that time. Does `page` check the reader's position "
+                "in a loop, and return as soon as it has reached `position`?"
+            ),
         ),
         "never-there": Wrong(
             "def page(bidder, position):\n"
@@ -101,7 +103,7 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
             "no-rows",
             "`page` returned no rows for any of the customers.",
             "The rows of `MINE`.",
-            "Does each way out of `page` have a `return`, with what `fetchall()` gives you?",
+            "Does every branch of `page` `return` what `fetchall()` gives you?",
         )
     if missing := [instance for has_bid, instance, _ in pages if not has_bid]:
         stale = sum(map(bool, missing))
@@ -137,8 +139,10 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
             "no-wait",
             f"When the readers fell behind, `page` turned to the writer after {lagged_median:.3f} s.",
             "It waits for the reader for 0.2 s.",
-            "Does it ask `REACHED` only once? A reader that's a few milliseconds behind then loses its turn, too. Ask "
-            "in a loop, until time's up.",
+            (
+                "Does it ask `REACHED` only once? Then it also skips a reader that's only a few milliseconds behind. "
+                "Ask in a loop, until time's up."
+            ),
         )
     if min(durations) > TIMED_OUT_SECONDS:
         raise Mistake(

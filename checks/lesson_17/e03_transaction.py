@@ -7,7 +7,7 @@ from .looks import query_writer, require_auction_cluster
 LOTS = 10
 
 
-def _bidding_cell(bid_session: str, catalog_session: str) -> str:
+def _bidding_code(bid_session: str, catalog_session: str) -> str:
     return f"""
 def bid(lot, bidder, price):
     with {bid_session} as session:
@@ -39,17 +39,17 @@ hammer.rivals(bid, catalog)
     ],
     wrong={
         "taken": Wrong(
-            _bidding_cell("Routed()", "Session(ON_READERS)"),
+            _bidding_code("Routed()", "Session(ON_READERS)"),
             "Does `bid` still compare with what a reader says? There, Ann's bid hasn't arrived yet. The `select` and "
             "the `insert` both belong on the writer.",
         ),
         "catalog-from-the-writer": Wrong(
-            _bidding_cell("Session(ON_WRITER)", "Session(ON_WRITER)"),
+            _bidding_code("Session(ON_WRITER)", "Session(ON_WRITER)"),
             "The bids are right, but now the catalog comes from the writer, too. Nobody decides anything based on the "
             "catalog: leave it to the readers.",
         ),
         "refused": Wrong(
-            _bidding_cell("Session(ON_WRITER)", "Session(ON_READERS)").replace(
+            _bidding_code("Session(ON_WRITER)", "Session(ON_READERS)").replace(
                 "price <= (highest or 0)", "highest != 0"
             ),
             "Ann's bids were the highest, so they should be stored. Does `bid` still compare as before, and still "

@@ -7,11 +7,11 @@ PROGRAM_XMIN_QUERY = """select application_name, backend_xmin is not null from p
   where application_name in ('guide', 'screen')"""
 SCREEN_PID_QUERY = "select pid from pg_stat_activity where application_name = 'screen'"
 MAX_DEAD_ROWS = 2500
-"""One change of prices leaves twice as many dead rows."""
+"""Half the number of dead rows that one price update leaves."""
 _RESTART_SCREENS = "hammer.screens()\nhammer.vacuum()"
 
 
-def _terminate_cell(where: str) -> str:
+def _terminate_sessions_code(where: str) -> str:
     return f"""
 session = psycopg.connect(
     host=hammer.instances()["hammer-3"]["Endpoint"]["Address"], autocommit=True
@@ -40,13 +40,16 @@ hammer.vacuum()
             "`feedback_xmin`? Its sessions show up only in its own `pg_stat_activity`.",
         ),
         "harmed": Wrong(
-            _terminate_cell("state = 'idle in transaction'"),
-            "It was in nobody's way. Did you end both sessions, or was the kernel restarted? Run the cell with "
-            "`hammer.screens()` again, and end only the session that has a `backend_xmin`.",
+            _terminate_sessions_code("state = 'idle in transaction'"),
+            (
+                "The program `guide` wasn't holding back vacuum. Did you end both sessions, or was the kernel "
+                "restarted? Run the cell with `hammer.screens()` again, and end only the session that has a "
+                "`backend_xmin`."
+            ),
             _RESTART_SCREENS,
         ),
         "not-yet": Wrong(
-            _terminate_cell("application_name = 'screen'").replace("hammer.vacuum()\n", ""),
+            _terminate_sessions_code("application_name = 'screen'").replace("hammer.vacuum()\n", ""),
             "That session is gone, so run `hammer.vacuum()`. If rows are still not removable, does another session "
             "have a `backend_xmin`, maybe one of your own?",
         ),
@@ -79,8 +82,10 @@ def check_vacuum_unblocked(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "harmed", f"On `{REPORT_READER}`, the program `guide` isn't connected.", "It goes on reading."
         )
-    ((dead,),) = query_writer(region, "select n_dead_tup from pg_stat_user_tables where relname = 'lots'")
-    if int(dead) > MAX_DEAD_ROWS:
-        raise Mistake("not-yet", f"The table has {dead} dead rows.", "Vacuum has removed them.")
+    ((dead_rows,),) = query_writer(
+        region, "select n_dead_tup from pg_stat_user_tables where relname = 'lots'"
+    )
+    if int(dead_rows) > MAX_DEAD_ROWS:
+        raise Mistake("not-yet", f"The table has {dead_rows} dead rows.", "Vacuum has removed them.")
     guide_note = ", and the program `guide` is still reading" if "guide" in holds_xmin else ""
     return Passed(f"Vacuum has removed the dead rows{guide_note}.")

@@ -10,7 +10,7 @@ while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClu
 """
 
 
-def _endpoint_cell(members: str) -> str:
+def _create_endpoint_code(members: str) -> str:
     return f"""
 made = rds.create_db_cluster_endpoint(
     DBClusterIdentifier="hammer", DBClusterEndpointIdentifier="visitors", EndpointType="READER", {members}
@@ -33,7 +33,7 @@ hammer.report(VISITORS)
     ],
     wrong={
         "waited": Wrong(
-            _endpoint_cell('ExcludedMembers=["hammer-2"]'),
+            _create_endpoint_code('ExcludedMembers=["hammer-2"]'),
             "That's the very instance that the report runs on. Make an endpoint that excludes `hammer-3`. Give it "
             "another name, or delete this one first with `rds.delete_db_cluster_endpoint(...)`.",
             _DELETE_ENDPOINT,

@@ -7,7 +7,7 @@ INITIAL_DELAY_MS, MIN_DELAY_MS = 3000, 10_000
 """Values of `max_standby_streaming_delay`. The second outlasts the report, even on a busy machine."""
 
 
-def _delay_cell(value: str, host: str = "VISITORS") -> str:
+def _set_standby_delay_code(value: str, host: str = "VISITORS") -> str:
     return f"""
 setting = {{"ParameterName": "max_standby_streaming_delay", "ApplyMethod": "immediate", "ParameterValue": "{value}"}}
 rds.modify_db_parameter_group(DBParameterGroupName="hammer-3", Parameters=[setting])
@@ -28,9 +28,9 @@ hammer.report({host})
     ],
     wrong={
         "canceled": Wrong(
-            _delay_cell("1000"),
+            _set_standby_delay_code("1000"),
             "The report takes longer than the delay that you've set. It's in milliseconds, and 30000 is the maximum.",
-            _delay_cell("3000").replace("hammer.report(VISITORS)\n", ""),
+            _set_standby_delay_code("3000").replace("hammer.report(VISITORS)\n", ""),
         ),
         "not-set": Wrong(
             "hammer.report(VISITORS)\n",
@@ -38,7 +38,7 @@ hammer.report({host})
             '`"ApplyMethod": "immediate"`?',
         ),
         "waited": Wrong(
-            _delay_cell("30000", "READER"),
+            _set_standby_delay_code("30000", "READER"),
             "The report is finished, but visitors had to wait for it. Run `hammer.report(VISITORS)` again, with the "
             "custom endpoint from 17.5 in `VISITORS`.",
         ),

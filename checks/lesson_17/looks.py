@@ -1,4 +1,4 @@
-"""Helpers that the checks of lesson 17 share to query the auction house's cluster."""
+"""Shared by the checks of lesson 17: queries on the auction house's cluster, and runs of its report."""
 
 from dataclasses import dataclass
 
@@ -35,10 +35,14 @@ def require_auction_cluster(region: RegionView) -> Document:
     return require_cluster(region, CLUSTER)
 
 
-def query_writer(region: RegionView, query: str, *values: object) -> list[Row]:
+def query_writer(region: RegionView, query: str, *parameters: object) -> list[Row]:
     """Run a query in the auction house's database. Raise Mistake if the writer isn't available."""
     return query_instance(
-        region, require_available_writer(region, require_auction_cluster(region)), DATABASE, query, *values
+        region,
+        require_available_writer(region, require_auction_cluster(region)),
+        DATABASE,
+        query,
+        *parameters,
     )
 
 

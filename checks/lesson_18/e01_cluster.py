@@ -9,7 +9,7 @@ RETRY_ADVICE = "Run `school.delete()` in a new cell. Then correct your answer ce
 """A fix in another cell would pass the check, but a grader may run only the answer cell."""
 
 
-def _cluster_cell(extra_arguments: str) -> str:
+def _create_cluster_code(extra_arguments: str) -> str:
     return f"""
 rds.create_db_cluster(
     DBClusterIdentifier="school", Engine="aurora-mysql", MasterUsername="teacher",
@@ -33,22 +33,22 @@ school.settle()
     ],
     wrong={
         "no-database": Wrong(
-            _cluster_cell("BacktrackWindow=86400"),
+            _create_cluster_code("BacktrackWindow=86400"),
             f"The identifier names the cluster, and `DatabaseName` the first database in it. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "no-backtrack": Wrong(
-            _cluster_cell('DatabaseName="school"'),
+            _create_cluster_code('DatabaseName="school"'),
             f"Backtrack can't be turned on afterward [12.11], so the call needs `BacktrackWindow`. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "short-window": Wrong(
-            _cluster_cell('DatabaseName="school", BacktrackWindow=24'),
+            _create_cluster_code('DatabaseName="school", BacktrackWindow=24'),
             f"The window is in seconds. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "no-instance": Wrong(
-            _cluster_cell('DatabaseName="school", BacktrackWindow=86400'),
+            _create_cluster_code('DatabaseName="school", BacktrackWindow=86400'),
             "A new cluster is only a volume [1.26]. It gets its writer from `school.add`. Keep both calls in your "
             f"answer cell, because a grader starts without a cluster. {RETRY_ADVICE}",
             "school.delete()",

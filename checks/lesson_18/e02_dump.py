@@ -15,7 +15,7 @@ _MYSQL = 'mysql -h "$WRITER" -u teacher school'
 _DROP_TABLES = f'!{_MYSQL} -e "drop table if exists students, grades; drop view if exists averages"\n'
 
 
-def _dump_import_cell(*excluded: str) -> str:
+def _load_dump_code(*excluded: str) -> str:
     """Return a cell that loads the dump without the lines that match any of the patterns."""
     return f"!grep -v {' '.join(f'-e {pattern}' for pattern in excluded)} school.sql | {_MYSQL}\n"
 
@@ -23,7 +23,7 @@ def _dump_import_cell(*excluded: str) -> str:
 @exercise(
     "18.2",
     "Bring it in",
-    leaves='school.create_dump("school.sql")\n' + _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "DEFINER="),
+    leaves='school.create_dump("school.sql")\n' + _load_dump_code("SQL_LOG_BIN", "GTID_PURGED", "DEFINER="),
     hints=[
         "`mysql` stops at the first error, and names the line. Find that line in the dump, leave it out, and try "
         "again. When there are no more errors, query the view.",
@@ -35,35 +35,36 @@ def _dump_import_cell(*excluded: str) -> str:
     ],
     wrong={
         "no-rows": Wrong(
-            _dump_import_cell("GTID_PURGED"),
+            _load_dump_code("GTID_PURGED"),
             "What did `mysql` print? It stops at the first error, and more than one line of this dump is refused. If "
             "it printed nothing, did your filter take out too much, or did the rows go to another database?",
             _DROP_TABLES,
         ),
         "no-view": Wrong(
-            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
+            _load_dump_code("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
             "The lines in `/*!…*/` only look like comments: MySQL runs them, and they create the view. Did your "
             "filter take them out, or did `mysql` stop there with an error?",
             _DROP_TABLES,
         ),
         "old-view": Wrong(
-            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
+            _load_dump_code("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
             + f'!{_MYSQL} -e "do sleep(1)"\n'  # MySQL records creation times in whole seconds
-            + _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
-            "So it's left over from an earlier try. Run `drop view averages`, and then your answer again: does it "
-            "create the view? The lines in `/*!…*/` only look like comments.",
+            + _load_dump_code("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
+            (
+                "The view is left over from an earlier try. Run `drop view averages`, and then your answer again: "
+                "does it create the view? The lines in `/*!…*/` only look like comments."
+            ),
             _DROP_TABLES,
         ),
         "no-definer": Wrong(
-            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED"),
+            _load_dump_code("SQL_LOG_BIN", "GTID_PURGED"),
             "A view runs with its definer's rights, and a dump of one database has no users. So if you query "
             'it, you get "Access denied", although your password is fine. Load the view without its `DEFINER`, or '
             "create that user and let it read `school`.",
             _DROP_TABLES,
         ),
         "view-fails": Wrong(
-            _dump_import_cell("SQL_LOG_BIN", "GTID_PURGED")
-            + f'!{_MYSQL} -e "create user office@localhost"\n',
+            _load_dump_code("SQL_LOG_BIN", "GTID_PURGED") + f'!{_MYSQL} -e "create user office@localhost"\n',
             "The view runs with its definer's rights. Is that user allowed to read `grades`? A new one isn't, until "
             "you `grant select on school.*` to it.",
             _DROP_TABLES + f'!{_MYSQL} -e "drop user office@localhost"\n',

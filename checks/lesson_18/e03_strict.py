@@ -4,19 +4,19 @@ from aurora_lab.course.region_view import RegionView
 from .looks import (
     CLUSTER,
     PARAMETER_GROUP,
-    build_parameter_cell,
     is_writer_pending_reboot,
     require_cluster_and_writer,
+    set_parameter_code,
 )
 
 STRICT_MODES = ("STRICT_TRANS_TABLES", "STRICT_ALL_TABLES", "TRADITIONAL")
 
 _CREATE_GROUP = f'school.create_group("{PARAMETER_GROUP}")\n'
-_SET_STRICT_MODE = build_parameter_cell("sql_mode", "STRICT_TRANS_TABLES", "immediate")
+_SET_STRICT_MODE = set_parameter_code("sql_mode", "STRICT_TRANS_TABLES", "immediate")
 _DELETE_GROUP = f'rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName="{PARAMETER_GROUP}")\n'
 
 
-def _group_change_cell(group: str) -> str:
+def _change_group_code(group: str) -> str:
     return (
         f'rds.modify_db_cluster(DBClusterIdentifier="school", DBClusterParameterGroupName={group}, '
         "ApplyImmediately=True)\nschool.settle()\n"
@@ -24,7 +24,7 @@ def _group_change_cell(group: str) -> str:
 
 
 _RESTORE_DEFAULT_GROUP = (
-    _group_change_cell('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELETE_GROUP
+    _change_group_code('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELETE_GROUP
 )
 
 
@@ -52,13 +52,13 @@ _RESTORE_DEFAULT_GROUP = (
             _DELETE_GROUP,
         ),
         "not-strict": Wrong(
-            _CREATE_GROUP + _group_change_cell(repr(PARAMETER_GROUP)),
+            _CREATE_GROUP + _change_group_code(repr(PARAMETER_GROUP)),
             "A new group has the default values. Set `sql_mode` in this one, with "
             "`rds.modify_db_cluster_parameter_group`.",
             _RESTORE_DEFAULT_GROUP,
         ),
         "not-rebooted": Wrong(
-            _CREATE_GROUP + _SET_STRICT_MODE + _group_change_cell(repr(PARAMETER_GROUP)),
+            _CREATE_GROUP + _SET_STRICT_MODE + _change_group_code(repr(PARAMETER_GROUP)),
             "`immediate` is about changes to a group that an instance already has. An instance only picks up a "
             "different group when it's rebooted [12.22]. Call `rds.reboot_db_instance` for the one that writes now: "
             "`school.writer()`.",

@@ -11,11 +11,11 @@ SERVER_ID_VARIABLE, READ_ONLY_VARIABLE = "aurora_server_id", "innodb_read_only"
 _REMOVE_READER = 'school.remove("school-b")'
 
 
-def _reader_cell(zone: str = "us-west-2b") -> str:
+def _add_reader_code(zone: str = "us-west-2b") -> str:
     return f'school.add("school-b", "{zone}")\nschool.settle()\n'
 
 
-def _query_cell(
+def _query_variables_code(
     host: str = "READER", columns: str = "@@aurora_server_id, @@innodb_read_only", options: str = "-t"
 ) -> str:
     return (
@@ -38,29 +38,30 @@ def _query_cell(
     ],
     wrong={
         "no-reader": Wrong(
-            _query_cell(),
+            _query_variables_code(),
             "Without a reader, even the reader endpoint leads to the writer. Add `school-b` with `school.add`.",
         ),
         "not-asked": Wrong(
-            _reader_cell() + 'said = ["@@aurora_server_id @@innodb_read_only", "school-b 1"]',
+            _add_reader_code() + 'said = ["@@aurora_server_id @@innodb_read_only", "school-b 1"]',
             "A program only knows the reader endpoint, not the instances behind it. Let `mysql` ask, through "
             "`$READER`.",
             _REMOVE_READER,
         ),
         "same-az": Wrong(
-            _reader_cell("us-west-2a") + _query_cell(),
+            _add_reader_code("us-west-2a") + _query_variables_code(),
             "If that AZ fails, there's nobody left to take over [4.16]. Remove the reader with `school.remove`, "
             "which takes its name, and add it in another AZ.",
             _REMOVE_READER,
         ),
         "other-variable": Wrong(
-            _reader_cell() + _query_cell(columns="@@aurora_server_id, @@read_only", options="-N"),
+            _add_reader_code()
+            + _query_variables_code(columns="@@aurora_server_id, @@read_only", options="-N"),
             "On Aurora, `@@aurora_server_id` is the instance's name, and `@@innodb_read_only` says whether it's a "
             "reader [12.23]. Select just these two.",
             _REMOVE_READER,
         ),
         "the-writer": Wrong(
-            _reader_cell() + _query_cell("WRITER"),
+            _add_reader_code() + _query_variables_code("WRITER"),
             "Did you connect to `$WRITER`? Or did you ask before DNS knew about the new reader? Ask again through "
             "`$READER`, without adding another one.",
             _REMOVE_READER,

@@ -13,7 +13,7 @@ CLOSED_CONNECTION_ERROR = "(0, '')"
 """PyMySQL's entire error message for a query on a closed connection."""
 
 
-def _hand_in_cell(on_error: str, first_statement: str = "pass") -> str:
+def _hand_in_code(on_error: str, first_statement: str = "pass") -> str:
     return f"""
 session = school.connect()
 def hand_in(number):
@@ -40,17 +40,17 @@ school.exam(hand_in)
     ],
     wrong={
         "stays-on-a-reader": Wrong(
-            _hand_in_cell("session.open or session.connect(); raise"),
+            _hand_in_code("session.open or session.connect(); raise"),
             "That error comes from the old writer, which is a reader now. DNS never moves an open connection [3.19]. "
             "After this error, does `hand_in` open a new one, to `$WRITER`, and use it from then on?",
         ),
         "not-stored": Wrong(
-            _hand_in_cell("session.connect()"),
+            _hand_in_code("session.connect()"),
             "The student thinks that it's handed in, and doesn't try again. Does `hand_in` swallow an error, where it "
             "should `raise` it or repeat the insert? Or does it leave the insert uncommitted?",
         ),
         "new-each-time": Wrong(
-            _hand_in_cell("raise", first_statement="session = school.connect()"),
+            _hand_in_code("raise", first_statement="session = school.connect()"),
             "That gets through the failover, but every answer pays for a TLS handshake and a login. Keep the "
             "connection, and only replace it after an error.",
         ),
@@ -78,10 +78,13 @@ def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> P
             "Run your answer cell, and read what it prints.",
         )
     expected = f"All {TOTAL_ANSWERS} answers, from before and after the failover."
-    stored = f"{sum(instance is not None for _, _, instance, _ in exam)} of {TOTAL_ANSWERS} answers are in the table."
+    stored_summary = (
+        f"{sum(instance is not None for _, _, instance, _ in exam)} of {TOTAL_ANSWERS} answers are in the "
+        "table."
+    )
     for number, error, instance, _ in exam:
         if error:
-            seen = f"{stored} The last try for {number} ended with: {error}"
+            seen = f"{stored_summary} The last try for {number} ended with: {error}"
             if "--read-only" in error:
                 raise Mistake("stays-on-a-reader", seen, expected)
             if error == CLOSED_CONNECTION_ERROR:
@@ -104,12 +107,16 @@ def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> P
                 str(student) for student, failed, stored_by, _ in exam if not failed and stored_by is None
             )
             raise Mistake(
-                "not-stored", f"{stored} Missing, although `hand_in` raised no error: {lost}.", expected
+                "not-stored",
+                f"{stored_summary} Missing, although `hand_in` raised no error: {lost}.",
+                expected,
             )
     expected_reuse = "One connection, for as long as it works."
     for half in (exam[:ANSWERS_BEFORE_FAILOVER], exam[ANSWERS_BEFORE_FAILOVER:]):
         if len({session for *_, session in half}) == len(half):
-            seen = f"{stored} {half[0][0]} to {half[-1][0]} each came through a connection of their own."
+            seen = (
+                f"{stored_summary} {half[0][0]} to {half[-1][0]} each came through a connection of their own."
+            )
             raise Mistake("new-each-time", seen, expected_reuse)
     writers = dict.fromkeys(instance for _, _, instance, _ in exam)
-    return Passed(f"{stored} They went to {', and then to '.join(writers)}.")
+    return Passed(f"{stored_summary} They went to {', and then to '.join(writers)}.")

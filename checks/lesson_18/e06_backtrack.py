@@ -11,7 +11,7 @@ LAST_ENTRY_QUERY = "select at, did from school.diary order by at desc limit 1"
 """A backtrack rewinds the diary too, so its last entry shows the point that the cluster is at."""
 
 
-def _backtrack_cell(target_time: str) -> str:
+def _backtrack_code(target_time: str) -> str:
     return f'rds.backtrack_db_cluster(DBClusterIdentifier="school", BacktrackTo={target_time})\nschool.settle()\n'
 
 
@@ -28,11 +28,13 @@ def _backtrack_cell(target_time: str) -> str:
     wrong={
         "not-rewound": Wrong(
             '!grep -v -e SQL_LOG_BIN -e GTID_PURGED -e DEFINER= school.sql | mysql -h "$WRITER" -u teacher school',
-            "Only the cluster's own past has all nine grades: the dump is too old. Call `rds.backtrack_db_cluster`, "
-            "and if it ends with an error, read that.",
+            (
+                "The dump is too old: only a backtrack brings back all nine grades. Call `rds.backtrack_db_cluster`. "
+                "If it ends with an error, read the message."
+            ),
         ),
         "too-late": Wrong(
-            _backtrack_cell("mistake + timedelta(seconds=1.5)"),
+            _backtrack_code("mistake + timedelta(seconds=1.5)"),
             "`BacktrackTo` is the moment you want to go back to. Choose one between grade 9 and the `delete` that "
             "follows it, and backtrack again.",
         ),
@@ -40,7 +42,7 @@ def _backtrack_cell(target_time: str) -> str:
             "with school.connect() as mine, mine.cursor() as cursor:\n"
             '    cursor.execute("select min(at) from diary")\n'
             "    graded = cursor.fetchone()[0].replace(tzinfo=mistake.tzinfo)\n"
-            + _backtrack_cell("graded - timedelta(seconds=0.1)"),
+            + _backtrack_code("graded - timedelta(seconds=0.1)"),
             "Everything after that moment is undone, the good with the bad. Nothing is lost yet: backtrack again, to a "
             "moment between grade 9 and the `delete`.",
         ),

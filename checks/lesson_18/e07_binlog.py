@@ -1,15 +1,15 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import build_parameter_cell, is_writer_pending_reboot, require_cluster_and_writer
+from .looks import is_writer_pending_reboot, require_cluster_and_writer, set_parameter_code
 
 RETENTION_HOURS = 3 * 24
 RETENTION_QUERY = "select value from mysql.rds_configuration where name = 'binlog retention hours'"
 
-_SET_ROW_FORMAT = build_parameter_cell("binlog_format", "ROW", "pending-reboot")
+_SET_ROW_FORMAT = set_parameter_code("binlog_format", "ROW", "pending-reboot")
 
 
-def _retention_cell(hours: int) -> str:
+def _set_retention_code(hours: int) -> str:
     return f"""school.sql("call mysql.rds_set_configuration('binlog retention hours', {hours})")\n"""
 
 
@@ -29,17 +29,17 @@ def _retention_cell(hours: int) -> str:
     ],
     wrong={
         "not-row": Wrong(
-            _retention_cell(RETENTION_HOURS),
+            _set_retention_code(RETENTION_HOURS),
             "The lab's binlog is always on, but on AWS this parameter decides. Set it in the cluster's own group, as "
             "you set `sql_mode` in 18.3.",
         ),
         "too-short": Wrong(
-            _retention_cell(3) + _SET_ROW_FORMAT,
+            _set_retention_code(3) + _SET_ROW_FORMAT,
             "The number is in hours. Without one, Aurora usually drops the log within a day [12.24]. Call "
             "`mysql.rds_set_configuration` with enough for three days.",
         ),
         "writer-not-rebooted": Wrong(
-            _retention_cell(RETENTION_HOURS) + _SET_ROW_FORMAT,
+            _set_retention_code(RETENTION_HOURS) + _SET_ROW_FORMAT,
             "The binlog starts when the writer is rebooted [12.24]. If you did reboot, was it the instance that "
             "writes now, and after you had set the parameter?",
         ),

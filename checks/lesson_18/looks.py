@@ -1,4 +1,4 @@
-"""Helpers that the checks of lesson 18 share to inspect the school's Aurora MySQL cluster."""
+"""Shared by the checks of lesson 18: the school's Aurora MySQL cluster, and notebook code for wrong answers."""
 
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView
@@ -51,7 +51,7 @@ def is_writer_pending_reboot(cluster: Document) -> bool:
     )
 
 
-def build_parameter_cell(name: str, value: str, apply_method: str) -> str:
+def set_parameter_code(name: str, value: str, apply_method: str) -> str:
     """Return notebook code that sets a parameter in the school's cluster parameter group."""
     return f"""
 rds.modify_db_cluster_parameter_group(

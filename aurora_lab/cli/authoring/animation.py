@@ -39,9 +39,9 @@ MapSample = tuple[float, dict[str, Any]]
 """Seconds since the start of the recording, and the live map's data at that time."""
 
 
-def render_animation(places: CoursePaths) -> str:
+def render_animation(paths: CoursePaths) -> str:
     """Record a failover in a temporary region, and return it as an SVG with the solved exercise's card."""
-    card = _read_card_lines(places)
+    card = _read_solved_card(paths)
     card_text = " ".join(card[1:])
     (zone, _), instance_zones = _parse_failover(card_text), dict(INSTANCE_AZ_PATTERN.findall(card_text))
     with temporary_region("film") as home:
@@ -49,9 +49,9 @@ def render_animation(places: CoursePaths) -> str:
     return _render_svg(samples, card)
 
 
-def _read_card_lines(places: CoursePaths) -> list[str]:
+def _read_solved_card(paths: CoursePaths) -> list[str]:
     """Return the lines of the exercise's card in the solved notebook, up to the prediction."""
-    solved = notebooks.read(places.source_path(LESSON).with_suffix(".ipynb"))
+    solved = notebooks.read(paths.source_path(LESSON).with_suffix(".ipynb"))
     for cell in solved.cells:
         for output in cell.get("outputs", ()):
             text = "".join(output.get("data", {}).get("text/plain", ""))

@@ -142,12 +142,12 @@ def _build_notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> An
     return notebook
 
 
-def _format_introduction(front: FrontMatter) -> str:
-    objectives = "\n".join(f"- {item}" for item in front.objectives)
+def _format_introduction(front_matter: FrontMatter) -> str:
+    objectives = "\n".join(f"- {item}" for item in front_matter.objectives)
     return (
-        f"# {front.lesson} · {front.title}\n\n"
-        f"About {front.minutes} minutes. Afterward, you can:\n\n{objectives}\n\n"
-        f"Short on time? {front.when_late}"
+        f"# {front_matter.lesson} · {front_matter.title}\n\n"
+        f"About {front_matter.minutes} minutes. Afterward, you can:\n\n{objectives}\n\n"
+        f"Short on time? {front_matter.when_late}"
     )
 
 
@@ -226,7 +226,7 @@ def scrub_paths(notebook: Any, replacements: Mapping[str, str]) -> None:
 
 
 def reuse_outputs(solved: Any, previous_path: Path) -> bool:
-    """Copy the outputs of the previous solved notebook if its code is unchanged. Return whether it is."""
+    """Copy the outputs of the previous solved notebook if its code is unchanged. Return whether they were copied."""
     if not previous_path.exists():
         return False
     previous_cells = {
@@ -247,20 +247,22 @@ def reuse_outputs(solved: Any, previous_path: Path) -> bool:
     return True
 
 
-def build_lesson_files(places: CoursePaths, number: str, *, check: bool, keep: bool = False) -> list[str]:
+def build_lesson_files(
+    paths: CoursePaths, number: str, *, check: bool, keep_outputs: bool = False
+) -> list[str]:
     """Build a lesson's notebooks, and return any problems. Raise CourseError or SourceError.
 
     With `check`, write nothing and report notebooks that differ from their source. This ignores the solved notebook's
-    outputs, which contain times and random names. With `keep`, don't execute a solved notebook whose code is
+    outputs, which contain times and random names. With `keep_outputs`, don't execute a solved notebook whose code is
     unchanged.
     """
-    source = read_source(places.source_path(number))
-    lesson = load_lesson(places.checks_path(number))
+    source = read_source(paths.source_path(number))
+    lesson = load_lesson(paths.checks_path(number))
     problems = lint_lesson(source, lesson)
     if problems:
         return problems
-    source = add_colab_cells(source, read_repository_url(places.root))
-    target = places.lessons / f"{source.path.stem}.ipynb"
+    source = add_colab_cells(source, read_repository_url(paths.root))
+    target = paths.lessons / f"{source.path.stem}.ipynb"
     solved_target = source.path.with_suffix(".ipynb")
     learner_notebook, solved = build_learner_notebook(source, lesson), build_solved_notebook(source, lesson)
     if check:
@@ -274,7 +276,7 @@ def build_lesson_files(places: CoursePaths, number: str, *, check: bool, keep: b
             if not path.exists() or _read_for_comparison(path, executed=path == solved_target) != text
         ]
     target.write_text(notebooks.dumps(learner_notebook), encoding="utf-8")
-    if not (keep and reuse_outputs(solved, solved_target)):
+    if not (keep_outputs and reuse_outputs(solved, solved_target)):
         with fresh_region() as region:
             run_lesson_setup(
                 lesson, KernelRunner(region.workspace, region.environment(), lesson.id, print_to_stderr)

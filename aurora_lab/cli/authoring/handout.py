@@ -30,7 +30,7 @@ INCLUDED_PATHS = (
     "LICENSE",
 )
 """The paths that learners get, if they exist. README links to other files are broken in the copy."""
-IGNORED_PATTERNS = shutil.ignore_patterns("__pycache__", ".*_cache", "tests", "grading", "conftest.py")
+IGNORE_INSTRUCTOR_FILES = shutil.ignore_patterns("__pycache__", ".*_cache", "tests", "grading", "conftest.py")
 """Tests contain the answers, and the grading tools are only for instructors."""
 PACKAGE = "aurora_lab"
 INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int | None]] = {
@@ -41,29 +41,29 @@ INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int | None]] = {
 """The arguments to remove from each call: keyword and position (None if keyword-only)."""
 
 
-def write_handout(places: CoursePaths, target: Path) -> None:
+def write_handout(paths: CoursePaths, target: Path) -> None:
     """Write the learners' copy of the course to a new folder. Raise CourseError or OSError."""
     if target.exists() and any(target.iterdir()):
         raise CourseError(f"{target} is not empty. Name a new folder.")
-    if not (places.root / "pyproject.toml").exists():
-        raise CourseError("This needs the project's repository, and not the installed package.")
+    if not (paths.root / "pyproject.toml").exists():
+        raise CourseError("This needs a checkout of the project's repository, not the installed package.")
     target.mkdir(parents=True, exist_ok=True)
     for name in INCLUDED_PATHS:
-        source = places.root / name
+        source = paths.root / name
         if source.is_dir():
             # Copy the whole package. The ignored folder names only apply to the course's files.
-            ignore = IGNORED_PATTERNS if name != PACKAGE else shutil.ignore_patterns("__pycache__")
+            ignore = IGNORE_INSTRUCTOR_FILES if name != PACKAGE else shutil.ignore_patterns("__pycache__")
             shutil.copytree(source, target / name, ignore=ignore)
         elif source.exists():
             shutil.copy(source, target / name)
-    for lesson in places.lesson_numbers():
+    for lesson in paths.lesson_numbers():
         files = CoursePaths(target).check_files(lesson)
         texts = _strip_answers(tuple(path.read_text(encoding="utf-8") for path in files))
         for path, text in zip(files, texts, strict=True):
             path.write_text(text, encoding="utf-8")
 
 
-def write_personal_handouts(places: CoursePaths, target: Path, roster: Roster, seed: str) -> list[Path]:
+def write_personal_handouts(paths: CoursePaths, target: Path, roster: Roster, seed: str) -> list[Path]:
     """Write a personalized course for each learner, and return the folders. Raise CourseError or OSError."""
     if target.exists() and any(target.iterdir()):
         raise CourseError(f"{target} is not empty. Name a new folder.")
@@ -71,25 +71,25 @@ def write_personal_handouts(places: CoursePaths, target: Path, roster: Roster, s
     for number in roster.person_rows():
         name = re.sub(r"[^\w .-]", "_", roster.display_name(number)).strip(" .") or str(number)
         names[name if name not in names else f"{name} {number}"] = number
-    personalization = ClassVariants(places, roster, seed)
+    personalization = ClassVariants(paths, roster, seed)
     for name, number in names.items():
-        learner_places = CoursePaths(target / name)
-        write_handout(places, learner_places.root)
-        for lesson in lessons_with_variants(places.checks):
+        learner_paths = CoursePaths(target / name)
+        write_handout(paths, learner_paths.root)
+        for lesson in lessons_with_variants(paths.checks):
             write_lesson_variant(
-                learner_places,
+                learner_paths,
                 lesson,
                 personalization.keys_by_row[number],
-                learner_places,
+                learner_paths,
                 roster.display_name(number),
             )
-        (learner_places.checks / WORD_TABLE_FILE).unlink()
+        (learner_paths.checks / WORD_TABLE_FILE).unlink()
     return [target / name for name in names]
 
 
 @cache
 def _strip_answers(texts: Sequence[str]) -> Sequence[str]:
-    """Return a lesson's check files with answers, notes and the definitions only they use replaced by ""."""
+    """Return a lesson's check files with "" in place of answers, notes and the definitions that only they use."""
     modules = [ast.parse(text) for text in texts]
     used_names = _used_names(modules, ())
     replacements = new_replacements = {

@@ -29,14 +29,14 @@ MIN_EXERCISES = 6
 MIN_HINTS = 3
 MIN_WRONG_ANSWERS = 3
 ALLOWED_MINUTES = range(5, 91)
-CITATION = re.compile(r"\[\d+\.\d+\]")
-CITATION_LIKE = re.compile(r"\[\d+\.\d+(?:\s*[,;]\s*\d+\.\d+)*\]|[\[(]FACTS?[^\])]*[\])]")
+CITATION_PATTERN = re.compile(r"\[\d+\.\d+\]")
+CITATION_LIKE_PATTERN = re.compile(r"\[\d+\.\d+(?:\s*[,;]\s*\d+\.\d+)*\]|[\[(]FACTS?[^\])]*[\])]")
 """Matches anything that looks like a citation, even a malformed one."""
-PRICE = re.compile(r"\$\d")
-UNESCAPED_DOLLAR = re.compile(r"(?<!\\)\$")
+PRICE_PATTERN = re.compile(r"\$\d")
+UNESCAPED_DOLLAR_PATTERN = re.compile(r"(?<!\\)\$")
 """JupyterLab renders the text between two dollar signs in a paragraph as a formula."""
-DATE = re.compile(r"\b20\d\d-\d\d\b")
-QUANTITY = re.compile(r"\b\d[\d.,]*\s?(?:%|(?:[KMGTP]i?B|ACUs?|IOPS|vCPUs?|years?|days?)\b)")
+DATE_PATTERN = re.compile(r"\b20\d\d-\d\d\b")
+QUANTITY_PATTERN = re.compile(r"\b\d[\d.,]*\s?(?:%|(?:[KMGTP]i?B|ACUs?|IOPS|vCPUs?|years?|days?)\b)")
 """Matches the kind of number that AWS publishes and may change."""
 
 
@@ -78,7 +78,9 @@ def _lint_cells(source: LessonSource) -> Iterator[str]:
         prose = (
             re.sub(r"```.*?```|`[^`]*`", "", cell.source, flags=re.DOTALL) if cell.kind == "markdown" else ""
         )
-        if any(len(UNESCAPED_DOLLAR.findall(paragraph)) > 1 for paragraph in re.split(r"\n\s*\n", prose)):
+        if any(
+            len(UNESCAPED_DOLLAR_PATTERN.findall(paragraph)) > 1 for paragraph in re.split(r"\n\s*\n", prose)
+        ):
             yield f"{location}: two dollar signs in a paragraph are shown as a formula; write \\$ for each."
         # Require Markdown syntax. GitHub and VS Code don't resolve attachments in <img> tags.
         if cell.picture and f"](attachment:{cell.picture})" not in cell.source:
@@ -91,18 +93,18 @@ def _lint_citations(source: LessonSource) -> Iterator[str]:
         if cell.kind != "markdown":
             continue
         location = f"{source.path.name}, cell {number}"
-        for citation in CITATION_LIKE.findall(cell.source):
-            if not CITATION.fullmatch(citation):
+        for citation in CITATION_LIKE_PATTERN.findall(cell.source):
+            if not CITATION_PATTERN.fullmatch(citation):
                 yield f"{location}: {citation} is not a citation; write each as [3.11]."
-        for citation in CITATION.findall(cell.source):
+        for citation in CITATION_PATTERN.findall(cell.source):
             if citation.strip("[]") not in load_facts().rows:
-                yield f"{location}: {citation} is no row of the fact table."
+                yield f"{location}: {citation} is not in the fact table."
         for paragraph in re.split(r"\n\s*\n", cell.source):
-            has_citation = bool(CITATION.search(paragraph))
-            if PRICE.search(paragraph) and not (has_citation and DATE.search(paragraph)):
+            has_citation = bool(CITATION_PATTERN.search(paragraph))
+            if PRICE_PATTERN.search(paragraph) and not (has_citation and DATE_PATTERN.search(paragraph)):
                 yield f"{location}: a price needs its citation and its date (2026-03)."
             for sentence in re.split(r"(?<=[.?!])\s", paragraph):
-                quantity = QUANTITY.search(sentence)
+                quantity = QUANTITY_PATTERN.search(sentence)
                 if quantity and re.search(r"\b(?:AWS|Aurora)\b", sentence) and not has_citation:
                     yield f"{location}: {quantity[0]!r} is a figure of AWS's and needs its citation, as [3.11]."
 
@@ -115,7 +117,7 @@ def _lint_real_aws_cells(source: LessonSource) -> Iterator[str]:
     ]
     for cell in executable:
         if not cell.source.startswith(MAGIC):
-            yield f"{source.path.name}: a cell tagged {REAL_AWS} begins with {MAGIC}, or it would run unasked."
+            yield f"{source.path.name}: a cell tagged {REAL_AWS} must begin with {MAGIC}, or it would always run."
     lines = [line for cell in executable if (line := magic_arguments(cell.source))]
     if executable and not magic_arguments(executable[0].source):
         yield f"{source.path.name}: the first cell on AWS does not say what it makes ({MAGIC} 05 | 1 Aurora ...)."
@@ -147,27 +149,27 @@ def _lint_exercises(source: LessonSource, lesson: Lesson) -> Iterator[str]:
         yield from _lint_exercise(exercise)
         answer = " ".join(find_solution(source, exercise.id).split())
         if any(answer and answer in " ".join(hint.split()) for hint in exercise.hints):
-            yield f"exercise {exercise.id}: a hint is the whole solution; the last one is nearly it."
+            yield f"exercise {exercise.id}: a hint is the whole solution; even the last must leave something to do."
 
 
 def _lint_exercise(exercise: Exercise) -> Iterator[str]:
     if len(exercise.hints) < MIN_HINTS:
         yield f"exercise {exercise.id}: {len(exercise.hints)} hints, at least {MIN_HINTS}."
     if len({hint.strip() for hint in exercise.hints} - {""}) < len(exercise.hints):
-        yield f"exercise {exercise.id}: a hint is empty, or there twice."
+        yield f"exercise {exercise.id}: a hint is empty or repeated."
     if len(exercise.wrong) < MIN_WRONG_ANSWERS:
         yield f"exercise {exercise.id}: {len(exercise.wrong)} wrong answers, at least {MIN_WRONG_ANSWERS}."
     for name, wrong in exercise.wrong.items():
         if not wrong.explanation.strip():
             yield f"exercise {exercise.id}: the wrong answer {name!r} is not explained."
     if exercise.prediction and exercise.prediction.right not in exercise.prediction.letters:
-        yield f"exercise {exercise.id}: the right prediction is none of its letters."
+        yield f"exercise {exercise.id}: the right prediction is not one of its choices."
 
 
 def _lint_structure(source: LessonSource) -> Iterator[str]:
     cells = [cell for cell in source.cells if cell.role != INSTRUCTOR]
     prose = "\n".join(cell.source for cell in cells if cell.kind == "markdown")
-    if not CITATION.search(prose):
+    if not CITATION_PATTERN.search(prose):
         yield f"{source.path.name}: no fact is cited, as [3.11]."
     if "real here" not in prose.lower() or "only on aws" not in prose.lower():
         yield f"{source.path.name}: the honesty table is missing (real here, simulated here, only on AWS)."

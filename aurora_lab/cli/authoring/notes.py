@@ -11,11 +11,13 @@ from aurora_lab.course.lesson_source import INSTRUCTOR, LessonSource, find_solut
 
 def format_instructor_notes(source: LessonSource, lesson: Lesson) -> str:
     """Return a lesson's notes as Markdown: its instructor cells, and each exercise with its answers."""
-    front = source.front_matter
+    front_matter = source.front_matter
     blocks = [
-        f"# {front.lesson} · {front.title}: notes for instructors",
-        f"{front.minutes} minutes, {len(lesson.exercises)} exercises. When late: {front.when_late}",
-        "\n".join(["Afterwards a learner can:", "", *(f"- {item}" for item in front.objectives)]),
+        f"# {front_matter.lesson} · {front_matter.title}: notes for instructors",
+        f"{front_matter.minutes} minutes, {len(lesson.exercises)} exercises. When late: {front_matter.when_late}",
+        "\n".join(
+            ["Afterwards a learner can:", "", *(f"- {exercise}" for exercise in front_matter.objectives)]
+        ),
     ]
     question = ""
     for cell in source.cells:
@@ -24,13 +26,13 @@ def format_instructor_notes(source: LessonSource, lesson: Lesson) -> str:
         elif cell.kind == "markdown":
             question = _extract_prediction_question(cell.source) or question
         elif cell.role == "answer":
-            item = lesson[cell.exercise]
-            blocks.append(f"## {item.id} {item.title}")
-            if prediction := item.prediction:
+            exercise = lesson[cell.exercise]
+            blocks.append(f"## {exercise.id} {exercise.title}")
+            if prediction := exercise.prediction:
                 blocks += [question, f"It's **{prediction.right}**. {prediction.why}"]
                 blocks += [f"Tempting: {prediction.tempting}"] if prediction.tempting else []
                 blocks += [f"Ask: {prediction.ask}"] if prediction.ask else []
-            blocks += _format_answers(item, find_solution(source, cell.exercise))
+            blocks += _format_answers(exercise, find_solution(source, cell.exercise))
     return "\n\n".join(blocks) + "\n"
 
 

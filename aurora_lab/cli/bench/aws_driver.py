@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from aurora_lab.cli.bench.failover import (
     FAILOVER_TIMEOUT_SECONDS,
     WARMUP_SECONDS,
-    median_downtime,
+    measure_median_downtime,
     trigger_failover,
 )
 from aurora_lab.cli.bench.region import PASSWORD, USER
@@ -28,13 +28,13 @@ if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import BenchRegion
 
 
-def aws_driver_downtime(bench: BenchRegion, failover_kind: str) -> float:
+def measure_aws_driver_downtime(bench: BenchRegion, failover_kind: str) -> float:
     """Return the median write downtime, in seconds, of three failovers with the driver's default plugins.
 
     The client keeps one connection. The driver moves it to the new writer and raises an error, and the client then
     retries its row.
     """
-    return median_downtime(bench, lambda cluster: _measure_one_failover(cluster, failover_kind))
+    return measure_median_downtime(bench, lambda cluster: _measure_one_failover(cluster, failover_kind))
 
 
 def _measure_one_failover(cluster: ProgramCluster, failover_kind: str) -> float:
@@ -91,7 +91,7 @@ def _run_client(options: dict[str, Any]) -> None:
         sys.stdout.flush()
         sys.stdin.readline()
         stop_requested_at = time()
-        wait_or_raise(lambda: probe.last_success > stop_requested_at, "it can write again")
+        wait_or_raise(lambda: probe.last_success > stop_requested_at, "the client can write again")
     sys.stdout.write(json.dumps(probe.success_times) + "\n")
     sys.stdout.flush()
     connection.close()

@@ -39,18 +39,21 @@ _BASELINE_LABEL = "a plain copy of its files, flushed"
 def measure_backups(bench: BenchRegion) -> list[ResultRow]:
     """Run the backup benchmarks in sequence, on a cluster with one instance."""
     with bench.temporary_cluster(1) as cluster:
-        _load_table(cluster, ROWS)
-        rows = _measure_copies(bench, cluster)
+        _load_table_and_measure_peak(cluster, ROWS)
+        rows = _measure_snapshot_restore_clone(bench, cluster)
     if bench.large:
         with bench.temporary_cluster(1) as cluster:
-            peak, size = _load_table(cluster, LARGE_ROWS) / MEBIBYTE, _volume_bytes(cluster) / MEBIBYTE
-            label = "disk at the worst moment of a load and its VACUUM"
+            peak, size = (
+                _load_table_and_measure_peak(cluster, LARGE_ROWS) / MEBIBYTE,
+                _volume_bytes(cluster) / MEBIBYTE,
+            )
+            label = "peak disk usage during a load and its VACUUM"
             rows.append(ResultRow(label, peak, "MiB", size, "the volume", "at most 3 x", peak <= 3 * size))
-            rows += _measure_copies(bench, cluster)
+            rows += _measure_snapshot_restore_clone(bench, cluster)
     return rows
 
 
-def _load_table(cluster: ProgramCluster, rows: int) -> int:
+def _load_table_and_measure_peak(cluster: ProgramCluster, rows: int) -> int:
     """Fill a table and wait until disk usage is stable. Return the region's peak disk usage in bytes."""
     loaded = threading.Event()
 
@@ -75,14 +78,17 @@ def _load_table(cluster: ProgramCluster, rows: int) -> int:
         return peak.result()
 
 
-def _measure_copies(bench: BenchRegion, cluster: ProgramCluster) -> list[ResultRow]:
+def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster) -> list[ResultRow]:
     """Measure a snapshot, and the medians of restores and clones, alternating with the baseline."""
-    rds, data, size = bench.rds, bench.home.data, _volume_bytes(cluster) / MEBIBYTE
+    rds, data, size_mib = bench.rds, bench.home.data, _volume_bytes(cluster) / MEBIBYTE
 
     def take_snapshot() -> None:
         rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="bench", DBClusterIdentifier=cluster.name)
         wait_or_raise(
-            lambda: _snapshot_status(rds) == "available", "it is available", TIMEOUT_SECONDS, _POLL_SECONDS
+            lambda: _snapshot_status(rds) == "available",
+            "the snapshot is available",
+            TIMEOUT_SECONDS,
+            _POLL_SECONDS,
         )
 
     def restore(new: ProgramCluster) -> None:
@@ -106,64 +112,78 @@ def _measure_copies(bench: BenchRegion, cluster: ProgramCluster) -> list[ResultR
         )
         return new, monotonic() - started
 
-    snapshot = time_call(take_snapshot)
-    snapshot_disk = _unshared_bytes(bench.home.bucket / "snapshots") / MEBIBYTE
+    snapshot_seconds = time_call(take_snapshot)
+    snapshot_mib = _unshared_bytes(bench.home.bucket / "snapshots") / MEBIBYTE
     has_reflinks, samples = supports_reflinks(data), []
     for _ in range(ROUNDS):
-        copy = _time_plain_copy(cluster)
-        restored, restoring = time_creation(restore)
-        deleting = time_call(restored.delete)
-        free = shutil.disk_usage(data).free
-        cloned, cloning = time_creation(clone)
+        copy_seconds = _time_plain_copy(cluster)
+        restored, restore_seconds = time_creation(restore)
+        delete_seconds = time_call(restored.delete)
+        free_bytes = shutil.disk_usage(data).free
+        cloned, clone_seconds = time_creation(clone)
         # Only the file system knows which blocks are shared, but its count includes other programs' files.
         clone_bytes = (
-            free - shutil.disk_usage(data).free if has_reflinks else _unshared_bytes(_cluster_dir(cloned))
+            free_bytes - shutil.disk_usage(data).free
+            if has_reflinks
+            else _unshared_bytes(_cluster_dir(cloned))
         )
         volume_bytes = int(cloned.status()["volume"]["bytes_used"])
         cloned.delete()
         restore(unwanted := bench.new_cluster_handle())
-        sleep(restoring / 4)
-        deleting_early = time_call(unwanted.delete)
+        sleep(restore_seconds / 4)
+        early_delete_seconds = time_call(unwanted.delete)
         samples.append(
             (
-                copy,
-                restoring,
-                cloning,
+                copy_seconds,
+                restore_seconds,
+                clone_seconds,
                 clone_bytes / MEBIBYTE,
                 volume_bytes / MEBIBYTE,
-                deleting,
-                deleting_early,
+                delete_seconds,
+                early_delete_seconds,
             )
         )
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="bench")
-    copy, restoring, cloning, disk, volume_mib, deleting, deleting_early = map(
-        median, zip(*samples, strict=True)
-    )
-    volume_label, time_target = f"a volume of {size:.0f} MiB", "at most 2 x"
-    disk_target = ("at most 0.10", disk <= size / 10) if has_reflinks else ("", None)
-    delete_target = ("at most 1 s more", deleting_early <= deleting + 1)
+    (
+        copy_seconds,
+        restore_seconds,
+        clone_seconds,
+        clone_mib,
+        volume_mib,
+        delete_seconds,
+        early_delete_seconds,
+    ) = map(median, zip(*samples, strict=True))
+    volume_label, time_target = f"a volume of {size_mib:.0f} MiB", "at most 2 x"
+    disk_target = ("at most 0.10", clone_mib <= size_mib / 10) if has_reflinks else ("", None)
+    delete_target = ("at most 1 s more", early_delete_seconds <= delete_seconds + 1)
     return [
-        ResultRow(f"snapshot of {volume_label}", snapshot, "s", copy, _BASELINE_LABEL),
-        ResultRow("the same, disk", snapshot_disk, "MiB"),
+        ResultRow(f"snapshot of {volume_label}", snapshot_seconds, "s", copy_seconds, _BASELINE_LABEL),
+        ResultRow("the same, disk", snapshot_mib, "MiB"),
         ResultRow(
             f"restore of {volume_label} from a snapshot",
-            restoring,
+            restore_seconds,
             "s",
-            copy,
+            copy_seconds,
             _BASELINE_LABEL,
             time_target,
-            restoring <= 2 * copy,
+            restore_seconds <= 2 * copy_seconds,
         ),
         ResultRow(
-            f"clone of {volume_label}", cloning, "s", copy, _BASELINE_LABEL, time_target, cloning <= 2 * copy
+            f"clone of {volume_label}",
+            clone_seconds,
+            "s",
+            copy_seconds,
+            _BASELINE_LABEL,
+            time_target,
+            clone_seconds <= 2 * copy_seconds,
         ),
-        ResultRow("the same, disk of this machine", disk, "MiB", size, "the volume", *disk_target),
-        ResultRow("the same, as its volume counts", volume_mib, "MiB"),
+        ResultRow("the same, disk of this machine", clone_mib, "MiB", size_mib, "the volume", *disk_target),
+        ResultRow("the same, as its volume reports it", volume_mib, "MiB"),
         ResultRow(
             "deleting a cluster that is being restored",
-            deleting_early,
+            early_delete_seconds,
             "s",
-            deleting,
+            delete_seconds,
             "one that is restored",
             *delete_target,
         ),

@@ -86,7 +86,7 @@ class ManualCluster:
             streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
             wait_or_raise(
                 lambda: writer.execute(streaming).fetchone() == (2,),
-                "the readers started by hand stream",
+                "the manually started readers are streaming",
                 TIMEOUT_SECONDS,
             )
 

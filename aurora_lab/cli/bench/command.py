@@ -88,7 +88,9 @@ def bench_command(
     """
     if what == "grade":
         if only:
-            raise click.UsageError("--only names parts of the lab: it does not go with `bench grade`.")
+            raise click.UsageError(
+                "--only selects benchmarks of the lab, and can't be used with `bench grade`."
+            )
         if large:
             raise click.UsageError("--large is for the lab. For `bench grade`, raise --count.")
         from aurora_lab.cli.bench.grade import run_grading_benchmark  # noqa: PLC0415 - imports the whole grader
@@ -114,7 +116,7 @@ def _run_benchmark(
 ) -> list[ResultRow]:
     """Run a benchmark in its own region, so that a failure doesn't affect the next one."""
     try:
-        with temporary_home("bench", memory=title not in DISK_BENCHMARKS) as home:
+        with temporary_home("bench", in_memory=title not in DISK_BENCHMARKS) as home:
             bench = BenchRegion(home, large)
             if measure is not _measure_startup:
                 bench.time_start()
@@ -129,7 +131,7 @@ def _measure_startup(bench: BenchRegion) -> list[ResultRow]:
     restart = bench.median_restart_seconds()
     return [
         ResultRow(
-            "region ready, first start (makes its template)",
+            "region ready, first start (creates its template)",
             first_start,
             "s",
             baseline,
@@ -161,11 +163,11 @@ def _measure_failover(bench: BenchRegion) -> list[ResultRow]:
     baseline = baselines.time_pg_promote(bench.home)
     rows = []
     for failover_kind in ("killed", "planned"):
-        downtime = failover.aurora_downtime(bench, failover_kind)
-        label = f"write gap of a plain client, writer {failover_kind}"
+        downtime = failover.measure_aurora_downtime(bench, failover_kind)
+        label = f"write downtime of a plain client, writer {failover_kind}"
         rows.append(ResultRow(label, downtime, "s", baseline, "pg_promote", "at most 1 s", downtime <= 1.0))
     for failover_kind in ("killed", "planned"):
-        downtime = aws_driver.aws_driver_downtime(bench, failover_kind)
+        downtime = aws_driver.measure_aws_driver_downtime(bench, failover_kind)
         rows.append(
             ResultRow(
                 f"the same, a client of the AWS driver, writer {failover_kind}",
@@ -176,7 +178,7 @@ def _measure_failover(bench: BenchRegion) -> list[ResultRow]:
             )
         )
     for failover_kind in ("killed", "planned"):
-        downtime = failover.multi_az_downtime(bench, failover_kind)
+        downtime = failover.measure_multi_az_downtime(bench, failover_kind)
         rows.append(
             ResultRow(
                 f"the same, RDS Multi-AZ, primary {failover_kind}", downtime, "s", baseline, "pg_promote"
@@ -199,21 +201,21 @@ def _measure_router(bench: BenchRegion) -> list[ResultRow]:
 
 
 def _measure_proxies(bench: BenchRegion) -> list[ResultRow]:
-    return [*proxies.measure_throughput(bench), *proxies.measure_failovers(bench)]
+    return [*proxies.measure_proxy_throughput(bench), *proxies.measure_proxy_failovers(bench)]
 
 
 def _measure_volume(bench: BenchRegion) -> list[ResultRow]:
     rows = []
-    memory = volume.storage_node_memory(bench) / MEBIBYTE
+    memory = volume.measure_storage_node_memory(bench) / MEBIBYTE
     for clients, min_ratio in ((1, 0.85), (8, 1.0)):
         quorum, local, az_down, slow_node = volume.measure_commit_rates(bench, clients)
         stock, stock_local = volume.measure_stock_commit_rates(bench, clients)
-        label = f"commits, 4 of 6 log copies, {_format_clients(clients)}, {volume.filesystem_type()}"
+        label = f"commits, 4 of 6 WAL copies, {_format_clients(clients)}, {volume.filesystem_type()}"
         baseline = "one local flush, six copies"
         rows += [
             compare_rates(label, quorum, local, f"{baseline} attached", min_ratio),
             ResultRow("the same, stock PostgreSQL", stock, "tps", stock_local, baseline),
-            ResultRow("the same, one AZ down", median(az_down), "tps", median(quorum), "all six there"),
+            ResultRow("the same, one AZ down", median(az_down), "tps", median(quorum), "all six up"),
             ResultRow(
                 "the same, a storage node slow", median(slow_node), "tps", median(quorum), "all six fast"
             ),
@@ -240,7 +242,7 @@ def _measure_idle_cpu(bench: BenchRegion) -> list[ResultRow]:
     """Measure AWS's limit of 40 clusters. CPU use should depend on changes, not on the number of clusters."""
     few_region_cpu, few_servers_cpu, few_status = bench.measure_idle_cpu(4, running=1)
     region_cpu, servers_cpu, status = bench.measure_idle_cpu(40, running=10)
-    label, baseline = "processor of an idle region, 40 clusters of which ten run", "4 clusters, one runs"
+    label, baseline = "CPU of an idle region, 40 clusters, ten running", "4 clusters, one running"
     return [
         ResultRow(
             label, 100 * region_cpu, "%", 100 * few_region_cpu, baseline, "at most 2 %", region_cpu <= 0.02
@@ -264,7 +266,7 @@ def _measure_idle_cpu(bench: BenchRegion) -> list[ResultRow]:
     ]
 
 
-def _measure_check(bench: BenchRegion) -> list[ResultRow]:
+def _measure_notebook_check(bench: BenchRegion) -> list[ResultRow]:
     baseline, seconds = bench.time_notebook_check()
     label = "a check in a warm notebook"
     return [ResultRow(label, seconds, "s", baseline, "an empty cell", "at most 0.1 s", seconds <= 0.1)]
@@ -283,6 +285,6 @@ BENCHMARKS: dict[str, Callable[[BenchRegion], list[ResultRow]]] = {
     "volume": _measure_volume,
     "backups": backups.measure_backups,
     "upgrades": upgrades.measure_upgrades,
-    "check": _measure_check,
+    "check": _measure_notebook_check,
     "drill": failover.measure_drill_accuracy,
 }

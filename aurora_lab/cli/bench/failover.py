@@ -56,15 +56,15 @@ while True:
 DRILL_TOLERANCE_SECONDS = 0.1
 
 
-def aurora_downtime(bench: BenchRegion, failover_kind: str) -> float:
+def measure_aurora_downtime(bench: BenchRegion, failover_kind: str) -> float:
     """Return the median write downtime in seconds, for a "killed" writer or a "planned" failover.
 
     The client is plain psycopg, with one connection and one row per commit. It reconnects immediately after an error.
     """
-    return median_downtime(bench, lambda cluster: failover_downtime(cluster, failover_kind))
+    return measure_median_downtime(bench, lambda cluster: measure_failover_downtime(cluster, failover_kind))
 
 
-def median_downtime(bench: BenchRegion, measure_once: Callable[[ProgramCluster], float]) -> float:
+def measure_median_downtime(bench: BenchRegion, measure_once: Callable[[ProgramCluster], float]) -> float:
     """Return the median of three measurements, each on a new cluster of three instances."""
     downtimes = []
     for _ in range(ROUNDS):
@@ -74,7 +74,7 @@ def median_downtime(bench: BenchRegion, measure_once: Callable[[ProgramCluster],
     return median(downtimes)
 
 
-def failover_downtime(cluster: ProgramCluster, failover_kind: str, host: str = "") -> float:
+def measure_failover_downtime(cluster: ProgramCluster, failover_kind: str, host: str = "") -> float:
     """Fail over, and return the write downtime in seconds at `host` (default: the cluster endpoint)."""
     writer = cluster.writer_and_readers()[0]
     return measure_downtime(
@@ -127,7 +127,7 @@ def measure_downtime(
         return probe.longest_downtime(failed_at, time.time())
 
 
-def multi_az_downtime(bench: BenchRegion, failover_kind: str) -> float:
+def measure_multi_az_downtime(bench: BenchRegion, failover_kind: str) -> float:
     """Return the median write downtime in seconds of an RDS Multi-AZ failover, with the same client as Aurora."""
     downtimes = []
     for number in range(ROUNDS):
@@ -186,7 +186,7 @@ def measure_drill_accuracy(bench: BenchRegion) -> list[ResultRow]:
         float(line.split()[1]) for line in output.getvalue().splitlines() if line.startswith("gap ")
     )
     target_met = abs(outcome.gap - measured) <= DRILL_TOLERANCE_SECONDS
-    label, baseline = "write gap that `drill` reports, planned failover", "the program's own clock"
+    label, baseline = "write downtime that `drill` reports, planned failover", "the program's own clock"
     return [
         ResultRow(
             label,

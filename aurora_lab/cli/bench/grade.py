@@ -42,7 +42,7 @@ from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
 from aurora_lab.grader.grade import GradeOptions
 
 LESSON = "05"
-SUBMISSIONS = 20
+DEFAULT_SUBMISSION_COUNT = 20
 STARTUP_ROUNDS = 3
 OTTER_REQUIREMENT = "otter-grader==7.0.0"
 NBGRADER_NOTE = "a region for each, as docker/grading sets it up; aws started anew"
@@ -74,7 +74,7 @@ class GraderResult:
         return 60.0 / self.seconds
 
 
-def measure_graders(count: int = SUBMISSIONS, sandbox: str = "auto") -> list[GraderResult]:
+def measure_graders(count: int = DEFAULT_SUBMISSION_COUNT, sandbox: str = "auto") -> list[GraderResult]:
     """Measure our grader, nbgrader, ours again, and otter. Report unavailable tools on standard error.
 
     Our result is the mean of both runs, because a shared machine's speed changes within minutes.
@@ -84,7 +84,7 @@ def measure_graders(count: int = SUBMISSIONS, sandbox: str = "auto") -> list[Gra
     compile_packages()
     _print_progress(f"Grading {count} submissions of lesson {LESSON} four times. With our grader …")
     results = measure_our_grader(count, default_job_count(), sandbox)
-    last = results[0]
+    last_result = results[0]
     with (
         tempfile.TemporaryDirectory(prefix="aurora-lab-bench-") as name,
         sharing("embedded") as shared,
@@ -98,18 +98,18 @@ def measure_graders(count: int = SUBMISSIONS, sandbox: str = "auto") -> list[Gra
         for tool, measure in other_graders.items():
             folder = Path(name) / tool
             folder.mkdir()
-            _print_progress(f"{last.seconds:.2f} s each. With {tool} …")
+            _print_progress(f"{last_result.seconds:.2f} s each. With {tool} …")
             try:
-                last = measure(folder, environment, count)
-                results.append(last)
+                last_result = measure(folder, environment, count)
+                results.append(last_result)
             except NotMeasuredError as error:
                 _print_progress(f"{tool} was not measured: {error}")
             if measure is measure_nbgrader:
-                _print_progress(f"{last.seconds:.2f} s each. With our grader again …")
+                _print_progress(f"{last_result.seconds:.2f} s each. With our grader again …")
                 results[:2] = map(
                     _mean_result, results[:2], measure_our_grader(count, default_job_count(), sandbox)
                 )
-                last = results[0]
+                last_result = results[0]
     return results
 
 
@@ -195,18 +195,28 @@ def measure_otter(folder: Path, environment: Mapping[str, str], count: int) -> G
     # otter's own packages come first, then those of this environment.
     tool_environment = {**environment, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
     tool_environment = {name: value for name, value in tool_environment.items() if name != "VIRTUAL_ENV"}
-    submission, grader = _write_otter_files(folder)
+    submission, autograder_zip = _write_otter_files(folder)
     _run_tool([*command, "otter", "--version"], folder, tool_environment)
     scores = []
     with _Stopwatch() as stopwatch:
         for number in range(count):
-            out = folder / f"out{number}"
-            out.mkdir()
-            call = [*command, "otter", "run", "--no-logo", "-a", str(grader), "-o", str(out), str(submission)]
-            _run_tool(call, folder, tool_environment)
+            output_dir = folder / f"out{number}"
+            output_dir.mkdir()
+            otter_command = [
+                *command,
+                "otter",
+                "run",
+                "--no-logo",
+                "-a",
+                str(autograder_zip),
+                "-o",
+                str(output_dir),
+                str(submission),
+            ]
+            _run_tool(otter_command, folder, tool_environment)
     for number in range(count):
-        out = folder / f"out{number}"
-        report: dict[str, Any] = json.loads((out / "results.json").read_text(encoding="utf-8"))
+        output_dir = folder / f"out{number}"
+        report: dict[str, Any] = json.loads((output_dir / "results.json").read_text(encoding="utf-8"))
         scores.append(sum(item["score"] for item in report["tests"] if "score" in item))
     return GraderResult(
         "otter run", stopwatch.seconds / count, sum(scores) / count, stopwatch.cpu / count, OTTER_NOTE
@@ -287,7 +297,9 @@ def _run_tool(command: Sequence[str], folder: Path, environment: Mapping[str, st
         raise NotMeasuredError(" ".join(output_lines[-3:]))
 
 
-def run_grading_benchmark(count: int = SUBMISSIONS, as_json: bool = False, sandbox: str = "auto") -> int:
+def run_grading_benchmark(
+    count: int = DEFAULT_SUBMISSION_COUNT, as_json: bool = False, sandbox: str = "auto"
+) -> int:
     """Measure and print. Return 0 if our grader is `MIN_SPEEDUP` times as fast as each other tool, else 1."""
     results = measure_graders(count, sandbox)
     our_result, others = results[0], results[2:]
@@ -298,7 +310,7 @@ def run_grading_benchmark(count: int = SUBMISSIONS, as_json: bool = False, sandb
         )
         return 0 if target_met else 1
     table = Table(title=f"{count} submissions of lesson {LESSON}", title_justify="left")
-    for title in ("how", "a minute", "s each", "CPU s each", "ours is", "points"):
+    for title in ("how", "per minute", "s each", "CPU s each", "ours is", "points"):
         table.add_column(title, justify="left" if title == "how" else "right")
     for item in results:
         ratio = f"{item.seconds / our_result.seconds:.2f} x as fast" if item in others else ""
@@ -314,6 +326,6 @@ def run_grading_benchmark(count: int = SUBMISSIONS, as_json: bool = False, sandb
     for item in (our_result, *others):
         click.echo(f"{item.how}: {item.note}.")
     click.echo(
-        f"Promise: at least {MIN_SPEEDUP} x as fast as each other tool: {'kept' if target_met else 'NOT KEPT'}."
+        f"Target: at least {MIN_SPEEDUP} x as fast as each other tool: {'met' if target_met else 'NOT MET'}."
     )
     return 0 if target_met else 1

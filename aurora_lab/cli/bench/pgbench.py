@@ -32,7 +32,7 @@ class PgbenchLogin:
     """Additional `PG…` environment variables."""
 
 
-def tls_login(cluster: ProgramCluster, address: SocketAddress, host: str = "") -> PgbenchLogin:
+def build_tls_login(cluster: ProgramCluster, address: SocketAddress, host: str = "") -> PgbenchLogin:
     """Return a login that verifies the host name over TLS, as a learner's does, but connects to `address`."""
     tls = {"PGSSLMODE": "verify-full", "PGSSLROOTCERT": str(cluster.home.ca_file)}
     return PgbenchLogin(
@@ -46,20 +46,20 @@ def router_and_server_addresses(cluster: ProgramCluster) -> tuple[SocketAddress,
     return (info.address, info.port), ("127.0.0.1", cluster.status()["instances"][0]["server_port"])
 
 
-def run_pgbench(target: PgbenchLogin, *options: str) -> str:
+def run_pgbench(login: PgbenchLogin, *options: str) -> str:
     environment = {
         **{key: value for key, value in os.environ.items() if not key.startswith("PG")},
-        "PGPASSWORD": target.password,
-        **target.variables,
+        "PGPASSWORD": login.password,
+        **login.variables,
     }
     command = [
         str(client_bin_folder() / "pgbench"),
         "-h",
-        target.host,
+        login.host,
         "-p",
-        str(target.port),
+        str(login.port),
         "-U",
-        target.user,
+        login.user,
     ]
     result = subprocess.run(
         [*command, *options, "postgres"],
@@ -88,15 +88,15 @@ def measure_router_rates(bench: BenchRegion, clients: int) -> tuple[list[float],
     direct: list[float] = []
     with bench.temporary_cluster(1) as cluster:
         router, _ = router_and_server_addresses(cluster)
-        run_pgbench(tls_login(cluster, router), "-i", "-s", "10", "-q")
+        run_pgbench(build_tls_login(cluster, router), "-i", "-s", "10", "-q")
         for _ in range(REGION_RESTARTS):
             bench.time_restart()
             cluster.wait_until_healthy()
             router, server = router_and_server_addresses(cluster)
             # A new server's buffers are empty, which would slow down the first slice.
-            run_pgbench(tls_login(cluster, server), "-S", "-c", "8", "-T", str(WARMUP_SLICE_SECONDS))
+            run_pgbench(build_tls_login(cluster, server), "-S", "-c", "8", "-T", str(WARMUP_SLICE_SECONDS))
             for _ in range(SLICES):
                 for address, rates in ((router, routed), (server, direct)):
                     options = ("-S", "-c", str(clients), "-T", str(SLICE_SECONDS))
-                    rates.append(parse_tps(run_pgbench(tls_login(cluster, address), *options)))
+                    rates.append(parse_tps(run_pgbench(build_tls_login(cluster, address), *options)))
     return routed, direct

@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 
-from aurora_lab.cli.bench.failover import failover_downtime
+from aurora_lab.cli.bench.failover import measure_failover_downtime
 from aurora_lab.cli.bench.pgbench import (
     PgbenchLogin,
+    build_tls_login,
     parse_tps,
     router_and_server_addresses,
     run_pgbench,
-    tls_login,
 )
 from aurora_lab.cli.bench.region import PASSWORD, TIMEOUT_SECONDS, USER, wait_until_connectable
 from aurora_lab.cli.bench.report import ResultRow
@@ -42,7 +42,7 @@ TRANSACTIONS_PER_CLIENT = 200
 PROXY_NAME = "bench"
 
 
-def measure_throughput(bench: BenchRegion) -> list[ResultRow]:
+def measure_proxy_throughput(bench: BenchRegion) -> list[ResultRow]:
     """Return the median rates of `pgbench -S` with many clients, measured in alternating slices."""
     samples: dict[str, list[float]] = {}
     with (
@@ -51,27 +51,30 @@ def measure_throughput(bench: BenchRegion) -> list[ResultRow]:
         _run_pgbouncer(router_and_server_addresses(cluster)[1][1], bench.home.certificates) as port,
     ):
         router, server = router_and_server_addresses(cluster)
-        logins = {"direct": tls_login(cluster, server), "proxy": tls_login(cluster, router, endpoint)}
+        logins = {
+            "direct": build_tls_login(cluster, server),
+            "proxy": build_tls_login(cluster, router, endpoint),
+        }
         if port is not None:
             logins["pgbouncer"] = PgbenchLogin("127.0.0.1", port, USER, PASSWORD, {"PGSSLMODE": "require"})
         run_pgbench(logins["direct"], "-i", "-s", "10", "-q")
         for _ in range(SLICES):
-            for route, target in logins.items():
+            for route, login in logins.items():
                 output = run_pgbench(
-                    target, "-S", "-c", str(CLIENTS), "-j", "2", "-t", str(TRANSACTIONS_PER_CLIENT)
+                    login, "-S", "-c", str(CLIENTS), "-j", "2", "-t", str(TRANSACTIONS_PER_CLIENT)
                 )
                 samples.setdefault(route, []).append(parse_tps(output))
     medians = {route: median(rates) for route, rates in samples.items()}
     proxy = medians["proxy"]
     label = f"pgbench -S, {CLIENTS} clients over {POOL_SIZE} connections of an RDS Proxy"
-    rows = [ResultRow(label, proxy, "tps", medians["direct"], "each with its own")]
+    rows = [ResultRow(label, proxy, "tps", medians["direct"], "one connection per client")]
     if pooled := medians.get("pgbouncer"):
         target_met = proxy >= 0.5 * pooled
         rows.append(ResultRow("the same", proxy, "tps", pooled, "PgBouncer", "at least 0.50", target_met))
     return rows
 
 
-def measure_failovers(bench: BenchRegion) -> list[ResultRow]:
+def measure_proxy_failovers(bench: BenchRegion) -> list[ResultRow]:
     """Measure planned failovers, with many idle clients and one that writes."""
     downtimes: dict[str, list[float]] = {}
     with (
@@ -82,13 +85,15 @@ def measure_failovers(bench: BenchRegion) -> list[ResultRow]:
         idle = [stack.enter_context(cluster.connect(endpoint)) for _ in range(CLIENTS)]
         for _ in range(SLICES):
             for host in (endpoint, cluster.endpoint):
-                downtimes.setdefault(host, []).append(failover_downtime(cluster, "planned", host))
+                downtimes.setdefault(host, []).append(measure_failover_downtime(cluster, "planned", host))
                 cluster.wait_until_healthy()
         lost = sum(not _can_write(item) for item in idle)
     proxied, direct = (median(item) for item in downtimes.values())
-    label = f"idle clients of an RDS Proxy whom six failovers disconnected, of {CLIENTS}"
+    label = f"idle RDS Proxy clients disconnected by six failovers, of {CLIENTS}"
     return [
-        ResultRow("write gap of a proxy's client, planned failover", proxied, "s", direct, "without a proxy"),
+        ResultRow(
+            "write downtime of a proxy's client, planned failover", proxied, "s", direct, "without a proxy"
+        ),
         ResultRow(label, lost, "", None, "", "none", not lost),
     ]
 

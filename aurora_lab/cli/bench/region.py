@@ -134,15 +134,14 @@ class BenchRegion:
             time.sleep(3.0)
             status = client.region_status(self.home)
             time.sleep(BECOME_IDLE_SECONDS)
-            idle_bytes = median(
-                [self._memory_after(1.0) for _ in range(ROUNDS)]
-            )  # autovacuum workers come and go
+            # Sample several times, because autovacuum workers come and go.
+            idle_bytes = median([self._sample_memory_after(1.0) for _ in range(ROUNDS)])
         server_bytes = sum(
             item["memory_bytes"] for cluster in status["clusters"] for item in cluster["instances"]
         )
         return int(status["memory_bytes"] + server_bytes), int(idle_bytes)
 
-    def _memory_after(self, seconds: float) -> int:
+    def _sample_memory_after(self, seconds: float) -> int:
         time.sleep(seconds)
         tree = processes.process_tree(psutil.Process(require_region_info(self.home).pid))
         return resource_usage.memory_bytes(
@@ -165,8 +164,8 @@ class BenchRegion:
         region = psutil.Process(require_region_info(self.home).pid)
 
         def cpu_times() -> tuple[float, float]:
-            servers_share = resource_usage.cpu_seconds(item.pid for item in region.children(recursive=True))
-            return sum(region.cpu_times()[:2]), servers_share
+            servers_seconds = resource_usage.cpu_seconds(item.pid for item in region.children(recursive=True))
+            return sum(region.cpu_times()[:2]), servers_seconds
 
         time.sleep(BECOME_IDLE_SECONDS)
         before = cpu_times()

@@ -16,7 +16,7 @@ MEBIBYTE = 1 << 20
 
 
 ROW_FORMAT = "{:<68} {:>10}  {:<48} {:>6}  {}"
-HEADER = ROW_FORMAT.format("what", "figure", "baseline", "ratio", "promise")
+HEADER = ROW_FORMAT.format("benchmark", "result", "baseline", "ratio", "target")
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +112,7 @@ class JsonReport:
 def _format_row(row: ResultRow) -> str:
     if row.value is None:
         return f"{row.what}  failed: {' '.join(row.failure.split())}"
-    verdict = "within the noise" if row.within_noise else "kept" if row.kept else "NOT KEPT"
+    verdict = "within the noise" if row.within_noise else "met" if row.kept else "NOT MET"
     target = f"{row.limit} {verdict}" if row.limit else ""
     target += f" (±{row.noise:.2f})" if row.noise is not None else ""
     baseline = f"{row.floor:.3g} {row.unit} ({row.floor_is})" if row.floor else ""

@@ -28,7 +28,7 @@ FAILOVER_KINDS = ("planned", "killed")
 PAUSE_SECONDS = 1.0
 """The pause before each failover, which lets the previous one's background work finish."""
 POLL_SECONDS = 0.01
-SHORT_MIB, LONG_MIB = 8, 64
+SHORT_LOG_MIB, LONG_LOG_MIB = 8, 64
 _LOG_LINE = (
     "%Y-%m-%d %H:%M:%S UTC:172.31.0.10(50000):bench@postgres:[77]:LOG:  duration: 612.1 ms  statement: SELECT "
     "1\n"
@@ -40,7 +40,7 @@ def measure_failover_scaling(bench: BenchRegion) -> list[ResultRow]:
     with_one, with_many = _median_failover_cpu(bench, 1), _median_failover_cpu(bench, readers)
     return [
         ResultRow(
-            f"processor time of a failover, {readers} readers, writer {failover_kind}",
+            f"CPU time of a failover, {readers} readers, writer {failover_kind}",
             cpu_seconds_many,
             "s",
             cpu_seconds_one,
@@ -76,7 +76,7 @@ def _failover_cpu_seconds(bench: BenchRegion, cluster: ProgramCluster, failover_
     before = cpu_seconds(process.pid for process in process_tree(region) if process not in orphans)
     trigger_failover(cluster, failover_kind)
     # The region holds a waiter's request open, which costs it less than polling.
-    wait_or_raise(lambda: not server.is_running(), "the writer has ended", poll_seconds=POLL_SECONDS)
+    wait_or_raise(lambda: not server.is_running(), "the writer has exited", poll_seconds=POLL_SECONDS)
     wait_or_raise(
         lambda: _has_failed_over(bench, cluster, old_writer["DBInstanceIdentifier"]), "there is a new writer"
     )
@@ -100,10 +100,10 @@ def _has_failed_over(bench: BenchRegion, cluster: ProgramCluster, old_writer: st
 def measure_log_download_scaling(bench: BenchRegion) -> list[ResultRow]:
     """Compare the CPU time per MiB of a long and a short log. They are equal if a log is read only once."""
     _download_cpu_seconds(bench, 1)  # Warm up, because the first calls import code in the region.
-    short, long = (1000 * _download_cpu_seconds(bench, size) / size for size in (SHORT_MIB, LONG_MIB))
+    short, long = (1000 * _download_cpu_seconds(bench, size) / size for size in (SHORT_LOG_MIB, LONG_LOG_MIB))
     label, baseline = (
-        f"processor time to download a log of {LONG_MIB} MiB, per MiB",
-        f"a log of {SHORT_MIB} MiB",
+        f"CPU time to download a log of {LONG_LOG_MIB} MiB, per MiB",
+        f"a log of {SHORT_LOG_MIB} MiB",
     )
     return [ResultRow(label, long, "ms", short, baseline, "at most 1.5 x", long <= 1.5 * short)]
 

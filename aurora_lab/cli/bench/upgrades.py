@@ -9,7 +9,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.cli.bench.failover import measure_downtime
-from aurora_lab.cli.bench.pgbench import router_and_server_addresses, run_pgbench, tls_login
+from aurora_lab.cli.bench.pgbench import build_tls_login, router_and_server_addresses, run_pgbench
 from aurora_lab.cli.bench.region import time_call
 from aurora_lab.cli.bench.report import ResultRow
 from aurora_lab.emulator.runtime.base import ServerSpec
@@ -38,13 +38,13 @@ _TRUST_HBA_CONF = "local all all trust\nhost all all samenet trust\n"
 
 def measure_upgrades(bench: BenchRegion) -> list[ResultRow]:
     """Measure each method's write downtime, on a new single-instance cluster with the same data."""
-    in_place, blue_green = _in_place_downtime(bench), _blue_green_downtime(bench)
+    in_place, blue_green = _measure_in_place_downtime(bench), _measure_blue_green_downtime(bench)
     cluster = _create_loaded_cluster(bench)
     baseline = _time_manual_upgrade(bench, cluster)
     cluster.delete()
     target_met = blue_green < baseline
     return [
-        ResultRow("write gap of a major upgrade, in place", in_place, "s", baseline, BASELINE_LABEL),
+        ResultRow("write downtime of a major upgrade, in place", in_place, "s", baseline, BASELINE_LABEL),
         ResultRow(
             "the same, blue/green switchover", blue_green, "s", baseline, BASELINE_LABEL, "less", target_met
         ),
@@ -64,7 +64,10 @@ def _measure_many_tables(bench: BenchRegion) -> ResultRow:
     def upgrade() -> None:
         _request_upgrade(bench, cluster)
         wait_or_raise(
-            lambda: _is_upgraded(bench, cluster), "it is upgraded", UPGRADE_TIMEOUT_SECONDS, POLL_SECONDS
+            lambda: _is_upgraded(bench, cluster),
+            "the cluster is upgraded",
+            UPGRADE_TIMEOUT_SECONDS,
+            POLL_SECONDS,
         )
 
     seconds = time_call(upgrade)
@@ -72,7 +75,7 @@ def _measure_many_tables(bench: BenchRegion) -> ResultRow:
     return ResultRow(label, seconds, "s", baseline, BASELINE_LABEL, "at most 2 x", seconds <= 2 * baseline)
 
 
-def _in_place_downtime(bench: BenchRegion) -> float:
+def _measure_in_place_downtime(bench: BenchRegion) -> float:
     cluster = _create_loaded_cluster(bench)
     downtime = measure_downtime(
         cluster.connect,
@@ -100,7 +103,7 @@ def _is_upgraded(bench: BenchRegion, cluster: ProgramCluster) -> bool:
     )
 
 
-def _blue_green_downtime(bench: BenchRegion) -> float:
+def _measure_blue_green_downtime(bench: BenchRegion) -> float:
     rds = bench.rds
     for major in ("17", TARGET_VERSION):
         group = {"DBClusterParameterGroupName": f"logical-{major}"}
@@ -117,7 +120,8 @@ def _blue_green_downtime(bench: BenchRegion) -> float:
     rds.modify_db_cluster(DBClusterIdentifier=name, DBClusterParameterGroupName="logical-17")
     rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
     wait_or_raise(
-        lambda: _describe_instance(bench, f"{name}-1")["DBInstanceStatus"] == "available", "it has rebooted"
+        lambda: _describe_instance(bench, f"{name}-1")["DBInstanceStatus"] == "available",
+        "the instance has rebooted",
     )
     created = rds.create_blue_green_deployment(
         BlueGreenDeploymentName="bench",
@@ -131,7 +135,7 @@ def _blue_green_downtime(bench: BenchRegion) -> float:
         (description,) = rds.describe_blue_green_deployments(**deployment)["BlueGreenDeployments"]
         return str(description["Status"])
 
-    wait_or_raise(lambda: status() == "AVAILABLE", "the green cluster follows")
+    wait_or_raise(lambda: status() == "AVAILABLE", "the green cluster is replicating")
     downtime = measure_downtime(
         cluster.connect,
         lambda: rds.switchover_blue_green_deployment(**deployment),
@@ -153,35 +157,35 @@ def _time_manual_upgrade(bench: BenchRegion, cluster: ProgramCluster) -> float:
     description, instance = _describe_cluster(bench, name), _describe_instance(bench, f"{name}-1")
     bench.rds.stop_db_cluster(DBClusterIdentifier=name)
     wait_or_raise(lambda: _describe_cluster(bench, name)["Status"] == "stopped", "the cluster has stopped")
-    old, new = (
+    old_runtime, new_runtime = (
         EmbeddedRuntime(ensure_binaries(version))
         for version in (description["EngineVersion"], TARGET_VERSION)
     )
     folder = bench.home.data / "by-hand"
-    new.make_folder(folder)
+    new_runtime.make_folder(folder)
     source = bench.home.data / "clusters" / description["DbClusterResourceId"].lower() / "instances"
-    old.copy_tree(source / instance["DbiResourceId"].lower(), folder / "old")
+    old_runtime.copy_tree(source / instance["DbiResourceId"].lower(), folder / "old")
     options = ["--username=rdsadmin", "--auth=trust", "--encoding=UTF8", "--no-locale", "--wal-segsize=1"]
     options += ["--locale-provider=builtin", "--builtin-locale=C.UTF-8", "--no-data-checksums"]
-    new.run_tool(folder, "initdb", "-D", str(folder / "new"), *options)
-    for data, runtime in ((folder / "old", old), (folder / "new", new)):
+    new_runtime.run_tool(folder, "initdb", "-D", str(folder / "new"), *options)
+    for data, runtime in ((folder / "old", old_runtime), (folder / "new", new_runtime)):
         runtime.write(data / "postgresql.conf", "fsync = off\nmax_wal_senders = 10\n")
         runtime.write(data / "pg_hba.conf", _TRUST_HBA_CONF)
     started = time.perf_counter()
-    new.run_tool(
+    new_runtime.run_tool(
         folder,
         "pg_upgrade",
-        f"--old-bindir={new.old_bindir(description['EngineVersion'])}",
+        f"--old-bindir={new_runtime.old_bindir(description['EngineVersion'])}",
         f"--old-datadir={folder / 'old'}",
         f"--new-datadir={folder / 'new'}",
         "--username=rdsadmin",
         f"--socketdir={folder}",
         seconds=UPGRADE_TIMEOUT_SECONDS,
     )
-    server = new.start(ServerSpec("bench-by-hand", folder, folder / "new", find_free_port()))
+    server = new_runtime.start(ServerSpec("bench-by-hand", folder, folder / "new", find_free_port()))
     seconds = time.perf_counter() - started
     server.stop()
-    new.remove_tree(folder)
+    new_runtime.remove_tree(folder)
     bench.rds.start_db_cluster(DBClusterIdentifier=name)
     cluster.wait_until_healthy()
     return seconds
@@ -192,7 +196,11 @@ def _create_loaded_cluster(bench: BenchRegion) -> ProgramCluster:
     cluster = bench.create_cluster(1)
     cluster.wait_until_healthy()
     run_pgbench(
-        tls_login(cluster, router_and_server_addresses(cluster)[0]), "-i", "-s", str(PGBENCH_SCALE), "-q"
+        build_tls_login(cluster, router_and_server_addresses(cluster)[0]),
+        "-i",
+        "-s",
+        str(PGBENCH_SCALE),
+        "-q",
     )
     with cluster.connect() as connection:
         # Create the table for `measure_downtime` now, because DDL would break a blue/green deployment.

@@ -19,10 +19,10 @@ import psycopg
 from aurora_lab.cli.bench.baselines import PG_HBA_CONF, ManualCluster
 from aurora_lab.cli.bench.pgbench import (
     PgbenchLogin,
+    build_tls_login,
     parse_tps,
     router_and_server_addresses,
     run_pgbench,
-    tls_login,
 )
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
@@ -76,13 +76,13 @@ def measure_commit_rates(bench: BenchRegion, clients: int) -> tuple[list[float],
     return tuple(rates for _, rates in modes)
 
 
-def init_pgbench_tables(target: PgbenchLogin) -> None:
-    run_pgbench(target, "-i", "-s", "10", "-q")
+def init_pgbench_tables(login: PgbenchLogin) -> None:
+    run_pgbench(login, "-i", "-s", "10", "-q")
 
 
-def run_commit_slice(target: PgbenchLogin, clients: int) -> float:
+def run_commit_slice(login: PgbenchLogin, clients: int) -> float:
     """Run pgbench for one slice, and return the commits per second."""
-    return parse_tps(run_pgbench(target, "-N", "-c", str(clients), "-T", str(SLICE_SECONDS)))
+    return parse_tps(run_pgbench(login, "-N", "-c", str(clients), "-T", str(SLICE_SECONDS)))
 
 
 def filesystem_type() -> str:
@@ -92,7 +92,7 @@ def filesystem_type() -> str:
     return max(mounts, key=lambda item: len(item.mountpoint)).fstype if mounts else "unknown"
 
 
-def storage_node_memory(bench: BenchRegion) -> int:
+def measure_storage_node_memory(bench: BenchRegion) -> int:
     """Return the total PSS in bytes of an idle cluster's six storage nodes."""
     with bench.temporary_cluster(1) as cluster:
         return sum(int(node["memory_bytes"]) for node in cluster.status()["volume"]["nodes"])
@@ -103,7 +103,7 @@ class _PgbenchRunner:
 
     def __init__(self, cluster: ProgramCluster, clients: int) -> None:
         _, server = router_and_server_addresses(cluster)
-        self._login = tls_login(cluster, server)
+        self._login = build_tls_login(cluster, server)
         self._clients = clients
         with closing(Store(cluster.home.state)) as store:
             password = load_identity(store).superuser_password
@@ -130,7 +130,7 @@ class _PgbenchRunner:
         self._admin_connection.execute("SELECT pg_reload_conf()")
         wait_or_raise(
             lambda: self._admin_connection.execute("SHOW fsync").fetchone() == (fsync,),
-            f"the writer takes fsync = {fsync}",
+            f"the writer has fsync = {fsync}",
         )
 
 
@@ -200,7 +200,9 @@ def measure_stock_commit_rates(bench: BenchRegion, clients: int) -> tuple[float,
             def reload_config(text: str, fsync: str) -> None:
                 configuration.write_text(text, encoding="utf-8")
                 admin.execute("SELECT pg_reload_conf()")
-                wait_or_raise(lambda: admin.execute("SHOW fsync").fetchone() == (fsync,), "it has reloaded")
+                wait_or_raise(
+                    lambda: admin.execute("SHOW fsync").fetchone() == (fsync,), "the server has reloaded"
+                )
                 wait_or_raise(
                     lambda: admin.execute(COUNT_IN_SYNC_SQL).fetchone() == (len(NODE_NAMES),),
                     "the copies are in sync",

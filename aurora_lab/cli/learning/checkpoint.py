@@ -35,20 +35,21 @@ def checkpoint_command(
     """Move the region and your notebook to the start of LESSON (a number or a name), or of an exercise such as 05.6.
 
     This removes the region's clusters and their data, and creates what the lesson needs. For an exercise, the earlier
-    ones are solved for you. Your progress and your own answers are kept. To start a lesson over, use `aurora-lab
-    reset LESSON`.
+    ones are solved for you. Your progress and your own answers are kept.
+
+    To start a lesson over, use `aurora-lab reset LESSON`.
     """
     from aurora_lab.course import checkpoint, notebooks  # noqa: PLC0415 - boto3 is slow to import
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
     from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
 
-    places = find_places()
+    paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
-    selected_lesson = find_lesson(places.lessons, lesson.partition(".")[0] if exercise else lesson)
-    solved_cells = checkpoint.solved_cells_before(places, exercise.zfill(len("05.6"))) if exercise else []
-    definition = load_lesson(places.checks_path(selected_lesson.number))
+    selected_lesson = find_lesson(paths.lessons, lesson.partition(".")[0] if exercise else lesson)
+    solved_cells = checkpoint.solved_cells_before(paths, exercise.zfill(len("05.6"))) if exercise else []
+    definition = load_lesson(paths.checks_path(selected_lesson.number))
     home = context.get_home()
-    context.set_region_environment(home, context.start_region(home, runtime, scale))
+    context.activate_region_environment(home, context.start_region(home, runtime, scale))
     rds, dsql = checkpoint.create_clients()
     if clusters := checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql):
         description = f"the cluster{'s' if len(clusters) > 1 else ''} {', '.join(clusters)}, with all data,"
@@ -57,9 +58,9 @@ def checkpoint_command(
         )
     for remove, service in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
         remove(service, lambda message: click.echo(message, err=True))
-    learner_workspace = prepare_workspace(workspace, places.lessons)
+    learner_workspace = prepare_workspace(workspace, paths.lessons)
     if definition.setup_cell:
-        click.echo(f"Making what lesson {selected_lesson.number} starts from ...", err=True)
+        click.echo(f"Setting up lesson {selected_lesson.number} ...", err=True)
     runner = KernelRunner(
         learner_workspace.folder,
         os.environ,
@@ -81,13 +82,13 @@ def checkpoint_command(
         learner_workspace, selected_lesson, solved_cells, ProgressLog(home).solved_exercises().keys()
     )
     click.echo(f"The region is where {exercise or f'lesson {selected_lesson.number}'} begins.")
-    click.echo(f"A notebook that is open: {checkpoint.reload_instructions(exercise)}")
+    click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
     if exercise:
         click.echo("Answers that were filled in for you earn no points when graded, unless you change them.")
 
 
 def _fill_in_answers(
-    workspace: Workspace, lesson: LessonFile, cells: list[Notebook], solved: Collection[str]
+    workspace: Workspace, lesson: LessonFile, cells: list[Notebook], solved_exercises: Collection[str]
 ) -> None:
     """Back up the learner's notebook and insert the solved answers. Raise OSError on failure.
 
@@ -97,12 +98,12 @@ def _fill_in_answers(
 
     path, now = workspace.folder / lesson.name, datetime.now().astimezone()
     try:
-        filled = checkpoint.fill_in_solutions(path, lesson.path, cells, solved)
-        backup = workspace.back_up(path, now) if filled else None
+        filled_text = checkpoint.fill_in_solutions(path, lesson.path, cells, solved_exercises)
+        backup = workspace.back_up(path, now) if filled_text else None
     except notebooks.NotebookError:
         backup = workspace.reset_lesson(lesson, now)
-        filled = checkpoint.fill_in_solutions(path, lesson.path, cells, solved)
-    if filled:
-        path.write_text(filled, encoding="utf-8")
+        filled_text = checkpoint.fill_in_solutions(path, lesson.path, cells, solved_exercises)
+    if filled_text:
+        path.write_text(filled_text, encoding="utf-8")
     if backup is not None:
         click.echo(f"Your notebook is kept as {backup}.")

@@ -47,7 +47,7 @@ def _print_outdated(table: FactTable, query: str, day: str) -> None:
     outdated = [fact for fact in table.checked_before(day) if fact.number in matching]
     for fact in outdated:
         click.echo(f"{fact.last_checked or 'no date':10} {_format_summary(fact)}")
-    print_message(f"{len(outdated)} of {len(matching)} were last looked up before {day}.")
+    print_message(f"{len(outdated)} of {len(matching)} were last verified before {day}.")
 
 
 def _format_summary(fact: Fact) -> str:

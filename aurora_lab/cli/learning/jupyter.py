@@ -129,7 +129,7 @@ class JupyterSession:
         for path in dead:
             path.unlink(missing_ok=True)
 
-    def token(self) -> str:
+    def get_or_create_token(self) -> str:
         """Return this home's token. It is persistent, so an open browser tab still works after a restart."""
         path = self.folder / "token"
         try:
@@ -149,7 +149,7 @@ class JupyterSession:
             try:
                 server_info = json.loads(path.read_text())
                 url, root = str(server_info["url"]), str(server_info["root_dir"])
-                if root == str(self.workspace) and _is_server_alive(url, self.token()):
+                if root == str(self.workspace) and _is_server_alive(url, self.get_or_create_token()):
                     return url
             except (OSError, ValueError, KeyError, TypeError):
                 continue
@@ -159,7 +159,7 @@ class JupyterSession:
         """Return the URL that opens `notebook` in the JupyterLab that listens at `url`."""
         if self.proxy is not None:
             url = self.proxy.public_url(urlsplit(url).port or FIRST_PORT)
-        return f"{url.rstrip('/')}{_notebook_url_path(notebook)}?token={self.token()}"
+        return f"{url.rstrip('/')}{_notebook_url_path(notebook)}?token={self.get_or_create_token()}"
 
 
 def import_lab_app() -> Any:
@@ -189,7 +189,7 @@ def serve_jupyterlab(
     address = session.browser_url(f"http://127.0.0.1:{port}", notebook)
     run_server(
         import_lab_app(),
-        standalone_arguments(session, notebook, port, open_browser, ip),
+        standalone_server_arguments(session, notebook, port, open_browser, ip),
         session.log,
         lambda: on_ready(address),
     )
@@ -224,7 +224,7 @@ def run_server(application: Any, arguments: list[str], log: Path, on_ready: Call
             raise CommandError(f"JupyterLab could not start. Its log says why: {log}") from exit_
 
 
-def standalone_arguments(
+def standalone_server_arguments(
     session: JupyterSession, notebook: str | None, port: int, open_browser: bool, ip: str = "127.0.0.1"
 ) -> list[str]:
     """Return JupyterLab's command-line settings, which override every configuration file."""
@@ -234,13 +234,18 @@ def standalone_arguments(
         "ServerApp.port_retries": 0,
         "ServerApp.open_browser": open_browser,
         "ServerApp.use_redirect_file": not _is_browser_sandboxed(),
-        "IdentityProvider.token": session.token(),
+        "IdentityProvider.token": session.get_or_create_token(),
         **(session.proxy.jupyter_settings(port) if session.proxy is not None else {}),
     }
-    return [*(f"--{name}={value}" for name, value in settings.items()), *common_arguments(session, notebook)]
+    return [
+        *(f"--{name}={value}" for name, value in settings.items()),
+        *common_server_arguments(session, notebook),
+    ]
 
 
-def common_arguments(session: JupyterSession, notebook: str | None, *extra_extensions: str) -> list[str]:
+def common_server_arguments(
+    session: JupyterSession, notebook: str | None, *extra_extensions: str
+) -> list[str]:
     """Return the command-line settings that don't depend on the address or on authentication."""
     extensions = dict.fromkeys((*SERVER_EXTENSIONS, *extra_extensions), True)
     extensions |= dict.fromkeys(DISABLED_EXTENSIONS["server"], False)
@@ -270,18 +275,20 @@ def common_arguments(session: JupyterSession, notebook: str | None, *extra_exten
 
 
 @contextmanager
-def reserve_port(requested: int | None) -> Iterator[int]:
-    """Yield `requested`, or the first free port from 8888. Raise CommandError if none is available.
+def reserve_port(requested_port: int | None) -> Iterator[int]:
+    """Yield `requested_port`, or the first free port from 8888. Raise CommandError if none is available.
 
     JupyterLab picks its port some time before it listens, so two instances could pick the same one. To prevent that,
     hold the UDP port of the same number as a lock.
     """
     in_use = True
-    for port in range(FIRST_PORT, FIRST_PORT + MAX_PORT_ATTEMPTS) if requested is None else (requested,):
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as claim:
+    for port in (
+        range(FIRST_PORT, FIRST_PORT + MAX_PORT_ATTEMPTS) if requested_port is None else (requested_port,)
+    ):
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as lock_socket:
             try:
-                if requested is None:
-                    claim.bind(("127.0.0.1", port))
+                if requested_port is None:
+                    lock_socket.bind(("127.0.0.1", port))
                 with socket.socket() as probe:
                     if os.name != "nt":
                         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -291,12 +298,12 @@ def reserve_port(requested: int | None) -> Iterator[int]:
                 continue
             yield port
             return
-    if requested is None:
+    if requested_port is None:
         raise CommandError(
             f"No port from {FIRST_PORT} to {port} is free for JupyterLab. Name one with --port."
         )
     reason = "is taken" if in_use else "may not be used by you"
-    raise CommandError(f"Port {requested} {reason}. Choose another with --port, or leave --port out.")
+    raise CommandError(f"Port {requested_port} {reason}. Choose another with --port, or leave --port out.")
 
 
 def can_open_browser(environ: Mapping[str, str]) -> bool:

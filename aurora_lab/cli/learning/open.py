@@ -30,7 +30,7 @@ from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
 from aurora_lab.emulator.runtime.environment import Audience, jupyter_environment, replace_environment
 
 EXERCISE_PATTERN = r"\d\d?\.\d+"
-EXIT_MESSAGE = "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."
+EXIT_MESSAGE = "JupyterLab has stopped. The region keeps running; stop it with `aurora-lab stop`."
 
 
 @click.command("open")
@@ -62,10 +62,10 @@ def open_command(
     The address goes to standard output, and everything else to standard error. Ctrl-C stops JupyterLab, but the
     region keeps running.
     """
-    places = find_places()
+    paths = find_places()
     exercise = (lesson or "").zfill(len("08.4")) if re.fullmatch(EXERCISE_PATTERN, lesson or "") else ""
-    selected_lesson = choose_lesson(places.lessons, exercise.partition(".")[0] or lesson)
-    folder = prepare_workspace(workspace, places.lessons).folder
+    selected_lesson = choose_lesson(paths.lessons, exercise.partition(".")[0] or lesson)
+    folder = prepare_workspace(workspace, paths.lessons).folder
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
     # A returning learner starts on the home page, which says how to continue.
@@ -76,20 +76,20 @@ def open_command(
     def start_and_prepare() -> tuple[str, str | None, list[str]]:
         """Start the region. Return its name, the notebook to open, and the setup code for its kernel."""
         info = context.start_region(home, runtime, scale)
-        context.set_region_environment(home, info, Audience.SHELL)
+        context.activate_region_environment(home, info, Audience.SHELL)
         if not exercise:
             return info.region, notebook, []
         from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
 
-        name, standalone = single_exercise.write_notebook(places, exercise, folder)
-        single_exercise.reset_to_lesson_start(places, exercise, folder, yes)
+        name, standalone = single_exercise.write_exercise_notebook(paths, exercise, folder)
+        single_exercise.reset_to_lesson_start(paths, exercise, folder, yes)
         return info.region, name, standalone.setup
 
     if port is None and (running_url := session.find_running_server()) is not None:
         _, notebook, setup_code = start_and_prepare()
-        _write_home_page(home, places, folder)
+        _write_home_page(home, paths, folder)
         _run_setup_code(session, running_url, notebook, setup_code)
-        click.echo("JupyterLab runs already, at:", err=True)
+        click.echo("JupyterLab is already running at:", err=True)
         _print_address(session.browser_url(running_url, notebook), browser)
         return
 
@@ -97,7 +97,7 @@ def open_command(
         # Starting the region and importing JupyterLab are the slowest steps, so run them concurrently.
         threading.Thread(target=jupyter.import_lab_app, daemon=True).start()
         region, notebook, setup_code = start_and_prepare()
-        due_message = _write_home_page(home, places, folder, hide_answers=True)
+        due_message = _write_home_page(home, paths, folder, hide_answers=True)
 
         def on_ready(address: str) -> None:
             if setup_code:  # don't block JupyterLab's event loop
@@ -114,7 +114,7 @@ def open_command(
             _print_address(address, browser and bool(setup_code))
             if due_message:
                 click.echo(f"{due_message}: `aurora-lab review`", err=True)
-            click.echo("Leave this window open. Ctrl-C ends JupyterLab; the region goes on.", err=True)
+            click.echo("Leave this window open. Ctrl-C stops JupyterLab, but not the region.", err=True)
 
         session.write_config()
         os.chdir(folder)
@@ -136,7 +136,7 @@ def _print_address(address: str, open_browser: bool) -> None:
         click.launch(address)
 
 
-def _write_home_page(home: Home, places: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
+def _write_home_page(home: Home, paths: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
     """Write a returning learner's home page. Return a message about the review questions that are due."""
     if not ProgressLog(home).solved_exercises():
         return ""
@@ -144,10 +144,10 @@ def _write_home_page(home: Home, places: CoursePaths, folder: Path, *, hide_answ
     from aurora_lab.course import home_page  # noqa: PLC0415
 
     with suppress(OSError):  # an unwritable folder is reported elsewhere, and the lesson still opens
-        due = home_page.write_home_page(home, places, folder)
+        due_message = home_page.write_home_page(home, paths, folder)
         if hide_answers:
             home_page.clear_review_outputs(folder)
-        return due
+        return due_message
     return ""
 
 

@@ -41,23 +41,23 @@ from aurora_lab.grader.sandbox.base import SandboxError
 
 GRADING_OPTIONS = GradeOptions(sandbox="limits", use_solutions=False)
 """Learners run their own code here, so it needs no isolation and no container image."""
-PASSED_ONLY_LOCALLY = (
-    "It passed in your own region. But a grader starts with nothing, and goes from top to bottom. Did it take "
+PASSED_ONLY_LOCALLY_MESSAGE = (
+    "It passed in your own region. But a grader starts with nothing, and goes from top to bottom. Did it need "
     "something that isn't in this answer: an earlier try, a terminal, a file, a cell further down, or a number "
     "that you measured and typed in?"
 )
-NOT_IN_THE_NOTEBOOK = (
+NOT_IN_NOTEBOOK_MESSAGE = (
     "It passed in your own region, but only the notebook is graded. Did you solve it in a terminal? Paste the "
     "commands into the answer cell, below a first line `%%bash`. Otherwise, is the notebook saved?"
 )
-CELL_CHANGED = (
+CELL_CHANGED_MESSAGE = (
     "You've changed the lesson's cell that begins with `{}`. A grader runs it as it was, so put your changes "
     "into a cell of your own."
 )
-TRY_AGAIN = (
+TRY_AGAIN_MESSAGE = (
     "That says nothing about your answer. Try again; if it fails again, show your teacher this message."
 )
-FOLLOW_ON_FAILURE = (
+FOLLOW_ON_FAILURE_MESSAGE = (
     "An exercise may have failed only because an earlier one did. A grader who has the solutions tries it again "
     "from the solved lesson, so you may get more."
 )
@@ -82,10 +82,10 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
     NOTEBOOK is a file or a lesson number (default: the lesson that you saved last). Your own region and your progress
     are not changed.
     """
-    places = find_places()
-    path = _find_notebook(notebook, resolve_workspace(workspace), places)
+    paths = find_places()
+    path = _find_notebook(notebook, resolve_workspace(workspace), paths)
     try:
-        cards = grade_to_cards(path, places, ProgressLog(context.get_home()).solved_exercises())
+        cards = grade_to_cards(path, paths, ProgressLog(context.get_home()).solved_exercises())
     except (NotebookError, SandboxError) as error:
         raise CommandError(str(error)) from error
     except PartlyGradedError as error:
@@ -102,14 +102,14 @@ def _print_cards(cards: Sequence[Card], *, html: bool) -> None:
             print_card(card)
 
 
-def _find_notebook(name: str | None, folder: Path, places: CoursePaths) -> Path:
+def _find_notebook(name: str | None, folder: Path, paths: CoursePaths) -> Path:
     """Return the named file, or the learner's latest notebook of a lesson. Raise CommandError if there is none."""
     if name is not None:
         if named_file := next((path for path in (Path(name), folder / name) if path.is_file()), None):
             return named_file
         if Path(name).suffix in (".ipynb", ".py") or Path(name).is_dir():
             raise CommandError(f"There is no notebook {name}. Name its file, or a lesson's number.")
-    lessons = list_lessons(places.lessons) if name is None else [find_lesson(places.lessons, name)]
+    lessons = list_lessons(paths.lessons) if name is None else [find_lesson(paths.lessons, name)]
     # `watch --text` keeps the answers in a .py file next to the notebook.
     files = [(folder / lesson.name).with_suffix(suffix) for lesson in lessons for suffix in (".ipynb", ".py")]
     if not (existing := [path for path in files if path.is_file()]):
@@ -120,7 +120,7 @@ def _find_notebook(name: str | None, folder: Path, places: CoursePaths) -> Path:
     return max(existing, key=lambda path: path.stat().st_mtime_ns)
 
 
-def grade_to_cards(path: Path, places: CoursePaths, solved: Collection[str]) -> list[Card]:
+def grade_to_cards(path: Path, paths: CoursePaths, solved: Collection[str]) -> list[Card]:
     """Grade a notebook, and return a card for each exercise and one for the total.
 
     `solved` lists the exercises that passed in the learner's region. Raise CommandError, CourseError, NotebookError,
@@ -130,33 +130,33 @@ def grade_to_cards(path: Path, places: CoursePaths, solved: Collection[str]) -> 
     if read_shift_seed(notebook) is not None:
         results = _grade_copy(path, notebook, "night.ipynb", GRADING_OPTIONS)
         return _append_total(
-            [_result_card(result, passed_locally=False, changed=()) for result in results],
+            [_result_card(result, passed_locally=False, changed_cells=()) for result in results],
             _total_card(path, results),
             results,
         )
     if not (number := detect_lesson(notebook, path.name)):
         raise CommandError(f"{path.name} is not the notebook of a lesson. Name one that is, or its number.")
-    original, copy_name = _original_notebook(notebook, number, places)
-    exercises = load_lesson(places.checks_path(number)).exercises
+    original, copy_name = _original_notebook(notebook, number, paths)
+    exercises = load_lesson(paths.checks_path(number)).exercises
     answered = _answered_exercises(notebook, original)
     graded: dict[str, Result] = {}
     if answered:
         options = replace(GRADING_OPTIONS, lesson=number, until=answered[-1])
         graded = {result.exercise: result for result in _grade_copy(path, notebook, copy_name, options)}
-    passed_locally, changed = (
-        {*solved, *_passed_in_outputs(notebook)},
+    passed_locally, changed_cells = (
+        {*solved, *_exercises_with_passed_output(notebook)},
         changed_given_cells(notebook, original),
     )
     cards, changed_above = [], []
     for name, exercise in exercises.items():
-        changed_above += [source for source, next_exercise in changed.items() if next_exercise == name]
+        changed_above += [source for source, next_exercise in changed_cells.items() if next_exercise == name]
         if name in graded and (name in answered or graded[name].passed or graded[name].error):
             cards.append(
-                _result_card(graded[name], passed_locally=name in passed_locally, changed=changed_above)
+                _result_card(graded[name], passed_locally=name in passed_locally, changed_cells=changed_above)
             )
         else:
             cards.append(
-                _unanswered_card(exercise, passed_locally=name in passed_locally, changed=changed_above)
+                _unanswered_card(exercise, passed_locally=name in passed_locally, changed_cells=changed_above)
             )
     max_points = {name: exercise.points for name, exercise in exercises.items()}
     results = list(graded.values())
@@ -167,7 +167,7 @@ def _append_total(cards: list[Card], total: Card, results: Sequence[Result]) -> 
     """Return `cards` followed by `total`. Raise PartlyGradedError if the grader failed on an exercise."""
     if failed := [result.exercise for result in results if result.error]:
         title = f"Not graded: the grader has failed on {', '.join(failed)}."
-        raise PartlyGradedError([*cards, Card(Status.INFO, title, (("", TRY_AGAIN),))])
+        raise PartlyGradedError([*cards, Card(Status.INFO, title, (("", TRY_AGAIN_MESSAGE),))])
     return [*cards, total]
 
 
@@ -178,12 +178,12 @@ def _read_notebook(path: Path) -> Notebook:
     return notebooks.read(path)
 
 
-def _original_notebook(notebook: Notebook, number: str, places: CoursePaths) -> tuple[Notebook, str]:
+def _original_notebook(notebook: Notebook, number: str, paths: CoursePaths) -> tuple[Notebook, str]:
     """Return the lesson as this learner received it, and the file name that identifies that variant.
 
     Raise CourseError or NotebookError if it can't be read.
     """
-    lesson = notebooks.read(places.notebook_path(number))
+    lesson = notebooks.read(paths.notebook_path(number))
     name = submission_file_name(number, str(notebook.metadata.get(VARIANT_METADATA_KEY)))
     key = parse_submission_key(Path(name))
     # The lessons of a personalized course already contain the learner's names.
@@ -193,7 +193,7 @@ def _original_notebook(notebook: Notebook, number: str, places: CoursePaths) -> 
         or lesson.metadata.get(VARIANT_METADATA_KEY)
     ):
         return lesson, submission_file_name(number, "")
-    personalize = build_word_substitution(places.checks, number, key)
+    personalize = build_word_substitution(paths.checks, number, key)
     for cell in lesson.cells:
         cell.source = personalize(cell.source)
     return lesson, name
@@ -210,7 +210,7 @@ def _answered_exercises(notebook: Notebook, original: Notebook) -> list[str]:
     ]
 
 
-def _passed_in_outputs(notebook: Notebook) -> Iterator[str]:
+def _exercises_with_passed_output(notebook: Notebook) -> Iterator[str]:
     for cell in notebook.cells:
         mark = notebooks.cell_mark(cell)
         if mark.get("role") == "check" and read_stored_output(cell).startswith(Status.PASS.value[0]):
@@ -228,7 +228,7 @@ def _grade_copy(path: Path, notebook: Notebook, name: str, options: GradeOptions
     ) as folder:
         copy = Path(folder) / name
         copy.write_text(notebooks.dumps(notebook), encoding="utf-8")
-        retry_message = "Something ran out of time. Trying again with more, as a grader would."
+        retry_message = "Something timed out. Trying again with more time, as a grader would."
         (graded,) = grade_notebooks(
             [copy], options, 1, on_retry=lambda _notebooks: click.echo(retry_message, err=True)
         )
@@ -237,7 +237,7 @@ def _grade_copy(path: Path, notebook: Notebook, name: str, options: GradeOptions
     return list(graded.results or graded.partial)
 
 
-def _result_card(result: Result, *, passed_locally: bool, changed: Collection[str]) -> Card:
+def _result_card(result: Result, *, passed_locally: bool, changed_cells: Collection[str]) -> Card:
     if result.error:
         return Card(Status.INFO, f"{exercise_title(result)}: not graded", (("Why", result.error),))
     title = f"{exercise_title(result)}: {_format_points(result.points, result.of)}"
@@ -251,23 +251,24 @@ def _result_card(result: Result, *, passed_locally: bool, changed: Collection[st
         for failure in dict.fromkeys(result.cells)
     ]
     if passed_locally and result.name != BY_CHECKPOINT:
-        rows += [("But", PASSED_ONLY_LOCALLY), *_changed_cell_rows(changed)]
+        rows += [("But", PASSED_ONLY_LOCALLY_MESSAGE), *_changed_cell_rows(changed_cells)]
     return Card(Status.FAIL, title, tuple(row for row in rows if row[1]))
 
 
-def _unanswered_card(exercise: Exercise, *, passed_locally: bool, changed: Collection[str]) -> Card:
+def _unanswered_card(exercise: Exercise, *, passed_locally: bool, changed_cells: Collection[str]) -> Card:
     extra = " (extra)" if exercise.id in extra_exercise_ids(exercise.lesson) else ""
     title = f"{exercise.id} {exercise.title}{extra}: no answer in the notebook"
     if not passed_locally:
         return Card(Status.PENDING, title)
-    return Card(Status.FAIL, title, (("But", NOT_IN_THE_NOTEBOOK), *_changed_cell_rows(changed)))
+    return Card(Status.FAIL, title, (("But", NOT_IN_NOTEBOOK_MESSAGE), *_changed_cell_rows(changed_cells)))
 
 
-def _changed_cell_rows(changed: Collection[str]) -> list[tuple[str, str]]:
+def _changed_cell_rows(changed_cells: Collection[str]) -> list[tuple[str, str]]:
     first_lines = (
-        next(line for line in source.splitlines() if line.strip() and line != "%%bash") for source in changed
+        next(line for line in source.splitlines() if line.strip() and line != "%%bash")
+        for source in changed_cells
     )
-    return [("Changed", CELL_CHANGED.format(line)) for line in first_lines]
+    return [("Changed", CELL_CHANGED_MESSAGE.format(line)) for line in first_lines]
 
 
 def _total_card(
@@ -280,7 +281,7 @@ def _total_card(
     earned = {result.exercise: result.points for result in results}
     max_points = max_points or {result.exercise: result.of for result in results}
     failed = [result.exercise for result in results if not result.passed]
-    rows = [("", FOLLOW_ON_FAILURE)] if any(name in answered for name in failed[1:]) else []
+    rows = [("", FOLLOW_ON_FAILURE_MESSAGE)] if any(name in answered for name in failed[1:]) else []
     if mismatch := describe_name_mismatch(path.name, lesson):
         rows.append(("", f"Is this the right file? {mismatch}"))
     total = _format_points(sum(earned.values()), sum(max_points.values()))

@@ -82,7 +82,7 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
     home = context.get_home()
     course_key = read_course_key(find_places().lessons)
     if last and missed:
-        raise CommandError("--last prints a page, and --missed plays a night. Choose one of them.")
+        raise CommandError("--last prints the last report, and --missed starts a shift. Choose one of them.")
     if last:
         _print_report(_format_report(require_last_shift(home), course_key))
         return
@@ -93,9 +93,9 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
             else random.SystemRandom().randrange(1 << 16)
         )
     planned = _plan_missed_incidents(home, seed) if missed else plan_shift(seed)
-    context.set_region_environment(home, context.start_region(home, "auto", None))
+    context.activate_region_environment(home, context.start_region(home, "auto", None))
     file = file or Path(f"shift-{datetime.now(UTC):%Y-%m-%d-%H%M}.md")
-    with context.make_console(error=True).status("opening the pizzeria"):
+    with context.make_console(stderr=True).status("opening the pizzeria"):
         cluster = recreate_cluster(home)
         os.environ.update(PGPASSWORD=cluster.login.password, PGDATABASE=DATABASE)
         shop = Shop(cluster, seed)
@@ -109,9 +109,9 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
     _print_instructions(cluster)
     if submission:
         _print_wrapped(
-            f"If your night will be graded, put what helps into {submission.path}, now or afterwards.\n"
+            f"If your shift will be graded, put your fixes into {submission.path}, now or afterwards.\n"
         )
-    duty = ShiftRunner(
+    runner = ShiftRunner(
         shop,
         seed,
         minutes * len(planned) / INCIDENT_COUNT,
@@ -119,7 +119,7 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
         NonBlockingLineReader(sys.stdin.fileno()),
     )
     try:
-        duty.run(planned, again=missed)
+        runner.run(planned, is_replay=missed)
     except KeyboardInterrupt:
         click.echo("\nThe night was cut short.")
     finally:  # always write the report, and before cleanup, because the process may be killed soon
@@ -135,7 +135,7 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
         click.echo()
         _print_report(report)
         cluster_note = "" if shop.outage_reason() else f" The cluster {CLUSTER} stays until the next shift."
-        click.echo(f"This page is in {file}.{cluster_note}")
+        click.echo(f"This report is in {file}.{cluster_note}")
 
 
 def _plan_missed_incidents(home: Home, seed: int) -> list[PlannedIncident]:
@@ -143,7 +143,7 @@ def _plan_missed_incidents(home: Home, seed: int) -> list[PlannedIncident]:
     shift = load_recent_shift(home)
     if shift is None or not shift.missed_incidents():
         reason = "You missed nothing in your last shift." if shift and shift.outcomes else NO_SHIFT_MESSAGE
-        raise CommandError(f"{reason} `aurora-lab shift` plays a new night.")
+        raise CommandError(f"{reason} `aurora-lab shift` starts a new one.")
     return plan_replay(shift, seed)
 
 
@@ -177,7 +177,9 @@ def _print_report(text: str) -> None:
 
 
 def _print_instructions(cluster: ProgramCluster) -> None:
-    print_message("The pizzeria is open. In another terminal, these lines lead psql and the AWS CLI to it:\n")
+    print_message(
+        "The pizzeria is open. In another terminal, these lines point psql and the AWS CLI at it:\n"
+    )
     print_message('    eval "$(aurora-lab env)"')
     click.echo("".join(f"    {line}\n" for line in shell_exports(cluster)))
     _print_wrapped(

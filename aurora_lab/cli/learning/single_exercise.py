@@ -25,18 +25,20 @@ CELL_TIMEOUT_SECONDS = 120.0
 KERNEL_READY_SECONDS = 60.0
 
 
-def write_notebook(places: CoursePaths, exercise: str, folder: Path) -> tuple[str, StandaloneExercise]:
+def write_exercise_notebook(
+    paths: CoursePaths, exercise: str, folder: Path
+) -> tuple[str, StandaloneExercise]:
     """Write the exercise's notebook to `folder`, unless it exists. Return its name and the exercise."""
     from IPython.core.inputtransformer2 import TransformerManager  # noqa: PLC0415 - slow import
 
-    standalone = build_standalone_exercise(places, exercise, TransformerManager().transform_cell)  # type: ignore[no-untyped-call]
+    standalone = build_standalone_exercise(paths, exercise, TransformerManager().transform_cell)  # type: ignore[no-untyped-call]
     name = f"{exercise}.ipynb"
     if not (folder / name).exists():
         (folder / name).write_text(notebooks.dumps(standalone.notebook), encoding="utf-8")
     return name, standalone
 
 
-def reset_to_lesson_start(places: CoursePaths, exercise: str, folder: Path, yes: bool) -> None:
+def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: bool) -> None:
     """Remove the clusters after confirmation, and run the lesson's setup. Raise CommandError on failure."""
     rds, dsql = checkpoint.create_clients()
     if clusters := checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql):
@@ -46,7 +48,7 @@ def reset_to_lesson_start(places: CoursePaths, exercise: str, folder: Path, yes:
         )
     for remove, client in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
         remove(client, _print_status)
-    lesson = load_lesson(places.checks_path(exercise.partition(".")[0]))
+    lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     checkpoint.run_lesson_setup(lesson, KernelRunner(folder, os.environ, lesson.id, lambda _text: None))
 
 
@@ -98,7 +100,7 @@ def _ensure_kernel(session: JupyterSession, url: str, name: str) -> str:
     request = urllib.request.Request(
         f"{url.rstrip('/')}/api/sessions",
         json.dumps(body).encode(),
-        {"Authorization": f"token {session.token()}", "Content-Type": "application/json"},
+        {"Authorization": f"token {session.get_or_create_token()}", "Content-Type": "application/json"},
     )
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:

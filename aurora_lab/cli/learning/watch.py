@@ -44,19 +44,21 @@ def watch_command(
     any editor. Keys: hint, next, check, solution, reset, list, quit.
     """
     if not sys.stdin.isatty():
-        raise CommandError("`watch` needs a terminal, for its keys. `aurora-lab progress` says what is done.")
-    places = find_places()
-    selected_lesson = choose_lesson(places.lessons, lesson)
+        raise CommandError(
+            "`watch` needs a terminal to read key presses. `aurora-lab progress` shows what you have solved."
+        )
+    paths = find_places()
+    selected_lesson = choose_lesson(paths.lessons, lesson)
     if selected_lesson is None:
-        raise CommandError(f"There is no lesson in {places.lessons}.")
-    learner_workspace = prepare_workspace(workspace, places.lessons)
+        raise CommandError(f"There is no lesson in {paths.lessons}.")
+    learner_workspace = prepare_workspace(workspace, paths.lessons)
     home = context.get_home()
     info = context.start_region(home, runtime, scale)
-    context.set_region_environment(home, info)
-    _watch_lesson(places, selected_lesson, learner_workspace, text)
+    context.activate_region_environment(home, info)
+    _watch_lesson(paths, selected_lesson, learner_workspace, text)
 
 
-def _watch_lesson(places: CoursePaths, lesson: LessonFile, workspace: Workspace, text: bool) -> None:
+def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, text: bool) -> None:
     # These imports are slow, so they come after the region's start.
     from aurora_lab.course import notebooks  # noqa: PLC0415
     from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
@@ -77,7 +79,7 @@ def _watch_lesson(places: CoursePaths, lesson: LessonFile, workspace: Workspace,
             notebook, path = path, path.with_suffix(".py")
             if not path.exists():
                 path.write_text(notebook_to_text(notebooks.read(notebook), lesson.number), encoding="utf-8")
-        tools = WatchContext(
+        watch_context = WatchContext(
             lab=TerminalLab(home, dict, checker, for_hints=lambda _exercise: "[h] shows the next one."),
             record=LessonRecord(home, lesson.number),
             progress=ProgressLog(home),
@@ -85,13 +87,13 @@ def _watch_lesson(places: CoursePaths, lesson: LessonFile, workspace: Workspace,
             original=notebooks.read(lesson.path),
             runner=runner,
             get_solution=lambda exercise: find_solution(
-                read_source(places.source_path(lesson.number)), exercise
+                read_source(paths.source_path(lesson.number)), exercise
             ),
             back_up=lambda file: workspace.back_up(file, datetime.now().astimezone()),
             print_line=click.echo,
             show_card=print_card,
         )
-        loop = WatchLoop(lesson.number, tools)
+        loop = WatchLoop(lesson.number, watch_context)
         click.echo(f"Following {path}")
         _run_loop(loop)
     except (CheckerUnavailableError, notebooks.NotebookError) as error:

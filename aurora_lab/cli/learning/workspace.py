@@ -93,6 +93,8 @@ def find_lesson(lessons_dir: Path, name: str) -> LessonFile:
 
 
 class Workspace:
+    """The folder with a learner's copies of the course's files."""
+
     def __init__(self, folder: Path) -> None:
         self.folder = folder
 

@@ -33,7 +33,7 @@ from aurora_lab.models.price_list import book_to_toml
 
 EXIT_NO_CREDENTIALS = 3
 """The exit code if there are no credentials that AWS accepts."""
-ENGINES = (ENGINE, "postgres")
+LESSON_ENGINES = (ENGINE, "postgres")
 
 
 class NoCredentialsError(CommandError):
@@ -81,7 +81,7 @@ def open_account(options: Mapping[str, Any], **settings: Any) -> RealAws:
     """Return the account that the options select. Raise RealAwsError or CommandError on failure."""
     if options["on_lab"]:
         return emulated_account(
-            context.require_running_region(context.get_home()), say=print_message, **settings
+            context.require_running_region(context.get_home()), print_line=print_message, **settings
         )
     has_explicit_region = (
         click.get_current_context().get_parameter_source("region") is not ParameterSource.DEFAULT
@@ -89,7 +89,11 @@ def open_account(options: Mapping[str, Any], **settings: Any) -> RealAws:
     regions = (options["region"],) if has_explicit_region else None
     session = open_aws_session(options["profile"], options["region"])
     return RealAws(
-        session, say=print_message, regions=regions, named_profile=bool(options["profile"]), **settings
+        session,
+        print_line=print_message,
+        regions=regions,
+        is_profile_explicit=bool(options["profile"]),
+        **settings,
     )
 
 
@@ -120,7 +124,7 @@ def check_command(**options: Any) -> None:
                 "AWS doesn't say whether this account is on its free plan: your user needs the permission "
                 "freetier:GetAccountPlanState for that. On the free plan, Aurora needs express configuration [8.46]."
             )
-        for engine in ENGINES:
+        for engine in LESSON_ENGINES:
             click.echo(f"{engine}: version {account.engine_version(engine)} by default today")
         inventory = account.take_inventory()
         _print_inventory(inventory)
@@ -149,8 +153,7 @@ def check_command(**options: Any) -> None:
 )
 @account_options
 def plan_command(lesson: str, hours: float, budget: float, **options: Any) -> None:
-    """Show the resources that LESSON's optional cells create, their hourly price, and whether the account allows
-    them.
+    """Show what LESSON's optional cells create, its hourly price, and whether the account allows it.
 
     Nothing is created.
     """
@@ -237,7 +240,7 @@ def _load_plan(lesson: str) -> LessonPlan:
 
 def _parse_lesson_number(lesson: str) -> str:
     if not lesson.isdecimal() or len(lesson) > 2:
-        raise CommandError(f"{lesson!r} is no lesson: name it by its number, as 05.")
+        raise CommandError(f"{lesson!r} is not a lesson. Give its number, such as 05.")
     return lesson.zfill(2)
 
 

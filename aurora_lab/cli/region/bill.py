@@ -63,7 +63,7 @@ def bill_command(
     if sum((cluster is not None, config is not None, example)) != 1:
         raise click.UsageError("Name a CLUSTER, or a plan with --config FILE, or --example.")
     if cluster is None and (since is not None or last is not None):
-        raise click.UsageError("--since and --last are for a CLUSTER: a plan says its own hours.")
+        raise click.UsageError("--since and --last are for a CLUSTER. A plan specifies its own hours.")
     if since is not None and last is not None:
         raise click.UsageError("Give --since or --last, not both.")
     if plot is not None and plot.suffix.lower() != ".svg":
@@ -175,7 +175,7 @@ def _read_toml_text(file: Path) -> str:
             raise CommandError(NOT_UTF8_MESSAGE.format(file))
         return text
     except FileNotFoundError as error:
-        raise CommandError(f"There is no file {file}. Name one that is there.") from error
+        raise CommandError(f"There is no file {file}. Check the path.") from error
     except IsADirectoryError as error:
         raise CommandError(f"{file} is a folder. Name a TOML file.") from error
     except UnicodeDecodeError as error:
@@ -191,5 +191,5 @@ def _parse_since(text: str | None) -> datetime | None:
     try:
         since = datetime.fromisoformat(text)
     except ValueError as error:
-        raise CommandError(f"{text!r} is no time: write --since as 2026-12-01T10:00:00Z.") from error
+        raise CommandError(f"{text!r} is not a valid time: write --since as 2026-12-01T10:00:00Z.") from error
     return since if since.tzinfo else since.astimezone()

@@ -67,7 +67,7 @@ def print_break_even(comparison: BreakEven, console: Console) -> None:
     console.print(
         f"  Both cost the same at {format_io_count(comparison.ios)} I/Os "
         f"({float(comparison.ios_per_second):,.3g} a second), when I/O is "
-        f"{float(comparison.share):.1%} of compute, storage and I/O [8.37]. Most of that: {comparison.driver}."
+        f"{float(comparison.share):.1%} of compute, storage and I/O [8.37]. Most of that: {comparison.largest_term}."
     )
     for note in comparison.io_optimized.notes:
         if note not in comparison.standard.notes:
@@ -100,7 +100,7 @@ def format_bar(share: Fraction) -> str:
 
 def _lines_table(bill: Bill, wide: bool) -> Table:
     table = Table(box=None, padding=(0, 0, 0, 2), header_style="dim")
-    has_several_resources = len({line.of for line in bill.lines}) > 1
+    has_several_resources = len({line.resource for line in bill.lines}) > 1
     precise = bill.total < PRECISE_BELOW_DOLLARS
     headings = ["what", "for", "quantity", "unit", "price", "amount", "fact"]
     columns = [
@@ -120,10 +120,10 @@ def _lines_table(bill: Bill, wide: bool) -> Table:
 
 
 def _line_cells(line: LineItem, precise: bool) -> dict[str, Text]:
-    count_suffix = f" ({len(line.names)} instances)" if len(line.names) > 1 else ""
+    count_suffix = f" ({len(line.instances)} instances)" if len(line.instances) > 1 else ""
     cells = {
         "what": line.what + count_suffix,
-        "for": line.of,
+        "for": line.resource,
         "quantity": _format_quantity(line.quantity),
         "unit": line.price.unit,
         "price": f"${line.price.price.normalize():f}",

@@ -58,8 +58,9 @@ def psql_command(
     """Connect to CLUSTER with psql.
 
     ENDPOINT is writer (the default), reader, an instance name, or a custom endpoint. CLUSTER can also be an RDS DB
-    instance, which has only one endpoint. Arguments after -- are passed to psql: aurora-lab psql my-cluster reader --
-    -c 'SELECT 1'
+    instance, which has only one endpoint.
+
+    Arguments after -- are passed to psql: aurora-lab psql my-cluster reader -- -c 'SELECT 1'
 
     psql asks for the password, unless PGPASSWORD or ~/.pgpass has it. For an Aurora DSQL cluster, give its
     identifier; a token is generated for you.
@@ -77,10 +78,10 @@ def psql_command(
         )
     username = username or str(target["master_username"])
     dbname = dbname or str(target.get("database") or "postgres")
-    tools = find_psql_folder()
-    if tools is None:
+    psql_folder = find_psql_folder()
+    if psql_folder is None:
         raise CommandError("psql was not found. `aurora-lab doctor` says what to do.")
-    environment = activation_change(home, info, tools, os.environ).apply(os.environ)
+    environment = activation_change(home, info, psql_folder, os.environ).apply(os.environ)
     if target in (state.get("dsql") or []) and username == target["master_username"]:
         with isolated_environment():
             environment["PGPASSWORD"] = generate_admin_token(host, info.region)
@@ -95,7 +96,7 @@ def psql_command(
         dbname,
         *ctx.meta[PASSTHROUGH_ARGS_KEY],
     ]
-    _exec([str(tools / "psql"), *args], environment)
+    _exec([str(psql_folder / "psql"), *args], environment)
 
 
 def find_connect_target(state: Mapping[str, Any], identifier: str) -> Mapping[str, Any]:
@@ -107,7 +108,7 @@ def find_connect_target(state: Mapping[str, Any], identifier: str) -> Mapping[st
     if not clusters:
         raise CommandError(f"There is no cluster {identifier!r}: the region has no cluster yet.")
     names = ", ".join(str(item["id"]) for item in clusters)
-    raise CommandError(f"There is no cluster {identifier!r}. Those there are: {names}.")
+    raise CommandError(f"There is no cluster {identifier!r}. The clusters are: {names}.")
 
 
 def endpoint_host(cluster: Mapping[str, Any], endpoint: str) -> str:
@@ -186,7 +187,7 @@ def mysql_command(
     target = find_connect_target(client.region_status(home), cluster)
     if (tool := get_engine(str(target.get("engine_version"))).client_program) != "mysql":
         raise CommandError(
-            f"{target['id']} is no Aurora MySQL cluster. Try: aurora-lab {tool} {target['id']}"
+            f"{target['id']} is not an Aurora MySQL cluster. Try: aurora-lab {tool} {target['id']}"
         )
     args = [
         "-h",

@@ -52,6 +52,8 @@ class Level(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
+    """The result of one check. The field names are the keys of the JSON output."""
+
     name: str = field(default="", kw_only=True)
     level: Level
     found: str
@@ -126,31 +128,31 @@ def check_aws_cli(environ: Mapping[str, str]) -> Finding:
     cli_version = launchers.aws_cli_version(selected_cli)
     if not cli_version:
         return _note_finding(
-            f"{selected_cli} did not say its version",
-            f"Ask it yourself: `{selected_cli} --version`. Commands stay in the lab from 1.46 and 2.13 on.",
+            f"{selected_cli} did not report its version",
+            f"Run `{selected_cli} --version`. Only 1.46, 2.13 and later send their commands to the lab.",
         )
     text = f"{'.'.join(map(str, cli_version))} ({'your own, ' if user_cli else ''}{selected_cli})"
     if not _supports_endpoint_url(cli_version):
         return _note_finding(
-            f"{text} does not obey AWS_ENDPOINT_URL",
+            f"{text} does not support AWS_ENDPOINT_URL",
             "Commands could reach real AWS. Install a newer one: `pip install 'awscli>=1.46'`.",
         )
     if shell_cli not in (None, selected_cli, bundled_cli) and not is_lab_environment(environ):
         return _note_finding(
             f"{text}; in this shell `aws` means another one, {shell_cli}",
-            'Run eval "$(aurora-lab env)" in this shell: it puts the right one first, and leads it to the region.',
+            'Run eval "$(aurora-lab env)" in this shell: it puts the right one first, and points it at the region.',
         )
     return _ok_finding(text)
 
 
 def check_psql() -> Finding:
-    tools = find_psql_folder()
-    if tools is None:
+    psql_folder = find_psql_folder()
+    if psql_folder is None:
         return _note_finding("not found", "It comes with PostgreSQL; see that row.")
-    output = _command_output(str(tools / "psql"), "--version")
+    output = _command_output(str(psql_folder / "psql"), "--version")
     if "PostgreSQL" not in output:
-        return _note_finding(f"{tools / 'psql'} does not run", "Lessons can use psycopg instead.")
-    return _ok_finding(f"{output} ({tools / 'psql'})")
+        return _note_finding(f"{psql_folder / 'psql'} does not run", "Lessons can use psycopg instead.")
+    return _ok_finding(f"{output} ({psql_folder / 'psql'})")
 
 
 def check_home(home: Home) -> Finding:
@@ -214,7 +216,7 @@ def check_region(home: Home) -> Finding:
     try:
         client.region_status(home)
     except client.RegionError as error:
-        return _missing_finding(f"it runs at {info.url}, and is in trouble", str(error))
+        return _missing_finding(f"it runs at {info.url}, but its status can't be read", str(error))
     return _ok_finding(f"{info.region} at {info.url}, {info.runtime} runtime")
 
 
@@ -246,16 +248,16 @@ def check_browser(environ: Mapping[str, str]) -> Finding:
 def check_environment(environ: Mapping[str, str]) -> Finding:
     """Check that this shell's environment points at the region."""
     if is_lab_environment(environ):
-        return _ok_finding("it leads to the region")
+        return _ok_finding("it points at the region")
     names = sorted(
         name
         for name in environ
         if is_variable_dropped(name, Audience.SHELL)
         or name in (*PROXY_VARIABLES, "AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID")
     )
-    conflicts = f"; {', '.join(names)} may lead elsewhere" if names else ""
+    conflicts = f"; {', '.join(names)} may point elsewhere" if names else ""
     return _note_finding(
-        f"it does not lead to the region{conflicts}", 'To lead it there: eval "$(aurora-lab env)"'
+        f"it does not point at the region{conflicts}", 'To change that: eval "$(aurora-lab env)"'
     )
 
 

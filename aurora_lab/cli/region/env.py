@@ -68,9 +68,7 @@ def env_command(shell: str | None, unset: bool) -> None:
         eval_command = EVAL_COMMANDS[shell].replace(
             "aurora-lab env", "aurora-lab env --unset" if unset else "aurora-lab env"
         )
-        print_message(
-            f"# Nothing has changed yet. To have these lines carried out: {eval_command}", error=True
-        )
+        print_message(f"# Nothing has changed yet. To apply these lines: {eval_command}", error=True)
 
 
 def format_shell_commands(change: EnvironmentChange, shell: str) -> str:

@@ -73,7 +73,7 @@ def _find_server_log(home: Home, instance: str) -> Path:
         cluster = store.get(CLUSTER, document.get("DBClusterIdentifier", "").lower()) if document else None
     if document is None:
         raise CommandError(
-            f"There is no instance {instance!r}. Those there are: {', '.join(identifiers) or 'none'}."
+            f"There is no instance {instance!r}. The instances are: {', '.join(identifiers) or 'none'}."
         )
     return server_log_path(home, document, cluster)
 

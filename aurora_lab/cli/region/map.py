@@ -50,7 +50,7 @@ def map_command(*, cluster: str | None, once: bool, region: str | None) -> None:
         console.print(render_terminal_map(frames.last, cluster, console.width))
         return
     _run_live_map(home, cluster, frames)
-    click.echo("The region goes on as it is.")
+    click.echo("The region keeps running.")
 
 
 def _run_live_map(home: Home, cluster: str | None, frames: FrameSequence) -> None:

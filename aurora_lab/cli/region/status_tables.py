@@ -81,7 +81,7 @@ def _summary_table(state: Mapping[str, Any]) -> Table:
         "Memory",
         f"region {format_megabytes(state.get('memory_bytes'))}, servers {format_megabytes(server_bytes)}",
     )
-    rows.add_row("Endpoints", f"every name leads to {state.get('address')}:{state.get('port')}")
+    rows.add_row("Endpoints", f"every name resolves to {state.get('address')}:{state.get('port')}")
     return rows
 
 
@@ -130,7 +130,7 @@ def _warn_if_acus_not_enforced(instances: list[Mapping[str, Any]], console: Cons
     if any(not item["serverless"]["enforced"] for item in running):
         console.print(
             "  ACUs are measured and billed, but not enforced: "
-            "a server that is no container may use all of this machine."
+            "a server outside a container may use all of this machine."
         )
 
 

@@ -27,20 +27,20 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
     from aurora_lab.cli.authoring.build import build_lesson_files  # noqa: PLC0415 - slow import
     from aurora_lab.course.lesson_source import SourceError  # noqa: PLC0415 - slow import
 
-    places = find_places()
+    paths = find_places()
     if film:
         from aurora_lab.cli.authoring import animation as readme_animation  # noqa: PLC0415 - slow import
 
-        target = places.lessons / readme_animation.OUTPUT_FILE
+        target = paths.lessons / readme_animation.OUTPUT_FILE
         target.parent.mkdir(exist_ok=True)
-        target.write_text(readme_animation.render_animation(places), encoding="utf-8")
+        target.write_text(readme_animation.render_animation(paths), encoding="utf-8")
         click.echo(f"Wrote {target}.")
         return
     problems = []
-    for number in _resolve_lesson_numbers(places, lessons):
+    for number in _resolve_lesson_numbers(paths, lessons):
         click.echo(f"Lesson {number}: {'checking' if check else 'building'} ...", err=True)
         try:
-            problems += build_lesson_files(places, number, check=check, keep=keep_outputs)
+            problems += build_lesson_files(paths, number, check=check, keep_outputs=keep_outputs)
         except SourceError as error:
             problems.append(str(error))
     if problems:
@@ -55,13 +55,13 @@ def notes_command(lesson: str) -> None:
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415 - slow import
     from aurora_lab.course.lesson_source import SourceError, read_source  # noqa: PLC0415
 
-    places = find_places()
-    (number,) = _resolve_lesson_numbers(places, (lesson,))
+    paths = find_places()
+    (number,) = _resolve_lesson_numbers(paths, (lesson,))
     try:
-        source = read_source(places.source_path(number))
+        source = read_source(paths.source_path(number))
     except SourceError as error:
         raise CommandError(str(error)) from error
-    click.echo(format_instructor_notes(source, load_lesson(places.checks_path(number))), nl=False)
+    click.echo(format_instructor_notes(source, load_lesson(paths.checks_path(number))), nl=False)
 
 
 @click.command("handout")
@@ -90,7 +90,7 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
     if bool(roster_file) != bool(seed):
         raise CommandError("--roster and --seed go together: they decide which names each learner gets.")
     if like and not roster_file:
-        raise CommandError("--like needs the class's list, too: --roster FILE.")
+        raise CommandError("--like needs the class roster, too: --roster FILE.")
     folder = folder.expanduser()
     try:
         if roster_file is not None:
@@ -105,7 +105,8 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
                     folder / "upload.zip",
                 )
                 click.echo(
-                    f"{folder / 'upload.zip'} has those of {len(upload_paths)}, for the platform of {like.name}."
+                    f"{folder / 'upload.zip'} has {len(upload_paths)} of them, to upload to the platform that "
+                    f"exported {like.name}."
                 )
             return
         write_handout(find_places(), folder)
@@ -114,14 +115,14 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
     click.echo(f"{folder} is for your learners. They start it as the README says, with `uv run aurora-lab`.")
 
 
-def _resolve_lesson_numbers(places: CoursePaths, names: tuple[str, ...]) -> list[str]:
+def _resolve_lesson_numbers(paths: CoursePaths, names: tuple[str, ...]) -> list[str]:
     """Return the numbers of the named lessons, or of all. Raise CommandError if one has no source."""
-    available = places.lesson_numbers()
+    available = paths.lesson_numbers()
     numbers = [name.partition("_")[0].zfill(2) for name in names]
     if not available:
         raise CommandError(
             "This needs the lessons' sources, which are in the project's repository and are not installed with "
-            f"aurora-lab: there are none in {places.solutions}."
+            f"aurora-lab: there are none in {paths.solutions}."
         )
     if unknown := [name for name, number in zip(names, numbers, strict=True) if number not in available]:
         raise CommandError(

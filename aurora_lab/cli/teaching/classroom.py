@@ -74,20 +74,18 @@ def class_command(
     if file and (goal or exercise):
         raise CommandError("--csv only writes a file. Run --checkpoint or --predictions by itself.")
     try:
-        regions = learner_homes(folder)
+        homes = learner_homes(folder)
         if file:
-            _write_attendance_csv(file, regions, lesson)
+            _write_attendance_csv(file, homes, lesson)
             return
         if goal:
-            _checkpoint_all(folder, list(regions), goal, yes=yes)
+            _checkpoint_all(folder, list(homes), goal, yes=yes)
             return
-        places = find_places()
+        paths = find_places()
         number = exercise.partition(".")[0] or lesson
-        entries = read_catalog(places.lessons)
+        entries = read_catalog(paths.lessons)
         lesson_number = (
-            find_lesson(places.lessons, number).number
-            if number
-            else current_lesson(regions.values(), entries)
+            find_lesson(paths.lessons, number).number if number else current_lesson(homes.values(), entries)
         )
         entry = next(item for item in entries if item.number == lesson_number)
         if exercise and exercise not in entry.exercises:
@@ -114,18 +112,18 @@ def class_command(
         return
 
 
-def _write_attendance_csv(file: Path, regions: dict[str, Home], lesson: str) -> None:
-    """Raise CommandError if the file can't be written."""
+def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> None:
+    """Write each learner's attendance and solved exercises. Raise CommandError if the file can't be written."""
     from aurora_lab.grader.submissions.attendance import write_attendance  # noqa: PLC0415 - slow import
 
-    course = find_places().lessons
-    number = find_lesson(course, lesson).number if lesson else ""
-    entries = [entry for entry in read_catalog(course) if number in ("", entry.number)]
+    lessons_dir = find_places().lessons
+    number = find_lesson(lessons_dir, lesson).number if lesson else ""
+    entries = [entry for entry in read_catalog(lessons_dir) if number in ("", entry.number)]
     try:
-        write_attendance(file, regions, entries, night=not lesson)
+        write_attendance(file, homes, entries, include_shift=not lesson)
     except OSError as error:
-        raise CommandError(f"{file} cannot be written ({error.strerror}). Choose another place.") from error
-    click.echo(f"Who took part ({len(regions)}), and what they solved, is in {file}.", err=True)
+        raise CommandError(f"{file} cannot be written ({error.strerror}). Choose another path.") from error
+    click.echo(f"Who took part ({len(homes)}), and what they solved, is in {file}.", err=True)
 
 
 def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> RenderableType:

@@ -32,7 +32,7 @@ from aurora_lab.grader.submissions.gradebook_columns import match_lesson_columns
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.mismatches import merged_attempt_warnings, wrong_lesson_warnings
 from aurora_lab.grader.submissions.outliers import LessonOutlier, find_lesson_outliers
-from aurora_lab.grader.submissions.results import write_results
+from aurora_lab.grader.submissions.results import write_class_results
 from aurora_lab.grader.submissions.roster import Roster, RosterError, read_roster
 from aurora_lab.grader.submissions.run import GradingSummary, grade_submissions
 from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, LAST_ATTEMPT
@@ -65,7 +65,9 @@ class PassMark:
 def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text: str) -> PassMark:
     match = re.fullmatch(r"(\d+(?:\.\d+)?) ?(%?)", text.strip())
     if match is None or (float(match[1]) > 100 if match[2] else "." in match[1]):
-        raise click.BadParameter(f"{text!r} is neither a whole number of points, as 5, nor a share, as 80%.")
+        raise click.BadParameter(
+            f"{text!r} is neither a whole number of points, such as 5, nor a percentage, such as 80%."
+        )
     return PassMark(float(match[1]), bool(match[2]))
 
 
@@ -106,7 +108,7 @@ def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text:
 )
 @click.option(
     "--on",
-    "machines",
+    "scheduler_address",
     default="",
     metavar="ADDRESS",
     help="Grade on the workers of a Dask scheduler, such as tcp://HOST:8786.",
@@ -144,7 +146,7 @@ def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text:
 )
 @click.option(
     "--teams",
-    "team_list",
+    "teams_file",
     type=click.Path(path_type=Path),
     help="Team membership, as CSV. One member's submission counts for the whole team.",
 )
@@ -172,13 +174,13 @@ def grade_command(
     cell_seconds: float,
     memory: int,
     jobs: int | None,
-    machines: str,
+    scheduler_address: str,
     need: PassMark,
     roster: Path | None,
     columns: tuple[str, ...],
     overwrite: bool,
     adjustments: Path | None,
-    team_list: Path | None,
+    teams_file: Path | None,
     seed: str,
     attempt: str,
     again: bool,
@@ -192,7 +194,7 @@ def grade_command(
     if missing := [path for path in notebooks if not path.exists()]:
         raise CommandError(f"There is no notebook {missing[0]}.")
     _validate_option_dependencies(
-        report, roster, adjustments, needs_roster=bool(seed or columns or overwrite or team_list)
+        report, roster, adjustments, needs_roster=bool(seed or columns or overwrite or teams_file)
     )
     options = GradeOptions(
         lesson=lesson, runtime=runtime, sandbox=sandbox, cell_timeout_seconds=cell_seconds, memory_mib=memory
@@ -201,12 +203,11 @@ def grade_command(
         class_roster = read_roster(roster) if roster else None
         grades = GradeStore(report, regrade=again)
         teams = Teams(report, class_roster)
-        members = read_teams(team_list, class_roster) if team_list and class_roster else None
+        members = read_teams(teams_file, class_roster) if teams_file and class_roster else None
         column_names = dict(map(_parse_column, columns))
         if class_roster:
-            match_lesson_columns(
-                class_roster, {}, (), column_names
-            )  # report a bad column before grading, not after
+            # Report a bad column before grading, not after.
+            match_lesson_columns(class_roster, {}, (), column_names)
         try:
             graded = grade_submissions(
                 notebooks,
@@ -215,7 +216,7 @@ def grade_command(
                 jobs or default_job_count(),
                 on_result=_print_grade,
                 notify=lambda message: click.echo(message, err=True),
-                scheduler_address=machines,
+                scheduler_address=scheduler_address,
                 reports=report,
                 roster=class_roster,
                 seed=seed,
@@ -225,7 +226,7 @@ def grade_command(
     except (RosterError, GradeStoreError, TooManyFilesError, DistributedGradingError) as error:
         raise CommandError(str(error)) from error
     except SandboxError as error:
-        raise CommandError(f"Submissions cannot be kept apart that way: {error}.") from error
+        raise CommandError(f"That sandbox can't be used: {error}.") from error
     except KeyboardInterrupt:
         resume_hint = (
             f" The grades so far are in {report}; the same command goes on from there." if report else ""
@@ -233,32 +234,37 @@ def grade_command(
         click.echo(f"Stopped.{resume_hint}", err=True)
         sys.exit(EXIT_INTERRUPTED)
     if not graded.submissions and not graded.skipped and not platform:
-        raise CommandError(f"In {notebooks[0]} there is no notebook of a lesson, as 05_hands_on_psql.ipynb.")
+        raise CommandError(
+            f"In {notebooks[0]} there is no notebook of a lesson, such as 05_hands_on_psql.ipynb."
+        )
     _print_notes(*(f"Left out: {name}: {reason}." for name, reason in graded.skipped.items()))
     is_complete = not graded.skipped and not any(item.trouble for item in graded.submissions)
     submitted, all_learners = (
         LearnerIndex(graded.submissions, class_roster),
         LearnerIndex(grades.all_submissions(), class_roster),
     )
-    newest, outliers = find_lesson_outliers(submitted)
-    current = {stored.name for item in graded.submissions if (stored := grades.find_previous(item.name))}
+    assigned_lessons, outliers = find_lesson_outliers(submitted)
+    current_names = {
+        stored.name for item in graded.submissions if (stored := grades.find_previous(item.name))
+    }
     _print_notes(
         *wrong_lesson_warnings(submitted),
-        *merged_attempt_warnings(all_learners, current),
-        *_withdrawn_grade_notes(grades, current),
+        *merged_attempt_warnings(all_learners, current_names),
+        *_withdrawn_grade_notes(grades, current_names),
     )
     if members is not None:
-        teams.set_teams(newest, members)
+        teams.set_teams(assigned_lessons, members)
     _print_notes(
-        *dict.fromkeys(outlier.teacher_message() for outlier in outliers), *teams.describe_team_sizes(newest)
+        *dict.fromkeys(outlier.teacher_message() for outlier in outliers),
+        *teams.describe_team_sizes(assigned_lessons),
     )
-    _report_similar_submissions(newest, all_learners, teams, graded, report, has_seed=bool(seed))
+    _report_similar_submissions(assigned_lessons, all_learners, teams, graded, report, has_seed=bool(seed))
     if report is not None:
         is_complete &= _write_reports(
             report,
             grades.all_submissions(),
             class_roster,
-            GradebookOptions(column_names, newest, overwrite),
+            GradebookOptions(column_names, assigned_lessons, overwrite),
             attempt=attempt,
             adjustments=adjustments,
             teams=teams,
@@ -289,7 +295,7 @@ def _validate_option_dependencies(
         raise CommandError("Name a folder with --report, too: the gradebook and the feedback go there.")
     if needs_roster and not roster:
         raise CommandError(
-            "--seed, --teams, --column and --overwrite need the class's list, too: --roster FILE."
+            "--seed, --teams, --column and --overwrite need the class roster, too: --roster FILE."
         )
     if adjustments and not adjustments.exists():
         raise CommandError(f"There is no file {adjustments}.")
@@ -309,7 +315,7 @@ def _write_reports(
     """Write the feedback and the gradebook, and print notes. Return whether there were no problems."""
     remarks = {outlier.content_hash: outlier.learner_message() for outlier in outliers}
     try:
-        result = write_results(
+        result = write_class_results(
             folder,
             submissions,
             roster,
@@ -340,10 +346,10 @@ def _report_similar_submissions(
     has_seed: bool,
 ) -> None:
     """Report similar submissions. They go in a separate file, because learners may see the other reports."""
-    places = find_places()
+    paths = find_places()
     # Skip personalized lessons, where two learners who got the same names would look similar.
-    personalized = lessons_with_variants(places.checks) if has_seed else ()
-    for lesson in sorted(lessons.intersection(places.lesson_numbers()).difference(personalized)):
+    personalized = lessons_with_variants(paths.checks) if has_seed else ()
+    for lesson in sorted(lessons.intersection(paths.lesson_numbers()).difference(personalized)):
         submissions = [item for item in learners.submissions if item.lesson == lesson]
         by_author = [(teams.find_team(item) or learners.learner_for(item).name, item) for item in submissions]
         similarities = (
@@ -376,7 +382,7 @@ def _parse_column(text: str) -> tuple[str, str]:
     """Parse LESSON=NAME into a lesson number and a column name. Raise CommandError if it is malformed."""
     lesson, equals, name = text.partition("=")
     if not equals or not name.strip() or not lesson.strip().isdecimal():
-        raise CommandError(f"--column {text} is not of the form LESSON=NAME, as 05=Homework.")
+        raise CommandError(f"--column {text} is not of the form LESSON=NAME, such as 05=Homework.")
     return lesson.strip().zfill(2), name.strip()
 
 

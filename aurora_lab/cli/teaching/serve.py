@@ -44,16 +44,16 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
     When JupyterHub starts it (in place of `jupyterhub-singleuser`), it uses the hub's address and authentication.
     Otherwise it prints its address, with a token.
     """
-    places = find_places()
-    lesson = choose_lesson(places.lessons, None)
+    paths = find_places()
+    lesson = choose_lesson(paths.lessons, None)
     notebook = lesson.name if lesson else None
-    folder = prepare_workspace(workspace, places.lessons).folder
+    folder = prepare_workspace(workspace, paths.lessons).folder
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
     fork_server = os.environ.pop(FORK_SERVER_VARIABLE, None)
     launcher = forked.persistent_region_launcher(Path(fork_server)) if fork_server else None
     info = context.start_region(home, runtime, scale, launcher)
-    context.set_region_environment(home, info, Audience.SHELL)
+    context.activate_region_environment(home, info, Audience.SHELL)
 
     def on_ready(address: str) -> None:
         # Use a single stream, because a container's log may interleave two.
@@ -81,9 +81,9 @@ def serve_for_jupyterhub(session: jupyter.JupyterSession, notebook: str | None) 
         from jupyterhub.singleuser import extension  # type: ignore[import-untyped]  # noqa: PLC0415
     except ImportError as error:
         raise CommandError(
-            "A JupyterHub has started this, and the package jupyterhub is not installed beside aurora-lab. "
+            "JupyterHub started this command, but the package jupyterhub is not installed with aurora-lab. "
             "Install it there, in the hub's version."
         ) from error
     jupyter.import_lab_app()
-    arguments = jupyter.common_arguments(session, notebook, "jupyterhub")
+    arguments = jupyter.common_server_arguments(session, notebook, "jupyterhub")
     jupyter.run_server(extension.JupyterHubSingleUser, arguments, session.log, lambda: None)

@@ -33,7 +33,7 @@ from aurora_lab.cli.torture.rds_instance import (
     RdsInstanceWorkload,
 )
 from aurora_lab.cli.torture.restores import (
-    BEFORE_NEW_BASE,
+    BEFORE_NEW_BASE_BACKUP,
     ROUNDS_PER_RESTORE,
     STOPPED_SOURCE,
     RestoreCheck,
@@ -106,14 +106,14 @@ class TortureReport:
         lines = [
             f"seed {seed}: {self.faults.total()} faults, {self.writer_kills} of them took the writer ({kinds})",
             f"{self.acknowledged} of {self.sent} writes were acknowledged, on {self.timelines} timelines",
-            f"nobody could write for {self.longest_downtime.real:.0f} s at most",
+            f"longest write downtime: {self.longest_downtime.real:.0f} s",
             f"read: {reads or 'nothing'}",
             f"restored: {', '.join(self.restores) or 'nothing'}",
         ]
         if self.vanished_rows:
             lines.append(f"{self.vanished_rows} unacknowledged rows were seen on a reader, and then gone")
         if self.interrupted:
-            lines.append("interrupted: the faults since the last judgement do not count")
+            lines.append("interrupted: the faults since the last check do not count")
         lines += [f"VIOLATION: {violation}" for violation in self.violations] or ["no violation"]
         return "\n".join(lines)
 
@@ -166,7 +166,7 @@ class TortureRun:
     def _run_round(self, round_number: int) -> None:
         target, report, table = self._target, self.report, f"told_{round_number}"
         endpoint = str(target.status()["endpoint"])
-        retry_until_success(target, partial(target.create_table, table), "a table can be made")
+        retry_on_client_errors(target, partial(target.create_table, table), "a table can be created")
         workload = WORKLOAD_CLASSES[target.engine](target, table)
         check_class = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)
         start_check = partial(
@@ -179,7 +179,7 @@ class TortureRun:
         )
         concurrent_check = start_check(kind) if kind else None
         new_base_check = (
-            start_check(BEFORE_NEW_BASE)
+            start_check(BEFORE_NEW_BASE_BACKUP)
             if self._check_restores and isinstance(target, SinglePrimaryTarget)
             else None
         )
@@ -217,7 +217,7 @@ class TortureRun:
     def _running_workload(self, table: str) -> Iterator[History]:
         """Run a workload on a new table and yield its history. May raise TimeoutError."""
         target = self._target
-        retry_until_success(target, partial(target.create_table, table), "a table can be made")
+        retry_on_client_errors(target, partial(target.create_table, table), "a table can be created")
         workload = WORKLOAD_CLASSES[target.engine](target, table)
         try:
             target.wait_for(
@@ -257,7 +257,7 @@ class TortureRun:
             # The API drops the microseconds.
             since = history.point_at(point.at - timedelta(milliseconds=1))
             for instance in target.status()["instances"]:
-                rows = retry_until_success(
+                rows = retry_on_client_errors(
                     target,
                     partial(target.read_rows, instance["endpoint"], table),
                     f"{instance['id']} answers",
@@ -290,7 +290,7 @@ class TortureRun:
     def _wait_for_recovery(self, history: History) -> None:
         """Wait until the cluster is healthy and every instance has the acknowledged writes. May raise TimeoutError."""
         target = self._target
-        target.wait_for(target.is_healthy, "everything is available again, once nothing is broken any more")
+        target.wait_for(target.is_healthy, "everything is available again after the faults are undone")
         point = history.current_point()
         target.wait_for(
             lambda: len(history.acknowledged) > point.acknowledged, "the cluster takes writes again"
@@ -308,14 +308,14 @@ class TortureRun:
             describe_lagging,
         ):
             self.report.violations.append(
-                f"{describe_lagging()} that were acknowledged before all was well again"
+                f"{describe_lagging()} that were acknowledged before the cluster recovered"
             )
         if self._upgrades is not None:
             self._upgrade_counts = self._upgrades.count_finished_upgrades()
             self.report.faults = self._nemesis.fault_counts + self._upgrade_counts
 
 
-def retry_until_success(target: TortureTarget, action: Callable[[], T], description: str) -> T:
+def retry_on_client_errors(target: TortureTarget, action: Callable[[], T], description: str) -> T:
     """Retry `action` on client errors and return its result. May raise TimeoutError."""
     results: list[T] = []
 
@@ -331,7 +331,9 @@ def retry_until_success(target: TortureTarget, action: Callable[[], T], descript
 def read_final_rows(target: TortureTarget, endpoint: str, table: str) -> list[int] | None:
     """Return the table's rows, or None if the cluster doesn't respond."""
     try:
-        return retry_until_success(target, partial(target.read_rows, endpoint, table), "the cluster answers")
+        return retry_on_client_errors(
+            target, partial(target.read_rows, endpoint, table), "the cluster answers"
+        )
     except TimeoutError:
         return None
 
@@ -370,7 +372,7 @@ def torture_command(
     if client.find_running_region(Home(default_home())) is not None:
         console.print("Your own region runs too. It is not touched, but both share this machine.")
     with (
-        console.status(f"seed {seed}: making a cluster") as status,
+        console.status(f"seed {seed}: creating a cluster") as status,
         running_target(TARGET_CLASSES[engine], memory=not disk) as target,
     ):
         deadline = time.monotonic() + 60 * minutes if minutes is not None else None
@@ -384,7 +386,7 @@ def torture_command(
         def progress(report: TortureReport) -> None:
             message = (
                 f"seed {seed}: {report.faults.total()} faults, {report.writer_kills} took the writer, "
-                f"{report.acknowledged} writes judged"
+                f"{report.acknowledged} writes checked"
             )
             status.update(message)
             if (

@@ -127,7 +127,7 @@ class DsqlRestoreCheck(RestoreCheck):
     _identifier = ""
 
     def _request_restore(self, restore_time: datetime | None) -> None:
-        assert restore_time is not None, "DSQL has no restore to the latest moment"
+        assert restore_time is not None, "DSQL has no restore to the latest restorable time"
         # A timestamp parameter would lose its fractional seconds.
         target = {
             "timespec": {
@@ -154,4 +154,4 @@ class DsqlRestoreCheck(RestoreCheck):
         with ignore_error_code(NOT_FOUND):
             if self._describe_copy()[0] != "deleting":
                 self._target.dsql.delete_cluster(identifier=self._identifier)
-            raise OSError("it is being deleted")
+            raise OSError("the copy is being deleted")

@@ -236,7 +236,9 @@ class History:
         violations += self._find_invalid_rows(rows)
         for timeline, names in self.writers.items():
             if len(names) > 1:
-                violations.append(f"in timeline {timeline} {', '.join(sorted(names))} acknowledged")
+                violations.append(
+                    f"several writers acknowledged in timeline {timeline}: {', '.join(sorted(names))}"
+                )
         if self.longest_downtime.adjusted > MAX_DOWNTIME_SECONDS:
             violations.append(f"for {self.longest_downtime.real:.0f} s nobody could write")
         return violations

@@ -193,9 +193,9 @@ class Nemesis:
         """Reboot the writer and freeze its new server for a while."""
         target = self._target
         writer, _ = target.writer_and_readers()
-        before = target.server_processes(writer)
+        old_processes = target.server_processes(writer)
         target.rds.reboot_db_instance(DBInstanceIdentifier=writer)
-        target.wait_for(lambda: all(map(is_dead_or_frozen, before)), "the writer stops for its reboot")
+        target.wait_for(lambda: all(map(is_dead_or_frozen, old_processes)), "the writer stops for its reboot")
         # Poll without a pause, to catch the server before it accepts connections.
         wait_or_raise(
             lambda: target.server_processes(writer),
@@ -207,19 +207,20 @@ class Nemesis:
             self._suspended += freeze(process)
         self._sleep_randomly(*SLOW_REBOOT_SECONDS_RANGE)
         self._resume_suspended()
-        return bool(before)
+        return bool(old_processes)
 
     def _reboot_rds_instance(self, *, failover: bool) -> bool:
         target = self._target
-        before = target.server_processes(CLUSTER_NAME)
+        old_processes = target.server_processes(CLUSTER_NAME)
         target.rds.reboot_db_instance(DBInstanceIdentifier=CLUSTER_NAME, ForceFailover=failover)
-        target.wait_for(lambda: all(map(is_dead_or_frozen, before)), "the primary stops for its reboot")
-        return bool(before)
+        target.wait_for(
+            lambda: all(map(is_dead_or_frozen, old_processes)), "the primary stops for its reboot"
+        )
+        return bool(old_processes)
 
     def _resume_suspended(self) -> None:
-        for process in reversed(
-            self._suspended
-        ):  # Children first, or the postmaster would consider them dead.
+        # Children first, or the postmaster would consider them dead.
+        for process in reversed(self._suspended):
             with contextlib.suppress(psutil.Error):
                 process.resume()
         self._suspended.clear()
@@ -228,21 +229,21 @@ class Nemesis:
         """Kill `count` storage nodes; then bring them back, kill three others, and kill the writer."""
         target = self._target
         zone = self._random.choice("abc")
-        first = [node for node in NODE_NAMES if node[0] == zone]
-        others = [node for node in NODE_NAMES if node[0] != zone]
-        self._random.shuffle(others)
-        first, others = [*first, *others][:count], [*first, *others][count:]
-        for node in first:
+        first_nodes = [node for node in NODE_NAMES if node[0] == zone]
+        other_nodes = [node for node in NODE_NAMES if node[0] != zone]
+        self._random.shuffle(other_nodes)
+        first_nodes, other_nodes = [*first_nodes, *other_nodes][:count], [*first_nodes, *other_nodes][count:]
+        for node in first_nodes:
             self._take_down("storage-node", node, "kill")
         self._suspended += target.stall_wal_receivers() if self._random.random() < 0.7 else []
         self._sleep_randomly(0.2, 0.8)
         writer, _ = target.writer_and_readers()
         # From here on the writer can acknowledge nothing, and the region doesn't know that yet.
         injected = target.apply_fault("instance", writer, "pause")
-        for node in others[:READ_QUORUM]:
+        for node in other_nodes[:READ_QUORUM]:
             self._take_down("storage-node", node, "kill")
-            if first:
-                returning_node = first.pop()
+            if first_nodes:
+                returning_node = first_nodes.pop()
                 target.apply_fault("storage-node", returning_node, "undo")
                 self._active_faults.remove(("storage-node", returning_node))
         target.apply_fault("instance", writer, "kill")

@@ -171,4 +171,4 @@ class RdsInstanceRestoreCheck(RestoreCheck):
         with ignore_error_code(NOT_FOUND):
             if self._describe_copy()[0] != "deleting":
                 rds.delete_db_instance(DBInstanceIdentifier=self._name, SkipFinalSnapshot=True)
-            raise OSError("it is being deleted")
+            raise OSError("the copy is being deleted")

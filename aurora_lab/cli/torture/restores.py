@@ -21,7 +21,7 @@ from aurora_lab.cli.torture.target import CLUSTER_NAME, INSTANCE_CLASS, TRANSIEN
 T = TypeVar("T")
 
 POINT_IN_TIME, SNAPSHOT = "moment", "snapshot"
-BEFORE_NEW_BASE = "moment before a new base"
+BEFORE_NEW_BASE_BACKUP = "moment before a new base"
 STOPPED_SOURCE = "stopped source"
 ROUNDS_PER_RESTORE = 4
 """One in this many rounds has a point-in-time restore. The second round restores a snapshot."""
@@ -56,7 +56,7 @@ class RestoreCheck:
 
     def __init__(self, target: TortureTarget, history: History, table: str, seed: str, kind: str) -> None:
         self._target, self._history, self._table = target, history, table
-        self._name = f"restored-{table.replace('_', '-')}{'-base' if kind == BEFORE_NEW_BASE else ''}"
+        self._name = f"restored-{table.replace('_', '-')}{'-base' if kind == BEFORE_NEW_BASE_BACKUP else ''}"
         self._kind = kind
         # The thread has a separate generator, so that the seed alone determines when the restore starts.
         self._random, self._start_rng = random.Random(seed), random.Random(f"{seed} begins")
@@ -65,7 +65,7 @@ class RestoreCheck:
         self._last_status: Hashable = None
         self._last_error = ""
         self.title = f"from a {target.stopped_label} source" if kind == STOPPED_SOURCE else f"from a {kind}"
-        self._violations = ["it was given up"]
+        self._violations = ["the check ended without a result"]
         """The initial value is reported if the thread ends without a result."""
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
@@ -79,7 +79,7 @@ class RestoreCheck:
         """Wait until the copy has been checked and deleted, and return the violations."""
         self._started.set()
         try:
-            self._target.wait_for(lambda: not self._thread.is_alive(), "it ends")
+            self._target.wait_for(lambda: not self._thread.is_alive(), "the restore check finishes")
         except TimeoutError as error:
             self._violations = [f"{error} ({self._last_status}); {self._last_error}"]
         self._cancelled.set()
@@ -116,7 +116,7 @@ class RestoreCheck:
             # A major upgrade begins a new backup.
             earliest = self._target.earliest_restorable_time()
             candidates = [point for point in self._candidate_points if earliest and point.at > earliest]
-            if self._kind == BEFORE_NEW_BASE:
+            if self._kind == BEFORE_NEW_BASE_BACKUP:
                 # Recovery to this point needs the WAL that was written while the base backup was being copied.
                 base_backup_time = self._target.newest_base_backup_time()
                 candidates = [point for point in candidates if point.at.timestamp() < base_backup_time][-1:]
@@ -124,7 +124,7 @@ class RestoreCheck:
             self._candidate_points = [chosen]
             self._request_restore(chosen.at)
             self.title = f"to {chosen.at:%H:%M:%S.%f}"[:-3] + (
-                " (before a new base)" if self._kind == BEFORE_NEW_BASE else ""
+                " (before a new base)" if self._kind == BEFORE_NEW_BASE_BACKUP else ""
             )
             return chosen
 
@@ -156,7 +156,7 @@ class RestoreCheck:
         status, endpoint = self._describe_copy()
         self._record_status(status)
         if not endpoint:
-            raise OSError("it has no endpoint yet")
+            raise OSError("the copy has no endpoint yet")
         return self._target.read_rows(endpoint, self._table)
 
     def _record_status(self, status: str) -> None:
@@ -216,7 +216,7 @@ class RestoreCheck:
             rds.delete_db_cluster(DBClusterIdentifier=self._name, SkipFinalSnapshot=True)
         with ignore_error_code(NOT_FOUND):
             self._record_status(self._describe_copy()[0])
-            raise OSError("it is being deleted")
+            raise OSError("the copy is being deleted")
 
 
 @contextlib.contextmanager

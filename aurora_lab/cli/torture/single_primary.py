@@ -89,10 +89,10 @@ class SinglePrimaryTarget(TortureTarget, ABC):
     @contextlib.contextmanager
     def bulk_load(self) -> Iterator[None]:
         """Run a bulk load until there is a new base backup, and wait for that on exit. May raise TimeoutError."""
-        began, endpoint = time(), self.status()["endpoint"]
+        started_at, endpoint = time(), self.status()["endpoint"]
 
         def session() -> ProbeSession:
-            while self.newest_base_backup_time() > began:
+            while self.newest_base_backup_time() > started_at:
                 yield
             with contextlib.closing(self.connect(endpoint)) as connection:
                 connection.execute("DROP TABLE IF EXISTS ballast")
@@ -105,8 +105,8 @@ class SinglePrimaryTarget(TortureTarget, ABC):
         try:
             yield
             self.wait_for(
-                lambda: self.newest_base_backup_time() > began,
-                "the backup makes a new base during a bulk load",
+                lambda: self.newest_base_backup_time() > started_at,
+                "a new base backup is taken during a bulk load",
             )
         finally:
             load.close()

@@ -261,7 +261,7 @@ def running_target(
     target_class: Callable[[Path], TortureTarget] = TortureTarget, *, memory: bool = True
 ) -> Iterator[TortureTarget]:
     """Start a region with its cluster, in memory if possible, and remove both afterwards."""
-    target = target_class(create_temporary_home("torture", memory=memory).folder)
+    target = target_class(create_temporary_home("torture", in_memory=memory).folder)
     try:
         target.start_region()
         target.provision()

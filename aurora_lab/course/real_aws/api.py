@@ -87,25 +87,25 @@ class RealAws:
         endpoint_url: str | None = None,
         hours: float = DEFAULT_EXPIRY_HOURS,
         budget: float = DEFAULT_BUDGET_DOLLARS,
-        say: Callable[[str], None] = print_line,
+        print_line: Callable[[str], None] = print_line,
         *,
         regions: Sequence[str] | None = None,
-        named_profile: bool = True,
+        is_profile_explicit: bool = True,
     ) -> None:
         """Raise RealAwsError if the session's keys must not be sent to the endpoint.
 
-        `endpoint_url` substitutes the lab's region for AWS. `say` prints a message. `regions` are the Regions to
-        search for resources; the default is all. If `named_profile` is false, the account is only the shell's
-        default, and may not be the one that the user means.
+        `endpoint_url` substitutes the lab's region for AWS. `regions` are the Regions to search for resources; the
+        default is all. If `is_profile_explicit` is false, the account is only the shell's default, and may not be the
+        one that the user means.
         """
         validate_keys_for_endpoint(session, endpoint_url)
         self._session = session
         self._endpoint_url = endpoint_url
         self._hours = hours
         self._budget = budget
-        self._print = say
+        self._print = print_line
         self._regions = regions
-        self._is_profile_explicit = named_profile
+        self._is_profile_explicit = is_profile_explicit
         self._lesson: str | None = None
         self._expires = ""
         self._has_scanned = False
@@ -247,7 +247,7 @@ class RealAws:
                 inventory = scan_account(
                     {self.region: self.rds}, self.region, self._owner, self._lesson, on_lab=self._on_lab
                 )
-                if not (inventory.is_inconclusive or inventory.resources_to_delete(include_unowned=True)):
+                if not (inventory.is_incomplete or inventory.resources_to_delete(include_unowned=True)):
                     self._prune_deployments(inventory, self._lesson)
                     return (
                         f"The cell failed. Nothing of yours from lesson {self._lesson} is in {self.region}, so "
@@ -351,7 +351,7 @@ class RealAws:
     def list_my_resources(self, lesson: str | None = None) -> list[Resource]:
         """Return your remaining resources from one lesson, or from all. Raise RealAwsError."""
         inventory = self.take_inventory(lesson)
-        inventory.require_conclusive()
+        inventory.require_complete()
         return list(inventory.mine)
 
     def remove_everything(
@@ -394,12 +394,14 @@ class RealAws:
         Raise RealAwsError if something remains.
         """
         if to_delete := inventory.resources_to_delete(unnamed):
-            pause = LAB_POLL_SECONDS if self._on_lab else POLL_SECONDS
-            Teardown(self._rds_clients, self._print, pause, self._on_lab).delete_resources(to_delete, seconds)
+            poll_seconds = LAB_POLL_SECONDS if self._on_lab else POLL_SECONDS
+            Teardown(self._rds_clients, self._print, poll_seconds, self._on_lab).delete_resources(
+                to_delete, seconds
+            )
             inventory = self.take_inventory(lesson)
         for line in (*inventory.format_lines(), *self.unowned_resource_hints(inventory, unnamed, lesson)):
             self._print(line)
-        inventory.require_conclusive()
+        inventory.require_complete()
         if inventory.mine:
             return
         if outstanding := self._prune_deployments(inventory, lesson):
@@ -454,7 +456,7 @@ class RealAws:
             )
             if (
                 was_searched
-                and not inventory.is_inconclusive
+                and not inventory.is_incomplete
                 and (deployment.region, deployment.person, deployment.lesson) not in present
             ):
                 with suppress(OSError):

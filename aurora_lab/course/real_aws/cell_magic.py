@@ -15,9 +15,9 @@ OPT_IN_HINT = 'lab.use_real_aws("PROFILE"), with a profile of your own'
 class RealAwsMagic:
     """The `%%real_aws` cell magic. It skips cells until `lab.use_real_aws` has been called in this kernel."""
 
-    def __init__(self, run: Callable[[str], None], say: Callable[[str], None]) -> None:
+    def __init__(self, run: Callable[[str], None], print_line: Callable[[str], None]) -> None:
         self._run = run
-        self._print = say
+        self._print = print_line
         self._aws: RealAws | None = None
         self._plan: LessonPlan | None = None
         """The plan of the last cell that declared one."""

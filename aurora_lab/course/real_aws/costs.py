@@ -82,5 +82,5 @@ def _instance_cost(item: Mapping[str, Any], max_acus: float) -> Cost:
             storage = book.get("rds-multi-az.gp3" if multi_az else "rds.gp3")
             hourly += float(storage.price) * float(item.get("AllocatedStorage") or 0) / HOURS_PER_MONTH
     except PriceBookError:
-        return Cost(description=f"the lessons know no price of {instance_class or 'it'}", is_known=False)
+        return Cost(description=f"the price book has no price for {instance_class or 'it'}", is_known=False)
     return Cost(hourly, f"{'up to ' if instance_class == SERVERLESS else ''}${hourly:.3f} an hour")

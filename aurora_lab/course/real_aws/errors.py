@@ -73,7 +73,7 @@ def to_real_aws_error(error: BotoCoreError | ClientError) -> RealAwsError:
     if advice := _explain_credentials_error(error, summary):
         return CredentialsError(advice)
     return RealAwsError(
-        f"AWS was not asked, since something is wrong on this side: {_one_line_message(error)}."
+        f"The request was not sent to AWS because of a local error: {_one_line_message(error)}."
     )
 
 
@@ -90,7 +90,7 @@ def _explain_credentials_error(error: BotoCoreError, summary: str) -> str:
         )
     if isinstance(error, exceptions.MissingDependencyException):
         return (
-            "Your profile needs a package that isn't installed beside the lab: "
+            "Your profile needs a package that isn't installed in the lab's environment: "
             f"{_install_advice('botocore[crt]')}, and "
             "start this program or kernel again."
         )
@@ -134,7 +134,7 @@ def _convert_client_error(error: ClientError) -> RealAwsError:
     if code in INVALID_CREDENTIALS_CODES:
         return CredentialsError(
             f"AWS does not accept these credentials ({code}): renew them with `aws configure`, "
-            "or enable the Region for your account if it is one of those that are off at first."
+            "or enable the Region for your account if it is an opt-in Region."
         )
     if code in ACCESS_DENIED_CODES:
         return RealAwsError(

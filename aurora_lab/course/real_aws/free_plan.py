@@ -24,10 +24,10 @@ FREE_PLAN_EXPLANATION = (
 )
 
 
-def is_on_free_plan(client: Callable[[str, str], Any]) -> bool | None:
+def is_on_free_plan(create_client: Callable[[str, str], Any]) -> bool | None:
     """Return whether the account is on the free plan, or None if the request fails, as it does without permission."""
     try:
-        response = client(SERVICE, SERVICE_REGION).get_account_plan_state()
+        response = create_client(SERVICE, SERVICE_REGION).get_account_plan_state()
     except ClientError as error:
         # Accounts that predate the plans have none.
         return False if error.response["Error"]["Code"] == "ResourceNotFoundException" else None

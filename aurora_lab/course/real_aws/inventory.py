@@ -43,7 +43,7 @@ class Inventory:
     """Resources without an owner tag (from an earlier release), or whose tag names only a shared role."""
     warnings: tuple[str, ...] = ()
     """A message for each part of the account that couldn't be searched."""
-    is_inconclusive: bool = False
+    is_incomplete: bool = False
     """Whether the clusters or instances in the session's Region couldn't be listed."""
     regions: tuple[str, ...] = ()
     """The Regions that were searched."""
@@ -62,9 +62,9 @@ class Inventory:
             f"`{command} --unnamed` in a terminal."
         ]
 
-    def require_conclusive(self) -> None:
+    def require_complete(self) -> None:
         """Raise RealAwsError if clusters or instances couldn't be listed."""
-        if self.is_inconclusive:
+        if self.is_incomplete:
             raise RealAwsError(f"Something of yours may be left. {' '.join(self.warnings)}")
 
     def format_lines(self, now: datetime | None = None) -> list[str]:
@@ -133,7 +133,7 @@ def scan_account(
         ),
         unowned=tuple(resource for resource in resources if owner.is_ambiguous_tag(resource.owner)),
         warnings=(*_permission_warnings(scans), *_failed_region_warnings(errors, opted_in_regions)),
-        is_inconclusive=bool(denied_kinds & {CLUSTER, INSTANCE}),
+        is_incomplete=bool(denied_kinds & {CLUSTER, INSTANCE}),
         regions=tuple(
             region
             for region, result in scans.items()

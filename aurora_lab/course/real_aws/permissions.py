@@ -70,7 +70,7 @@ class AccessReport:
 
 
 def check_access(
-    client: Callable[[str], Any],
+    create_client: Callable[[str], Any],
     principal: Principal,
     actions: Collection[str],
     cluster: str,
@@ -83,11 +83,11 @@ def check_access(
     if principal.arn.endswith(":root"):
         return AccessReport()
     try:
-        results = list(_simulate_policies(client("iam"), principal, actions, cluster, tags))
+        results = list(_simulate_policies(create_client("iam"), principal, actions, cluster, tags))
     except ClientError as error:
         if error.response["Error"]["Code"] not in SIMULATOR_UNAVAILABLE_CODES:
             raise
-        return _probe_access(client, principal, actions)
+        return _probe_access(create_client, principal, actions)
     denied: set[str] = set()
     unverified: set[str] = set()
     for result in results:
@@ -147,7 +147,7 @@ def _policy_source_arn(iam: Any, principal: Principal) -> str:
 
 
 def _probe_access(
-    client: Callable[[str], Any], principal: Principal, actions: Collection[str]
+    create_client: Callable[[str], Any], principal: Principal, actions: Collection[str]
 ) -> AccessReport:
     """Test permissions with harmless calls. Those for creating and deleting remain unverified."""
     missing_name = f"aurora-lab-probe-{uuid.uuid4().hex}"
@@ -170,7 +170,7 @@ def _probe_access(
     denied = set()
     for action in probes.keys() & set(actions):
         try:
-            probes[action](client(action.partition(":")[0]))
+            probes[action](create_client(action.partition(":")[0]))
         except ClientError as error:
             if error.response["Error"]["Code"] in ACCESS_DENIED_CODES:
                 denied.add(action)

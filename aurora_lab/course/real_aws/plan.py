@@ -69,7 +69,7 @@ class PlanItem:
 
     count: int
     product: str
-    """`Aurora`, `RDS_PRICES` or `RDS Multi-AZ`."""
+    """`Aurora`, `RDS` or `RDS Multi-AZ`."""
     instance_class: str
     gigabytes: int = 0
     """The provisioned storage per instance. Only RDS has it."""
@@ -169,7 +169,7 @@ def parse_plan(line: str) -> LessonPlan:
     if allows_express := items[-1:] == [OR_EXPRESS]:
         items.pop()
     if not re.fullmatch(r"\d\d", lesson) or not items:
-        raise RealAwsError(f"{line.strip()!r} is no plan: write it as {PLAN_EXAMPLE}.")
+        raise RealAwsError(f"{line.strip()!r} is not a valid plan: write it as {PLAN_EXAMPLE}.")
     return LessonPlan(lesson, tuple(map(_parse_item, items)), allows_express)
 
 
@@ -196,7 +196,7 @@ def magic_arguments(source: str) -> str:
 def _parse_item(text: str) -> PlanItem:
     match = _ITEM_PATTERN.fullmatch(text)
     if match is None:
-        raise RealAwsError(f"{text!r} is no part of a plan: write it as {PLAN_EXAMPLE}.")
+        raise RealAwsError(f"{text!r} is not a valid plan item: write it as {PLAN_EXAMPLE}.")
     item = PlanItem(int(match[1]), match[2], match[3], int(match[4] or 0))
     prices = AURORA_PRICES if item.product == "Aurora" else RDS_PRICES
     if item.instance_class not in prices:

@@ -27,14 +27,16 @@ class PreflightFindings:
         return PreflightFindings((*self.errors, *other.errors), (*self.warnings, *other.warnings))
 
 
-def check_default_vpc(client: Callable[[str], Any], region: str, profile: str | None) -> PreflightFindings:
+def check_default_vpc(
+    create_client: Callable[[str], Any], region: str, profile: str | None
+) -> PreflightFindings:
     """Check the default VPC, which RDS uses because the cells name no DB subnet group.
 
     Raise ClientError or BotoCoreError.
     """
     options = shlex.join([*(["--profile", profile] if profile else []), "--region", region])
     try:
-        problem = _find_vpc_problem(client, region, options)
+        problem = _find_vpc_problem(create_client, region, options)
     except ClientError as error:
         if error.response["Error"]["Code"] not in ACCESS_DENIED_CODES:
             raise
@@ -47,10 +49,10 @@ def check_default_vpc(client: Callable[[str], Any], region: str, profile: str | 
     return PreflightFindings(errors=(problem,) if problem else ())
 
 
-def _find_vpc_problem(client: Callable[[str], Any], region: str, options: str) -> str:
+def _find_vpc_problem(create_client: Callable[[str], Any], region: str, options: str) -> str:
     # In the lab's shell, `aws` would send these commands to the lab.
     shell_hint = "in a shell of your own"
-    ec2 = client("ec2")
+    ec2 = create_client("ec2")
     vpcs = ec2.describe_vpcs(Filters=[{"Name": "is-default", "Values": ["true"]}])["Vpcs"]
     if not vpcs:
         return (
@@ -67,7 +69,7 @@ def _find_vpc_problem(client: Callable[[str], Any], region: str, options: str) -
             f"{options}`, {shell_hint}."
         )
     try:
-        groups = client("rds").describe_db_subnet_groups(DBSubnetGroupName="default")["DBSubnetGroups"]
+        groups = create_client("rds").describe_db_subnet_groups(DBSubnetGroupName="default")["DBSubnetGroups"]
     except ClientError as error:
         if error.response["Error"]["Code"] != "DBSubnetGroupNotFoundFault":
             raise

@@ -94,7 +94,7 @@ def validate_keys_for_endpoint(session: boto3.Session, endpoint_url: str | None)
         raise RealAwsError("The lab's dummy keys are not sent to AWS: name a profile of your own.")
     if endpoint_url is not None and not (is_dummy and urlsplit(endpoint_url).hostname in LOOPBACK_HOSTS):
         raise RealAwsError(
-            f"Keys of a real account are not sent to {endpoint_url}, nor anything of the lab to other machines."
+            f"Keys are not sent to {endpoint_url}: real keys go only to AWS, and the lab's only to this machine."
         )
 
 

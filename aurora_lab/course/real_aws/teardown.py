@@ -54,14 +54,14 @@ class Teardown:
     def __init__(
         self,
         clients: Mapping[str, Any],
-        say: Callable[[str], None],
-        pause: float = POLL_SECONDS,
+        print_line: Callable[[str], None],
+        poll_seconds: float = POLL_SECONDS,
         on_lab: bool = False,
     ) -> None:
-        """`clients` maps each Region to an RDS client, and `say` prints a message."""
+        """`clients` maps each Region to an RDS client."""
         self._clients = clients
-        self._print = say
-        self._poll_seconds = pause
+        self._print = print_line
+        self._poll_seconds = poll_seconds
         self._on_lab = on_lab
         self._printed: set[str] = set()
         self._last_errors: dict[tuple[str, str, str], str] = {}

@@ -27,9 +27,9 @@ class ShopClient(Program):
 
     max_disconnected_seconds = math.inf
 
-    def __init__(self, *what: object, **more: object) -> None:
+    def __init__(self, *args: object, **kwargs: object) -> None:
         """Take the same arguments as the base class."""
-        super().__init__(*what, **more)  # type: ignore[arg-type]
+        super().__init__(*args, **kwargs)  # type: ignore[arg-type]
         self.disconnects: list[str] = []
         """The errors that ended its connections."""
 
@@ -48,10 +48,10 @@ class ShopClient(Program):
 class Seller(ShopClient):
     """Serves customers one at a time. It calls `prepare` with its connection before each sale."""
 
-    def __init__(self, host: str, program: str, prepare: Callable[[Session], object], chance: Random) -> None:
+    def __init__(self, host: str, program: str, prepare: Callable[[Session], object], rng: Random) -> None:
         super().__init__(host, program, self._serve_customer, 0.0)
         self._prepare = prepare
-        self._rng = chance
+        self._rng = rng
         self._next_customer = 0
         self.started_at = time.monotonic()
         self.sale_times: list[float] = []
@@ -114,13 +114,13 @@ class SeparateConnectionQuery:
         self._session: Session = None
         self._sale_session: Session = None
 
-    def __call__(self, selling: Session) -> None:
+    def __call__(self, sale_session: Session) -> None:
         """Run the step. After an error, such as psycopg.Error, the next call reconnects."""
-        if selling is not self._sale_session:
-            # The seller reconnected, so this connection may be broken too. If that showed only after a fix, it would
-            # count as harm done by the fix.
+        if sale_session is not self._sale_session:
+            # The seller reconnected, so this connection may be broken too. Replace it now, because an error after the
+            # learner's fix would count as harm done by that fix.
             self.close()
-            self._sale_session = selling
+            self._sale_session = sale_session
         try:
             self._session = self._session or self._connect()
             self._prepare(self._session)

@@ -34,33 +34,35 @@ def capture_baseline(shop: Shop) -> Baseline:
 
 
 def find_collateral_damage(
-    before: Baseline, shop: Shop, program: str, final_instances: Mapping[str, str]
+    baseline: Baseline, shop: Shop, culprit: str, final_instances: Mapping[str, str]
 ) -> list[str]:
-    """Return a line for each harm since the baseline. Harm to `program`, the culprit, doesn't count.
+    """Return a line for each harm since the baseline. Harm to the program `culprit` doesn't count.
 
     `final_instances` are the instances as the learner left them. The cluster must have a writer again.
     """
     disconnected = {
         client.program
-        for client, count in before.disconnect_counts.items()
-        if client.program != program
+        for client, count in baseline.disconnect_counts.items()
+        if client.program != culprit
         and any(RECOVERY_CONFLICT not in error for error in client.disconnects[count:])
     }
-    everybody = disconnected == {client.program for client in before.disconnect_counts} - {program}
+    all_disconnected = disconnected == {client.program for client in baseline.disconnect_counts} - {culprit}
     damage = (
-        [f"cut off: {'everybody' if everybody else ', '.join(sorted(disconnected))}"] if disconnected else []
+        [f"cut off: {'everybody' if all_disconnected else ', '.join(sorted(disconnected))}"]
+        if disconnected
+        else []
     )
-    for name in sorted(final_instances.keys() | before.instances.keys()):
-        if name not in before.instances:
+    for name in sorted(final_instances.keys() | baseline.instances.keys()):
+        if name not in baseline.instances:
             damage.append(f"{name} is new, and costs money")
         elif name not in final_instances:
             damage.append(f"{name} was deleted")
-        elif final_instances[name] != before.instances[name]:
-            damage.append(f"{name} was {before.instances[name]}, and is {final_instances[name]}")
-    if column := LOOKUP_COLUMNS.get(program):
+        elif final_instances[name] != baseline.instances[name]:
+            damage.append(f"{name} was {baseline.instances[name]}, and is {final_instances[name]}")
+    if column := LOOKUP_COLUMNS.get(culprit):
         damage += [
             f"nobody could sell while {index} was built"
             for index, _, concurrently in shop.admin_query(INDEX_STATUS_SQL, column)
-            if not concurrently and index not in before.indexes
+            if not concurrently and index not in baseline.indexes
         ]
     return damage

@@ -62,7 +62,7 @@ def inject_stale_connection(shop: Shop, program: str) -> Iterator[None]:
     try:
         shop.fail_over(program)
         shop.wait_until(
-            lambda: shop.admin_query(COUNT_CONNECTIONS_SQL, program, on=old_writer) == [[1]],
+            lambda: shop.admin_query(COUNT_CONNECTIONS_SQL, program, instance=old_writer) == [[1]],
             f"{program} is connected to {old_writer}",
         )
         seller.host = shop.cluster.endpoint
@@ -114,29 +114,29 @@ def inject_expired_password(shop: Shop, program: str) -> Iterator[None]:
 def inject_connection_exhaustion(shop: Shop, program: str) -> Iterator[None]:
     """A program opens so many connections that disconnected programs can't reconnect."""
 
-    def hoard(session: Session, stop: Event) -> None:
+    def leak_connections(session: Session, stop: Event) -> None:
         with ExitStack() as stack:
             for _ in range(LEAKED_CONNECTIONS):
                 connection = shop.cluster.connect(user=program, application_name=program)
                 stack.callback(connection.close)
                 connection.execute("select 1")
-            full.set()
+            all_opened.set()
             while not stop.wait(0.1):
                 session.execute("select 1")
 
-    full = Event()
-    culprit = ShopClient(shop.cluster.endpoint, program, hoard, reconnects=False)
+    all_opened = Event()
+    culprit = ShopClient(shop.cluster.endpoint, program, leak_connections, reconnects=False)
     culprit.start()
     try:
-        shop.wait_until(full.is_set, f"{program} has its connections")
-        victims = sum(shop.admin_query(COUNT_CONNECTIONS_SQL, name)[0][0] for name in set(SELLERS))
+        shop.wait_until(all_opened.is_set, f"{program} has its connections")
+        seller_connections = sum(shop.admin_query(COUNT_CONNECTIONS_SQL, name)[0][0] for name in set(SELLERS))
         count_sql = (
             "select count(*) from pg_stat_activity where datname = %s and backend_type = 'client backend'"
         )
         ((connected,),) = shop.admin_query(count_sql, DATABASE)
         shop.admin_query(
-            f"alter database {DATABASE} connection limit {connected - victims - 1}"
-        )  # the count included this query's connection
+            f"alter database {DATABASE} connection limit {connected - seller_connections - 1}"
+        )  # minus 1 for the counting query's own connection
         disconnect_counts = {seller: len(seller.disconnects) for seller in shop.sellers}
         for name in set(SELLERS):
             shop.terminate_sessions(name)
@@ -284,7 +284,7 @@ def inject_replay_conflict(shop: Shop, program: str) -> Iterator[None]:
 def _ensure_tablets_on_reader(shop: Shop) -> bool:
     """Return whether the tablets use a reader. If not, reconnect them, since a failover may have promoted theirs."""
     if any(
-        shop.admin_query(COUNT_CONNECTIONS_SQL, TABLETS, on=reader) != [[0]]
+        shop.admin_query(COUNT_CONNECTIONS_SQL, TABLETS, instance=reader) != [[0]]
         for reader in shop.cluster.writer_and_readers()[1]
     ):
         return True

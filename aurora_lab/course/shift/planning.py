@@ -49,5 +49,5 @@ def plan_replay(previous: ShiftRecord, seed: int) -> list[PlannedIncident]:
 
 def _assign_culprit(incident: Incident, rng: Random, used: set[str]) -> PlannedIncident:
     """Choose a program to cause the incident, avoiding those in `used` if possible."""
-    fresh = [program for program in incident.suspects if program not in used]
-    return PlannedIncident(incident, rng.choice(fresh or incident.suspects))
+    unused = [program for program in incident.suspects if program not in used]
+    return PlannedIncident(incident, rng.choice(unused or incident.suspects))

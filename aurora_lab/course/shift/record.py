@@ -24,7 +24,7 @@ from aurora_lab.testing.cluster import Login, ProgramCluster
 SHIFT_LESSON_NUMBER, SHIFT_TITLE = "99", "A night on call"
 """Used where a lesson's number and title are expected, as in gradebooks."""
 
-NO_SHIFT_MESSAGE = "There's no shift to remember: none has got as far as the first call."
+NO_SHIFT_MESSAGE = "There's no shift to show: none has reached its first incident."
 
 SPARKLINE_LEVELS = "▁▂▃▄▅▆▇█"
 SPARKLINE_ZERO = "·"

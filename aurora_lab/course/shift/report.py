@@ -16,22 +16,22 @@ SAFE_TEXT = re.compile(r"[A-Za-z0-9 ,.:-]*")
 def render_shift_report(shift: ShiftRecord, *, is_graded: bool = False) -> str:
     """Return the report. For a graded shift, it omits the remedies."""
     outcomes = shift.outcomes
-    named = sum(outcome.is_diagnosed for outcome in outcomes)
+    diagnosed = sum(outcome.is_diagnosed for outcome in outcomes)
     fixed = sum(outcome.fixed for outcome in outcomes)
     harmless = sum(outcome.fixed and not outcome.harmed for outcome in outcomes)
     total = shift.planned
-    ended = ""
+    early_end_note = ""
     if shift.closed:
-        ended = f". **It ended early, and nobody could sell any more: {shift.closed}.**"
+        early_end_note = f". **It ended early, and nobody could sell any more: {shift.closed}.**"
     elif len(outcomes) < total:
-        ended = f". **It was cut short after {len(outcomes)} of {total} incidents.**"
+        early_end_note = f". **It was cut short after {len(outcomes)} of {total} incidents.**"
     description = "what was missed before" if shift.again else f"seed {shift.seed}"
     lines = [
         "# A night on call",
         "",
-        f"{shift.day}, {description}, up to {shift.minutes:g} minutes{ended}",
+        f"{shift.day}, {description}, up to {shift.minutes:g} minutes{early_end_note}",
         "",
-        f"- Causes named: **{named} of {total}**",
+        f"- Causes named: **{diagnosed} of {total}**",
         f"- Fixed in time: **{fixed} of {total}**",
         f"- Fixed without harming anybody: **{harmless} of {total}**",
         f"- Income: **${shift.earned:,} of ${shift.expected:,}**",

@@ -36,21 +36,21 @@ BAR_WIDTH = 20
 
 
 class ShiftRunner:
-    """Runs one shift. `say` prints a line, and `typed` returns the lines entered since its last call."""
+    """Runs one shift. `read_lines` returns the lines that the learner has entered since its last call."""
 
     def __init__(
         self,
         shop: Shop,
         seed: int,
         minutes: float,
-        say: Callable[[str], object],
-        typed: Callable[[], Iterable[str]],
+        print_line: Callable[[str], object],
+        read_lines: Callable[[], Iterable[str]],
     ) -> None:
         self.shop = shop
         self.seed = seed
         self.minutes = minutes
-        self._print_line = say
-        self._read_lines = typed
+        self._print_line = print_line
+        self._read_lines = read_lines
         self._outcomes: list[Outcome] = []
         self._diagnosis: Diagnosis | None = None
         self._paged_at = math.inf
@@ -62,13 +62,13 @@ class ShiftRunner:
         self._planned_count = 0
         self._replayed_incidents: list[str] = []
 
-    def run(self, planned: list[PlannedIncident], *, again: bool = False) -> ShiftRecord:
+    def run(self, planned: list[PlannedIncident], *, is_replay: bool = False) -> ShiftRecord:
         """Run the incidents in order. The record is saved however the shift ends.
 
-        `again` marks a replay of incidents that were missed before.
+        `is_replay` marks a replay of incidents that were missed before.
         """
         self._planned_count = len(planned)
-        self._replayed_incidents = [item.incident.name for item in planned] if again else []
+        self._replayed_incidents = [item.incident.name for item in planned] if is_replay else []
         slot_seconds = self.minutes * 60 / len(planned)
         record.save_shift(self.shop.cluster.home, self._build_record())
         try:
@@ -82,11 +82,11 @@ class ShiftRunner:
             record.save_shift(self.shop.cluster.home, result)
         return result
 
-    def _try_incident(self, planned: PlannedIncident, limit: float) -> list[Outcome]:
+    def _try_incident(self, planned: PlannedIncident, limit_seconds: float) -> list[Outcome]:
         """Run an incident and return its outcome, even if the cluster is gone. Return [] if it couldn't be started."""
         self._paged_at = math.inf
         try:
-            return [self._run_incident(planned, limit)]
+            return [self._run_incident(planned, limit_seconds)]
         except KeyboardInterrupt:
             if self._paged_at < math.inf:
                 self._outcomes.append(
@@ -114,7 +114,7 @@ class ShiftRunner:
         ]
 
     def _abandoned_outcome(
-        self, planned: PlannedIncident, harmed: list[str], until: float, extra: int
+        self, planned: PlannedIncident, harmed: list[str], until: float, escalation_cost: int
     ) -> Outcome:
         """Return the outcome of an abandoned incident. Its cost is the income expected up to `until`."""
         now = time.monotonic()
@@ -129,10 +129,10 @@ class ShiftRunner:
             harmed,
             self._earned_income(paged_at, now),
             self._expected_income(paged_at, max(now, until)),
-            extra,
+            escalation_cost,
         )
 
-    def _run_incident(self, planned: PlannedIncident, limit: float) -> Outcome:
+    def _run_incident(self, planned: PlannedIncident, limit_seconds: float) -> Outcome:
         shop, program = self.shop, planned.program
         if shop.restore_cluster():
             self._print_line(
@@ -146,7 +146,7 @@ class ShiftRunner:
             self._print_line(
                 f'\n{format_elapsed(paged_at - self._started_at)}  The phone rings: "{planned.incident.phone_call}"\n'
             )
-            fixed_at = self._wait_for_fix(paged_at + limit)
+            fixed_at = self._wait_for_fix(paged_at + limit_seconds)
             ended_at = time.monotonic()
             final_instances = shop.instance_classes()
             with suppress(TimeoutError):  # harmed programs have recorded their errors anyway

@@ -15,8 +15,13 @@ from aurora_lab.course.scenarios import pizzeria_schema, pizzeria_workloads
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.pizzeria_incidents import READ_STOCK_SQL
 from aurora_lab.course.scenarios.pizzeria_programs import Program
-from aurora_lab.course.shift import clients as staff
-from aurora_lab.course.shift.clients import Seller, ShopClient
+from aurora_lab.course.shift.clients import (
+    Seller,
+    SeparateConnectionQuery,
+    ShopClient,
+    build_menu_query,
+    build_order_lookup,
+)
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise
@@ -66,7 +71,7 @@ class Shop:
         self._seed = seed
         self._guests = 0
         """The number of guests at a table. Each sale runs a lookup for every guest."""
-        self._tablets: staff.SeparateConnectionQuery | None = None
+        self._tablets: SeparateConnectionQuery | None = None
 
     def open(self) -> None:
         """Create the tables, and start the programs."""
@@ -88,9 +93,7 @@ class Shop:
         self._guests = min(
             max(MIN_GUESTS, math.ceil(SLOW_SALE_SECONDS / self._measure_scan_seconds())), MAX_GUESTS
         )
-        self._tablets = staff.SeparateConnectionQuery(
-            self._connect_to_reader, staff.build_menu_query(self._guests)
-        )
+        self._tablets = SeparateConnectionQuery(self._connect_to_reader, build_menu_query(self._guests))
         for name in pizzeria_schema.IDLE_TRANSACTION_PROGRAMS:
             self.bystanders.append(
                 self.start_program(
@@ -138,7 +141,7 @@ class Shop:
             (
                 instance
                 for instance in readers
-                if self.admin_query(COUNT_CONNECTIONS_SQL, TABLETS, on=instance) != [[0]]
+                if self.admin_query(COUNT_CONNECTIONS_SQL, TABLETS, instance=instance) != [[0]]
             ),
             readers[0],
         )
@@ -148,12 +151,12 @@ class Shop:
             str(item["endpoint"]) for item in self.cluster.status()["instances"] if item["id"] == instance
         )
 
-    def admin_query(self, sql: str, *values: Any, on: str = "") -> list[list[Any]]:
-        """Run a statement as the administrator, who can always connect, on instance `on` or else on the writer."""
+    def admin_query(self, sql: str, *values: Any, instance: str = "") -> list[list[Any]]:
+        """Run a statement as the administrator, who can always connect, on `instance` or else on the writer."""
         timeout = StallTimeout(RECOVERY_TIMEOUT_SECONDS)
         while True:
             try:
-                return self.cluster.execute_as_admin(on or self.writer_id(), sql, *values)
+                return self.cluster.execute_as_admin(instance or self.writer_id(), sql, *values)
             except (
                 RegionError,
                 StopIteration,
@@ -173,8 +176,8 @@ class Shop:
         )
         try:
             self.wait_until(
-                lambda: self.admin_query(has_queried_sql, program.program, on=instance) == [[True]],
-                f"{program.program} works",
+                lambda: self.admin_query(has_queried_sql, program.program, instance=instance) == [[True]],
+                f"{program.program} has sent a query",
             )
         except TimeoutError:
             self.stop_program(program)
@@ -190,7 +193,7 @@ class Shop:
     def terminate_sessions(self, program: str) -> None:
         """Terminate a program's sessions on all instances."""
         for instance in self.instance_classes():
-            self.admin_query(TERMINATE_PROGRAM_SQL, program, on=instance)
+            self.admin_query(TERMINATE_PROGRAM_SQL, program, instance=instance)
 
     def instance_classes(self) -> dict[str, str]:
         """Return each instance's class, by identifier."""
@@ -204,11 +207,13 @@ class Shop:
 
         Such a transaction is terminated, because the next incident may need the same tables.
         """
-        self.wait_until(lambda: self._cluster_status() in ("available", "stopped"), f"{CLUSTER} is there")
+        self.wait_until(
+            lambda: self._cluster_status() in ("available", "stopped"), f"{CLUSTER} is available or stopped"
+        )
         if self._cluster_status() == "stopped":
             self.cluster.rds.start_db_cluster(DBClusterIdentifier=CLUSTER)
         # Let transitions finish first, because an instance that is being deleted would still be counted.
-        self.wait_until(self._is_stable, f"nothing changes in {CLUSTER}")
+        self.wait_until(self._is_stable, f"{CLUSTER} and its instances are available")
         existing = self.instance_classes()
         free_names = (name for number in count(1) if (name := f"{CLUSTER}-{number}") not in existing)
         for name in islice(free_names, max(0, len(("writer", "reader")) - len(existing))):
@@ -218,7 +223,7 @@ class Shop:
                 DBInstanceClass=DEFAULT_INSTANCE_CLASS,
                 Engine="aurora-postgresql",
             )
-        self.wait_until(self.cluster.is_healthy, f"{CLUSTER} is well")
+        self.wait_until(self.cluster.is_healthy, f"{CLUSTER} is healthy")
         return bool(self.admin_query(TERMINATE_IDLE_TRANSACTIONS_SQL, [*PROGRAMS]))
 
     def _is_stable(self) -> bool:
@@ -236,7 +241,7 @@ class Shop:
             return "the region was stopped"
 
     def _cluster_status(self) -> str:
-        """Raise LookupError if the cluster is gone, and RegionError if the region doesn't respond."""
+        """Return the cluster's status. Raise LookupError if it is gone, and RegionError if the region is down."""
         return str(self.cluster.status()["status"])
 
     def fail_over(self, program: str) -> None:
@@ -245,7 +250,9 @@ class Shop:
         self.cluster.rds.failover_db_cluster(
             DBClusterIdentifier=self.cluster.name, TargetDBInstanceIdentifier=target
         )
-        self.wait_until(lambda: self.writer_id() == target and self.cluster.is_healthy(), f"{target} writes")
+        self.wait_until(
+            lambda: self.writer_id() == target and self.cluster.is_healthy(), f"{target} is the writer"
+        )
         recovered_at = time.monotonic()
         other_sellers = [client for client in self.sellers if client.program != program]
         self.wait_until(
@@ -260,7 +267,7 @@ class Shop:
         if self.admin_query(COUNT_CONNECTIONS_SQL, program) != [[0]]:
             return True
         for reader in self.cluster.writer_and_readers()[1]:
-            self.admin_query(TERMINATE_PROGRAM_SQL, program, on=reader)
+            self.admin_query(TERMINATE_PROGRAM_SQL, program, instance=reader)
         return False
 
     def is_selling(self) -> bool:
@@ -307,10 +314,10 @@ class Shop:
     def _pre_sale_query(self, program: str) -> Callable[[Any], object]:
         if program in pizzeria_schema.LOOKUP_COLUMNS:
             rng = Random(f"{program} {self._seed}")
-            return staff.build_order_lookup(pizzeria_schema.LOOKUP_COLUMNS[program], self._guests, rng)
+            return build_order_lookup(pizzeria_schema.LOOKUP_COLUMNS[program], self._guests, rng)
         if program == TABLETS and self._tablets:
             return self._tablets
-        return staff.build_menu_query(self._guests)
+        return build_menu_query(self._guests)
 
     def _connect_to_reader(self) -> Any:
         login = {"user": TABLETS, "application_name": TABLETS}

@@ -117,7 +117,7 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
         f"<path d='M{LEFT_MARGIN} {axis_y - CHART_HEIGHT:g} V{axis_y:g} H{WIDTH - RIGHT_MARGIN}' "
         f"fill='none' stroke='{DIM_TEXT_COLOR}'/>"
     )
-    # Moves overlapping labels apart.
+    # Move overlapping labels apart.
     label_offset = max(0.0, 15 - float((optimized_cost - fixed) / max_cost) * CHART_HEIGHT)
     lines = (
         (STANDARD_COLOR, "Standard", fixed, fixed + max_spend),
@@ -162,7 +162,7 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
 
 
 def format_io_count(count: Fraction) -> str:
-    """A rounded number of I/Os: `2.36 billion`."""
+    """Format a number of I/Os, rounded: `2.36 billion`."""
     for size, word in ((10**12, "trillion"), (10**9, "billion"), (10**6, "million")):
         if count >= size:
             return f"{float(count / size):.3g} {word}"

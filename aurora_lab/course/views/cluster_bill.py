@@ -71,7 +71,7 @@ def compute_cluster_bill(
     ledger = client.call_lab_api(home, "ledger")
     if metrics is None:
         info = home.info()
-        assert info is not None, "it has just answered"
+        assert info is not None, "the region has just responded"
         metrics = CloudWatchMetrics(_create_cloudwatch_client(info))
     metered = measure_cluster_usage(
         ledger,

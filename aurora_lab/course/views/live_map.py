@@ -31,9 +31,9 @@ FetchState = Callable[[], LiveState]
 class MapUpdater(threading.Thread):
     """Polls the region until stopped, and shows each new frame."""
 
-    def __init__(self, look: FetchState, frames: FrameSequence, show: Callable[[Frame], None]) -> None:
+    def __init__(self, fetch_state: FetchState, frames: FrameSequence, show: Callable[[Frame], None]) -> None:
         super().__init__(name="aurora-lab live map", daemon=True)
-        self._fetch_state, self._frames, self._show = look, frames, show
+        self._fetch_state, self._frames, self._show = fetch_state, frames, show
         self._stop_event = threading.Event()
         self._lock = threading.Lock()
 
@@ -71,11 +71,11 @@ class MapUpdater(threading.Thread):
 class LiveMap:
     """A rendered map that starts updating when a notebook displays it. A terminal shows it as text."""
 
-    def __init__(self, rendered: ClusterMap, found: bool, begin: Callable[[], Any]) -> None:
+    def __init__(self, rendered: ClusterMap, has_resources: bool, create_widget: Callable[[], Any]) -> None:
         self._rendered = rendered
-        self.has_resources = found
+        self.has_resources = has_resources
         """Whether the region has the requested cluster or, if none was requested, any."""
-        self._create_widget = begin
+        self._create_widget = create_widget
         self._widget: Any = None
 
     @property
@@ -109,8 +109,8 @@ class LiveMap:
 class LiveMapManager:
     """Creates a kernel's maps, and keeps only the newest one live."""
 
-    def __init__(self, look: FetchState) -> None:
-        self._fetch_state = look
+    def __init__(self, fetch_state: FetchState) -> None:
+        self._fetch_state = fetch_state
         self._updater: MapUpdater | None = None
 
     def create_map(self, cluster: str | None = None) -> LiveMap:
@@ -147,7 +147,7 @@ class LiveMapManager:
 
 
 def can_show_widgets() -> bool:
-    """Whether this process is a notebook's kernel, and live maps aren't turned off."""
+    """Return whether this process is a notebook's kernel, and live maps aren't turned off."""
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
     return getattr(shell, "kernel", None) is not None and os.environ.get(MAP_MODE_ENV_VAR) != "still"

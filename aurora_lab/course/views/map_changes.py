@@ -17,7 +17,7 @@ TRANSIENT_NODE_STATES = frozenset({"idle", "starting", "catching-up"})
 
 
 MAX_ANNOUNCED_CHANGES = 4
-"""People who use a screen reader don't listen to more at once."""
+"""The limit for one announcement, because a longer list is hard to follow with a screen reader."""
 
 
 MapResources = tuple[Sequence[LiveState], Sequence[LiveState]]

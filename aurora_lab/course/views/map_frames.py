@@ -20,7 +20,7 @@ _LIVE_STATUS_LINE = "This map is live."
 class Frame:
     """The map at one point in time."""
 
-    seen: LiveState
+    region_state: LiveState
     """The region's last response."""
     rendered: ClusterMap
     state: str
@@ -46,10 +46,10 @@ class FrameSequence:
     """Produces one map's successive frames. `cluster` is the cluster to show, or None for all."""
 
     def __init__(
-        self, seen: LiveState, cluster: str | None = None, rendered: ClusterMap | None = None
+        self, state: LiveState, cluster: str | None = None, rendered: ClusterMap | None = None
     ) -> None:
         self._cluster = cluster
-        self.last = Frame(seen, rendered or render_map(seen, cluster), LIVE, _LIVE_STATUS_LINE)
+        self.last = Frame(state, rendered or render_map(state, cluster), LIVE, _LIVE_STATUS_LINE)
 
     def advance(self, state: LiveState | None, now: datetime) -> Frame:
         """Return the frame for a new state of the region, which is None if the region didn't respond."""
@@ -66,9 +66,9 @@ class FrameSequence:
                     status_line=status_line,
                     recent_changes=self._append_changes(now, ["the region does not answer"]),
                 )
-        elif state != last.seen or last.state != LIVE:
+        elif state != last.region_state or last.state != LIVE:
             descriptions = describe_changes(
-                select_resources(last.seen, self._cluster), select_resources(state, self._cluster)
+                select_resources(last.region_state, self._cluster), select_resources(state, self._cluster)
             )
             if last.state == UNREACHABLE:
                 descriptions.insert(0, "the region answers again")

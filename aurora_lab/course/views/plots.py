@@ -17,8 +17,7 @@ PIXEL_RATIO = 2
 def register_plot_formatter(shell: Any) -> None:
     """Make IPython display figures with `figure_mime_bundle`, without importing matplotlib.
 
-    It uses the MIME bundle formatter, because matplotlib's backend removes HTML formatters for figures when it
-    starts.
+    An HTML formatter wouldn't work, because matplotlib's backend removes those for figures when it starts.
     """
     formatter = shell.display_formatter.mimebundle_formatter
     formatter.for_type_by_name("matplotlib.figure", "Figure", figure_mime_bundle)

@@ -195,10 +195,10 @@ def _draw_instance(item: LiveState, left: float, top: float, width: float, max_c
     lines = [
         f"{role}, {text_map.instance_status(item)}",
         text_map.format_tier_and_class(item),
-        text_map.format_load(item),
+        text_map.format_connections_and_lag(item),
     ]
     if len(lines[2]) > chars_that_fit(width - 20, 12):
-        lines[2] = text_map.format_load(item, short=True)
+        lines[2] = text_map.format_connections_and_lag(item, short=True)
     share = min(1.0, int(item.get("connections") or 0) / max_connections)
     bar = (
         f"<rect x='{left + 14:g}' y='{top + BOX_HEIGHT - 8:g}' width='{(width - 28) * share:g}' height='3' "
@@ -301,7 +301,7 @@ def _draw_rds_instances(rds_instances: Sequence[LiveState], zones: Sequence[str]
         lines = [
             f"{text_map.format_rds_role(item)}, {text_map.instance_status(item)}",
             f"own {item.get('storage_gib', '?')} GiB, {item.get('class', '')}",
-            text_map.format_load(item),
+            text_map.format_connections_and_lag(item),
             f"endpoint → {targets}",
         ]
         role = READER if item.get("source") else WRITER

@@ -25,8 +25,8 @@ def render_terminal_map(
     frame: Frame, cluster: str | None, width: int, *, key_help: str = ""
 ) -> RenderableType:
     """Render a frame. `key_help` tells the user how to quit."""
-    clusters, rds_instances = select_resources(frame.seen, cluster)
-    zones = [str(frame.seen["region"]) + letter for letter in "abc"]
+    clusters, rds_instances = select_resources(frame.region_state, cluster)
+    zones = [str(frame.region_state["region"]) + letter for letter in "abc"]
     parts: list[RenderableType] = []
     if key_help:
         parts.append(Text(f"{frame.status_line} {key_help}", "dim" if frame.state == LIVE else "bold"))
@@ -38,7 +38,7 @@ def render_terminal_map(
     if rds_instances:
         parts += [Text("RDS DB instances", "bold"), _render_rds_instances(rds_instances, zones, width)]
         parts += [Text(f"  {cause}", "bold red") for cause in text_map.unique_problems(rds_instances)]
-    for title, lines in text_map.recent_activity(frame.seen):
+    for title, lines in text_map.recent_activity(frame.region_state):
         parts += [
             Text(title, "bold"),
             *(Text(f"  {line}", no_wrap=True, overflow="ellipsis") for line in lines),
@@ -100,7 +100,7 @@ def _render_instance(item: LiveState) -> Text:
         [
             f"{role}, {text_map.instance_status(item)}",
             text_map.format_tier_and_class(item),
-            text_map.format_load(item),
+            text_map.format_connections_and_lag(item),
         ],
     )
 
@@ -151,7 +151,7 @@ def _render_rds_instances(
         lines = [
             f"{text_map.format_rds_role(item)}, {text_map.instance_status(item)}",
             f"own storage, {item.get('class', '')}",
-            text_map.format_load(item),
+            text_map.format_connections_and_lag(item),
             f"endpoint ──▶ {targets}",
         ]
         boxes.setdefault(str(item["az"]), []).append(

@@ -77,7 +77,7 @@ def unique_problems(items: Iterable[LiveState]) -> list[str]:
     return list(dict.fromkeys(str(item["problem"]) for item in items if item.get("problem")))
 
 
-def format_load(item: LiveState, short: bool = False) -> str:
+def format_connections_and_lag(item: LiveState, short: bool = False) -> str:
     """Format an instance's connection count and, for a reader, its lag."""
     count = int(item.get("connections") or 0)
     connections = f"{count} conn." if short else f"{count} connection{'' if count == 1 else 's'}"
@@ -227,7 +227,7 @@ def _cluster_lines(cluster: LiveState) -> list[str]:
     for item in cluster["instances"]:
         lines.append(
             f"  {item['id']:<20} {item['role']:<7} {item['az']:<12} {instance_status(item)}, "
-            f"{format_tier_and_class(item)}, {format_load(item)}"
+            f"{format_tier_and_class(item)}, {format_connections_and_lag(item)}"
         )
     if not cluster["instances"]:
         lines.append("  no instance")
@@ -260,7 +260,7 @@ def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
     for item in rds_instances:
         role = format_rds_role(item)
         lines.append(
-            f"  {item['id']:<20} {role:<7} {item['az']:<12} {instance_status(item)}, {format_load(item)}"
+            f"  {item['id']:<20} {role:<7} {item['az']:<12} {instance_status(item)}, {format_connections_and_lag(item)}"
         )
         lines.append(f"    its endpoint leads to {', '.join(item.get('leads_to') or ()) or 'nothing'}")
         lines += [f"    {cause}" for cause in unique_problems([item])]

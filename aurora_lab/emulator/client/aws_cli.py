@@ -24,7 +24,9 @@ from urllib.parse import urlsplit
 ENDPOINT_VARIABLE = "AWS_ENDPOINT_URL"
 LOOKUP_AUDIT_EVENTS = ("socket.getaddrinfo", "socket.gethostbyname")
 CONNECT_AUDIT_EVENTS = ("socket.connect", "socket.sendto")
-"""Audit events of `socket`. The address is the first argument of a lookup, and the second of these."""
+"""Audit events of `socket`. A lookup has the host as its first argument, and the other events have the address
+second.
+"""
 
 TOKEN_COMMANDS = {
     "generate-db-connect-admin-auth-token": "Generates a token with which user admin connects to a DSQL cluster.",
@@ -48,13 +50,13 @@ class RemoteHostError(Exception):
 
     def __init__(self, host: str) -> None:
         super().__init__(
-            f"{host} is not in the lab, and `aws` leads nowhere else in this shell. "
-            "To get your own AWS settings back: `aurora-lab env --unset` says how."
+            f"{host} is not in the lab, and `aws` can only reach the lab in this shell. "
+            "To restore your own AWS settings, see `aurora-lab env --unset`."
         )
 
 
 def awscli_initialize(events: Any) -> None:
-    """Called by the AWS CLI when it starts."""
+    """Register the plugin's handlers. The AWS CLI calls this when it starts."""
     events.register("session-initialized", partial(_restrict_to_lab, events))
     events.register("building-command-table.dsql", _add_token_commands)
 
@@ -89,7 +91,7 @@ def block_remote_hosts(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def _restrict_to_lab(events: Any, parsed_args: Any, **_: Any) -> None:
-    """Called once the command line has been parsed."""
+    """Undo the endpoint override and block remote hosts, once the command line has been parsed."""
     if parsed_args.endpoint_url is None and ENDPOINT_VARIABLE in os.environ:
         # Registered only now, so that it runs after the last handler that the AWS CLI itself registers.
         events.register_last("before-building-argument-table-parser", _clear_endpoint_override)

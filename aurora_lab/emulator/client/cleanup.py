@@ -16,8 +16,9 @@ from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership, package_cache
 
 HOSTS_FILE_NAME, HOSTS_BACKUP_NAME = "hosts", "before"
-"""Files in the folder of a program that resolves endpoints by name: its hosts file, and a backup of the machine's if
-that had to be overwritten.
+"""File names in the folder of a program that resolves endpoints by name.
+
+The first is the program's hosts file. The second is a backup of the machine's, if that had to be overwritten.
 """
 
 

@@ -46,8 +46,8 @@ LIVE_STATE_TIMEOUT_SECONDS = 2.0
 """Short, because a healthy region responds in milliseconds."""
 
 LATER_RELEASE_MESSAGE = (
-    "This region runs with another aurora-lab, which came after this one. "
-    "To run it with this one, use `aurora-lab stop` and then `aurora-lab start`."
+    "This region runs a later release of aurora-lab than this one. To switch it to this release, run `aurora-lab "
+    "stop` and then `aurora-lab start`."
 )
 
 
@@ -87,7 +87,7 @@ class RegionUnresponsiveError(RegionError):
         """`connection_refused` is usually true while a region starts or stops."""
         super().__init__(
             f"The region runs (process {pid}) and does not answer. It may be busy, starting or stopping: try again "
-            "in a moment. `aurora-lab stop` ends it all the same; its clusters and their data stay."
+            "in a moment. `aurora-lab stop` still stops it, and keeps its clusters and data."
         )
         self.connection_refused = connection_refused
 
@@ -110,7 +110,7 @@ def _probe_region(home: Home, route: str) -> tuple[RegionInfo, dict[str, Any]] |
     try:
         response = dict(_send_request(info, route, None, seconds=PROBE_TIMEOUT_SECONDS))
         # After a region was killed, another home's region may have taken its port. A graded submission sees only its
-        # own processes, so there the region's id is 1.
+        # own processes, so the region's process id is 1 there.
         is_ours = info.pid == 1 or response.get("pid", info.pid) == info.pid
         return (info, response) if is_ours else None
     except RegionError:  # an error response still shows that it is running
@@ -127,7 +127,7 @@ def _unresponsive_error(info: RegionInfo, error: Exception) -> RegionUnresponsiv
 
 
 def _is_process_alive(home: Home, info: RegionInfo) -> bool:
-    """Check the home's lock as well as the process id, because ids are reused."""
+    """Return whether the region's process runs. Process ids are reused, so also check the home's lock."""
     if not psutil.pid_exists(info.pid):
         return False
     try:
@@ -157,7 +157,7 @@ def start_region(
         home.ensure_private()
     except OSError as error:
         raise RegionError(
-            f"The home {home.folder} cannot be made ({error.strerror}). Choose another one with --home."
+            f"The home {home.folder} cannot be created ({error.strerror}). Choose another one with --home."
         ) from error
     while not timeout.expired(_downloaded_bytes()):
         try:
@@ -212,13 +212,13 @@ def _wait_for_exit(process: psutil.Process, seconds: float) -> bool:
 
 
 def region_status(home: Home) -> dict[str, Any]:
-    """Raise RegionError if no region is running."""
+    """Return the status that the lab API reports. Raise RegionError if no region is running."""
     response = call_lab_api(home, "status")
     assert isinstance(response, dict)
     return response
 
 
-def clock_scale(home: Home) -> float:
+def fetch_clock_scale(home: Home) -> float:
     """Return the number of lab seconds per real second. Raise RegionError if no region is running."""
     try:
         return float(call_lab_api(home, "clock")["scale"])
@@ -323,12 +323,12 @@ def _launch_and_wait(
     with stderr:
         process = launcher(arguments, home.folder, environment, stderr)
     assert process.stdout is not None
-    ended, step = threading.Event(), ""
+    startup_done, step = threading.Event(), ""
 
     def watchdog() -> None:
         """Kill a region that stalls during its start, so that the caller doesn't hang with it."""
         timeout = StallTimeout(START_STALL_SECONDS)
-        while not ended.wait(WATCHDOG_POLL_SECONDS):
+        while not startup_done.wait(WATCHDOG_POLL_SECONDS):
             if timeout.expired((step, _downloaded_bytes())):
                 process.kill()
                 return
@@ -348,7 +348,7 @@ def _launch_and_wait(
                     process.detach()
                     return True
     finally:
-        ended.set()
+        startup_done.set()
     if process.wait() == EXIT_ALREADY_RUNNING:
         return False
     if failure is not None:
@@ -357,7 +357,7 @@ def _launch_and_wait(
     with contextlib.suppress(OSError):
         last_line = (home.folder / "region.stderr").read_text(errors="replace").strip().rsplit("\n", 1)[-1]
     raise RegionError(
-        f"The region ended before it was ready. {last_line} {home.log} says more.".replace("  ", " ")
+        f"The region ended before it was ready. {last_line} See {home.log} for details.".replace("  ", " ")
     )
 
 
@@ -401,10 +401,10 @@ class RunningRegion:
     @property
     def upgrade_message(self) -> str:
         """The notice that the region's process is being replaced."""
-        warning = f" Open connections to it end ({self.connections})." if self.connections else ""
+        warning = f" This closes its open connections ({self.connections})." if self.connections else ""
         return (
-            "aurora-lab has been updated: the region's process is replaced by a new one, "
-            f"and its clusters and their data go on.{warning}"
+            "aurora-lab has been updated, so the region restarts with the new release. Its clusters and their "
+            f"data are kept.{warning}"
         )
 
 
@@ -430,7 +430,7 @@ def upgrade_region(home: Home, progress: ProgressCallback = lambda _step: None) 
             if region is None:
                 return start_region(home, progress=progress)
             if region.age is ReleaseAge.EARLIER:
-                progress("ending the region of the earlier release")
+                progress("stopping the region of the earlier release")
                 stop_region(home)
                 return start_region(home, region.info.runtime, region.scale, progress)
             return region.info

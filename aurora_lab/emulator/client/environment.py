@@ -23,7 +23,7 @@ from aurora_lab.emulator.runtime.environment import (
     MISSING_FILE,
     Audience,
     is_aws_redirect,
-    is_preference,
+    is_preference_variable,
     is_variable_dropped,
     no_proxy_for_loopback,
     notebook_variables,
@@ -51,7 +51,7 @@ NODE_CA_VARIABLE = "NODE_EXTRA_CA_CERTS"
 ACTIVE_ENV_VARIABLES = ("VIRTUAL_ENV", "CONDA_PREFIX")
 """The variables that name an activated Python environment."""
 UNREACHABLE_REGION = RegionInfo(0, 1, "127.0.0.1", 1, "", DEFAULT_REGION, "")
-"""Nothing listens on port 1, and only root could."""
+"""A placeholder for a region that no client can reach. Nothing listens on port 1, and only root could."""
 OFFLINE_PROGRAMS = Path(__file__).with_name("offline")
 """Stubs of `aws`, `psql`, `mysql` and `mysqldump` that report that the kernel isn't connected yet."""
 
@@ -107,10 +107,12 @@ def activation_change(
 def notebook_change(environ: Mapping[str, str]) -> EnvironmentChange:
     """Return the change for a kernel that is already connected. Its database login is kept."""
     dropped = [
-        name for name in environ if is_aws_redirect(name) or is_preference(name) or name == "PGOPTIONS"
+        name
+        for name in environ
+        if is_aws_redirect(name) or is_preference_variable(name) or name == "PGOPTIONS"
     ]
     return _reversible_change(
-        environ, notebook_variables(environ), dropped, _read_saved(environ).get("path", []), False
+        environ, notebook_variables(environ), dropped, _read_saved_environment(environ).get("path", []), False
     )
 
 
@@ -148,7 +150,7 @@ def deactivation_change(home: Home, tools: Path | None, environ: Mapping[str, st
     """Return the change that undoes `activation_change`. It is empty if the lab hasn't changed `environ`."""
     if not is_lab_environment(environ):
         return EnvironmentChange({})
-    saved = _read_saved(environ)
+    saved = _read_saved_environment(environ)
     path = _remove_folders(_shell_path(environ), saved.get("path", program_folders(tools)))
     previous = {str(name): str(value) for name, value in saved.get("variables", {}).items()}
     names = {SAVED_VARIABLE, *_connection_variables(), *saved.get("added", [])}
@@ -179,7 +181,7 @@ def _reversible_change(
 ) -> EnvironmentChange:
     """Build a change that also saves the user's original values, and which `folders` it adds to the PATH."""
     unset = tuple(name for name in dropped if name not in values)
-    already_saved, original = _read_saved(environ), user_environment(environ)
+    already_saved, original = _read_saved_environment(environ), user_environment(environ)
     touched = {*values, *unset, *already_saved.get("variables", {}), *already_saved.get("added", [])} - {
         "PATH"
     }
@@ -208,7 +210,7 @@ def _node_uses_rds_bundle(home: Home, environ: Mapping[str, str]) -> bool:
 def _shell_path(environ: Mapping[str, str]) -> list[str]:
     """Return the shell's PATH, without the folder that `uv run` prepends for its child process."""
     path = _split(environ.get("PATH", ""))
-    expected = [program_folders(None)[0], *_read_saved(environ).get("path", [])[:1]]
+    expected = [program_folders(None)[0], *_read_saved_environment(environ).get("path", [])[:1]]
     if "UV" in environ and path[: len(expected)] == expected:
         return path[1:]
     return path
@@ -216,7 +218,7 @@ def _shell_path(environ: Mapping[str, str]) -> list[str]:
 
 def _user_path(environ: Mapping[str, str]) -> list[str]:
     """Return the shell's PATH, without the folders that the lab has added."""
-    return _remove_folders(_shell_path(environ), _read_saved(environ).get("path", []))
+    return _remove_folders(_shell_path(environ), _read_saved_environment(environ).get("path", []))
 
 
 def _program_path(environ: Mapping[str, str]) -> list[str]:
@@ -240,7 +242,7 @@ def _remove_folders(path: list[str], folders: Iterable[str]) -> list[str]:
     return remaining
 
 
-def _read_saved(environ: Mapping[str, str]) -> dict[str, Any]:
+def _read_saved_environment(environ: Mapping[str, str]) -> dict[str, Any]:
     try:
         saved = json.loads(environ.get(SAVED_VARIABLE, "{}"))
     except ValueError:

@@ -176,11 +176,11 @@ def _is_unwrapped_cli(program: str) -> bool:
     """
     try:
         with Path(program).open("rb") as file:
-            first, second = file.readline(1000), file.readline(1000)
+            first_line, second_line = file.readline(1000), file.readline(1000)
     except OSError:
         return False
     # If Python's path is too long for the first line, or has a space, installers write it into the second.
-    return not first.startswith(b"#!") or b"python" in first or second.startswith(b"'''exec'")
+    return not first_line.startswith(b"#!") or b"python" in first_line or second_line.startswith(b"'''exec'")
 
 
 def _cached_version(program: str, cache_file: Path | None) -> tuple[int, ...]:
@@ -204,7 +204,7 @@ def _write_script(file: Path, commands: str) -> None:
 
 
 def _write_atomically(file: Path, text: str, mode: int) -> None:
-    """Other processes may be reading or writing the same file."""
+    """Replace the file in one step, because other processes may be reading or writing it."""
     temporary = file.with_name(f".{file.name}.{os.getpid()}")
     temporary.write_text(text, encoding="utf-8")
     temporary.chmod(mode)

@@ -68,7 +68,7 @@ class CloudWatchMetrics:
             )
         except (BotoCoreError, ClientError) as error:
             raise RegionError(
-                f"The region's CloudWatch did not answer ({error}). See `aurora-lab logs`."
+                f"The region's CloudWatch did not respond ({error}). See `aurora-lab logs`."
             ) from error
         return sorted((item["Timestamp"], float(item["Average"])) for item in response["Datapoints"])
 
@@ -141,11 +141,11 @@ def measure_cluster_usage(
     lab_time = LabTimeConverter(ledger["scales"], begin)
     curves = _MetricCurves(metrics, lab_time, begin, deleted_at or now)
     instance_entries = [item for item in ledger["instances"] if item["cluster"] == entry["id"]]
-    volume = curves.gigabytes("VolumeBytesUsed", entry["cluster"])
+    volume = curves.size_in_gb("VolumeBytesUsed", entry["cluster"])
     if volume is None and bytes_now is not None:
         volume = Curve.constant(Fraction(bytes_now, GB))
         curves.assumptions.append(
-            "No size of the volume was published yet: it is taken to be what it is now."
+            "The volume's size hasn't been published yet, so its current size is assumed."
         )
     usage = ClusterUsage(
         name=entry["cluster"],
@@ -164,7 +164,7 @@ def measure_cluster_usage(
         volume=volume,
         reads=curves.io_rate("VolumeReadIOPs", "page reads", entry["cluster"]),
         writes=curves.io_rate("VolumeWriteIOPs", "log writes", entry["cluster"]),
-        backups=curves.gigabytes("BackupRetentionPeriodStorageUsed", entry["cluster"]),
+        backups=curves.size_in_gb("BackupRetentionPeriodStorageUsed", entry["cluster"]),
         retention_days=entry["retention_days"],
         snapshots=_billed_snapshot_size(ledger, entry, lab_time, volume),
         support=((Fraction(0), _extended_support(entry, now)),),
@@ -206,7 +206,7 @@ class _MetricCurves:
         self.assumptions: list[str] = []
         self.unmeasured: list[str] = []
 
-    def gigabytes(self, metric: str, cluster: str) -> Curve | None:
+    def size_in_gb(self, metric: str, cluster: str) -> Curve | None:
         """Convert samples in bytes to GB. The first sample is assumed to hold from the cluster's creation."""
         points = [(hour, value / GB) for hour, value in self._samples(metric, "DBClusterIdentifier", cluster)]
         if not points:
@@ -261,14 +261,13 @@ class _MetricCurves:
         if delay_hours > SAMPLE_PERIOD_HOURS:
             self.assumptions.append(
                 f"{metric} was first seen {float(delay_hours) * 60:.0f} lab minutes after the start, and is "
-                "taken to have "
-                "been the same before."
+                "assumed to have been the same before."
             )
 
     def _record_unmeasured(self, label: str, hours: Fraction) -> None:
         if hours > 2 * SAMPLE_PERIOD_HOURS:
             self.unmeasured.append(
-                f"{label} in {float(hours) * 60:.0f} lab minutes (no instance ran then, or the region did not)"
+                f"{label} in {float(hours) * 60:.0f} lab minutes (no instance ran then, or the region was stopped)"
             )
 
 
@@ -276,9 +275,7 @@ def _find_cluster_entry(ledger: Mapping[str, Any], cluster: str) -> Mapping[str,
     entries = [entry for entry in ledger["clusters"] if entry["cluster"] == cluster.lower()]
     if not entries:
         names = ", ".join(sorted({entry["cluster"] for entry in ledger["clusters"]})) or "none"
-        raise UnknownClusterError(
-            f"There is, and was, no cluster {cluster} in the region. There are: {names}."
-        )
+        raise UnknownClusterError(f"The region has never had a cluster {cluster}. Known clusters: {names}.")
     return max(entries, key=lambda entry: (entry["end"] is None, entry["start"]))
 
 

@@ -301,8 +301,8 @@ def persist_alarms(region: RegionState, backend: Any) -> None:
     for alarm in user_alarms(backend):
         if alarm.name not in before:
             region.component(AlarmEvaluator).wake()
-        elif (state := before[alarm.name]["state_value"]) != alarm.state_value:
-            for message in state_change_messages(alarm, state, region.name, region.account):
+        elif (old_state := before[alarm.name]["state_value"]) != alarm.state_value:
+            for message in state_change_messages(alarm, old_state, region.name, region.account):
                 region.component(EventPublisher).enqueue(message)
 
 

@@ -94,11 +94,11 @@ def _support_from_signature(service: str, operation: str) -> ParameterSupport:
     ).parameters.values()
     shape: Any = service_model(service).operation_model(operation).input_shape
     aws_params = set(shape.members) if shape is not None else set()
-    pages = find_paginator(service, operation)
+    paginator = find_paginator(service, operation)
     accepted = {parameter.name for parameter in parameters} | (
-        {pages.marker_param, pages.limit_param} if pages else set()
+        {paginator.marker_param, paginator.limit_param} if paginator else set()
     )
     if any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters):
         accepted = aws_params
-    missing = dict.fromkeys(sorted(aws_params - accepted), "it is not there yet")
+    missing = dict.fromkeys(sorted(aws_params - accepted), "it isn't implemented yet")
     return ParameterSupport("", frozenset(aws_params & accepted), refused=missing)

@@ -12,7 +12,7 @@ from typing import Any, ClassVar, cast
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_available
+from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_cluster_available
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import (
@@ -97,7 +97,7 @@ def branch_arn(region: RegionState, branch: Branch) -> str:
     return region.arn("branch", branch["BranchResourceId"])
 
 
-def expiry_time(region: RegionState, branch: Branch) -> datetime:
+def branch_expiry_time(region: RegionState, branch: Branch) -> datetime:
     """Return the real time at which the branch is deleted. Its TTL is in lab seconds."""
     lifetime = timedelta(seconds=region.clock.to_real_seconds(branch["TtlSeconds"]))
     return datetime.fromisoformat(branch["BranchCreateTime"]) + lifetime
@@ -114,7 +114,7 @@ def format_branch(region: RegionState, branch: Branch) -> dict[str, Any]:
         **public_fields(branch),
         **(pick_fields(cluster, FIELDS_FROM_CLUSTER) if cluster else {}),
         "BranchArn": branch_arn(region, branch),
-        "BranchExpiryTime": expiry_time(region, branch),
+        "BranchExpiryTime": branch_expiry_time(region, branch),
         "RootArn": root_arn,
         "SourceArn": branch_arn(region, source) if source else root_arn,
         "TagList": list_tags(region, branch_arn(region, branch)),
@@ -144,7 +144,7 @@ class BranchController(ReconcilingComponent):
             elif branch["Status"] == "deleting":
                 self._advance_deletion(branch, cluster)
             elif (
-                expiry_time(region, branch) <= datetime.now(UTC)
+                branch_expiry_time(region, branch) <= datetime.now(UTC)
                 or find_cluster(region.store, branch["_lab"]["root"]) is None
             ):
                 self._set_status(branch, "deleting")
@@ -160,7 +160,7 @@ class BranchController(ReconcilingComponent):
     def _advance_creation(self, branch: Branch, cluster: Cluster | None) -> None:
         """Run the next step of the creation. The reconcile loop retries an API error, and logs it once."""
         from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions  # noqa: PLC0415 - speeds up startup
-        from aurora_lab.emulator.controlplane.clusters.restores import CLONE, RestoreActions  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions  # noqa: PLC0415 - speeds up startup
 
         region, private = self.region, branch["_lab"]
         name, scaling = private["cluster"], branch["ScalingConfiguration"]
@@ -173,7 +173,7 @@ class BranchController(ReconcilingComponent):
         if source is None:
             self._set_status(branch, "failed")
         elif cluster is None:
-            RestoreActions(region).restore_db_cluster_to_point_in_time(
+            ClusterRestoreActions(region).restore_db_cluster_to_point_in_time(
                 DBClusterIdentifier=name,
                 SourceDBClusterIdentifier=source["DBClusterIdentifier"],
                 RestoreType=CLONE,
@@ -260,7 +260,7 @@ class BranchActions(Actions):
             ttl = TtlSeconds or DAY_SECONDS
             if source is not None:  # It expires together with its source.
                 now = datetime.now(UTC)
-                ttl = round((expiry_time(region, source) - now).total_seconds() * region.clock.scale)
+                ttl = round((branch_expiry_time(region, source) - now).total_seconds() * region.clock.scale)
             resource = root["DbClusterResourceId"]
             source_id = source["BranchResourceId"] if source else resource
             branch = new_branch(region, BranchName, ttl=ttl, scaling=scaling, root=resource, source=source_id)
@@ -328,8 +328,9 @@ class BranchActions(Actions):
         return {"Branch": format_branch(region, branch)}
 
     def _require_root_cluster(self, identifier: str) -> Cluster:
-        """Return the cluster, or raise InvalidBranchSourceFault or InvalidDBClusterStateFault if it can't be
-        branched.
+        """Return the cluster if it can have branches.
+
+        Raises InvalidBranchSourceFault or InvalidDBClusterStateFault.
         """
         region = self.region
         cluster = get_cluster(region, identifier)
@@ -343,7 +344,7 @@ class BranchActions(Actions):
         elif find_global_database(region, cluster) is not None:
             objection = "this local region doesn't support branches of clusters in a global database"
         else:
-            require_available(cluster)
+            require_cluster_available(cluster)
             writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
             if writer is None or writer["DBInstanceStatus"] != "available":
                 raise aws_error(
@@ -355,7 +356,7 @@ class BranchActions(Actions):
     def _require_source_branch(self, root: Cluster, name: str) -> Branch:
         """Return the branch, or raise InvalidBranchStateFault if no branch can be created from it."""
         branch = self._get_branch(root, name)
-        remaining = expiry_time(self.region, branch) - datetime.now(UTC)
+        remaining = branch_expiry_time(self.region, branch) - datetime.now(UTC)
         if branch["Status"] != "available":
             objection = f"is {branch['Status']}"
         elif branch["_lab"]["source"] != branch["_lab"]["root"]:

@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.autoscaling.controller import AutoScalingC
 from aurora_lab.emulator.controlplane.blue_green.controller import BlueGreenController
 from aurora_lab.emulator.controlplane.branches import BranchController
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
-from aurora_lab.emulator.controlplane.clusters.stopping import KmsKeyHook
+from aurora_lab.emulator.controlplane.clusters.stopping import KmsKeyChangeHook
 from aurora_lab.emulator.controlplane.data_api.transactions import DataApiTransactions
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.global_databases.lag_monitor import GlobalLagMonitors
@@ -31,7 +31,7 @@ from aurora_lab.emulator.controlplane.strict_mode import StrictModeNotifier
 COMPONENTS: Sequence[type[Component]] = (
     ReplicationLinks,
     GlobalLagMonitors,
-    KmsKeyHook,
+    KmsKeyChangeHook,
     ClusterSnapshotController,
     RdsSnapshotController,
     AutoScalingController,

@@ -79,7 +79,7 @@ def main(arguments: list[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     published = PublishedPorts(options.publish_api, dict(options.publish)) if options.publish_api else None
     home = Home(options.home.absolute())
-    is_owner_alive = _liveness_check(options.owner) if options.owner else lambda: True
+    is_owner_alive = _build_liveness_check(options.owner) if options.owner else lambda: True
     os.umask(0o077)  # Most of the region's files contain passwords and keys.
     try:
         home.ensure_private()
@@ -165,7 +165,7 @@ def run_region(
             scale,
             templates,
             short_lived=short_lived,
-            stays=not short_lived,
+            long_running=not short_lived,
             published=published,
         )
         stack.callback(region.close)
@@ -205,17 +205,17 @@ def _start_http_server(
     from aurora_lab.emulator.controlplane.interfaces import HttpApplications  # noqa: PLC0415
 
     peers.is_guest = GuestList(region.home.guests_file).allows_user
-    interfaces = HttpApplications(region, runtime_reason, release_version, stopping.set)
+    applications = HttpApplications(region, runtime_reason, release_version, stopping.set)
     if published := region.frontend.published:
         try:
-            server = HttpServer(interfaces.app, ALL_INTERFACES, published.api)
+            server = HttpServer(applications.app, ALL_INTERFACES, published.api)
         except OSError as error:
             raise PortTakenError(
-                f"The AWS API cannot listen on port {published.api} ({error.strerror}). End the program that has it."
+                f"The AWS API cannot listen on port {published.api} ({error.strerror}). Stop the program that uses it."
             ) from error
     else:
         saved = region.store.get(REGION, "http") or {}
-        server = start_http_server(interfaces.app, LOOPBACK, saved.get("port", 0))
+        server = start_http_server(applications.app, LOOPBACK, saved.get("port", 0))
     stack.callback(server.close)
     region.store.put(REGION, "http", {"port": server.port})
     record_release(region.store)
@@ -242,7 +242,7 @@ def _parse_published_endpoint(text: str) -> tuple[int, str]:
     return int(port), name
 
 
-def _liveness_check(pid: int) -> Callable[[], bool]:
+def _build_liveness_check(pid: int) -> Callable[[], bool]:
     """Return a function that reports whether the process is still running."""
     try:
         process = psutil.Process(pid)

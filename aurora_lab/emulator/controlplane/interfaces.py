@@ -11,7 +11,7 @@ from typing import Any, Final
 from aurora_lab.emulator.controlplane.api.access_control import GuestList
 from aurora_lab.emulator.controlplane.api.application import ApiApplication, LazyServiceMap
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
-from aurora_lab.emulator.controlplane.autoscaling.alarms import cloudwatch_alarms
+from aurora_lab.emulator.controlplane.autoscaling.alarms import list_scaling_alarms
 from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.lab_api.api import LabApi
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
@@ -41,32 +41,32 @@ class HttpApplications:
     """Holds one application per Region. `app` is the first Region's, and forwards requests for the others."""
 
     def __init__(
-        self, first: Region, reason: str, version: Callable[[], str], stop: Callable[[], None]
+        self, first_region: Region, runtime_reason: str, version: Callable[[], str], stop: Callable[[], None]
     ) -> None:
-        """`reason` says why this runtime was chosen. `stop` shuts the lab down."""
-        self._regions = first.regions
-        self._lab_api_args = (reason, version, stop)
-        self._holds = LongPollSlots(MAX_HELD_RESPONSES)
+        """`runtime_reason` says why this runtime was chosen. `stop` shuts the lab down."""
+        self._regions = first_region.regions
+        self._lab_api_args = (runtime_reason, version, stop)
+        self._long_poll_slots = LongPollSlots(MAX_HELD_RESPONSES)
         self._guests = GuestList(
-            first.home.guests_file, allow_short_names=first.frontend.published is not None
+            first_region.home.guests_file, allow_short_names=first_region.frontend.published is not None
         )
-        self._moto = self._mount_moto(first)
+        self._moto = self._mount_moto(first_region)
         self._lock = threading.Lock()
-        self._lab_api = LabApi(first, *self._lab_api_args, self._find_lab_api)
+        self._lab_api = LabApi(first_region, *self._lab_api_args, self._find_lab_api)
         self._by_region: dict[str, tuple[ApiApplication, LabApi]] = {}
-        self.app = self._build_application(first, self._moto, self._lab_api)
+        self.app = self._build_application(first_region, self._moto, self._lab_api)
 
     def _mount_moto(self, region: RegionState, first_mount: MotoMount | None = None) -> MotoMount:
-        alarms = partial(cloudwatch_alarms, region)
+        alarms = partial(list_scaling_alarms, region)
         moto = MotoMount(
             region.metrics,
             region.account,
             region.name,
             alarms,
             first_mount,
-            before=_collect_moto_hooks(region, lambda component: component.before_moto_hooks),
-            after=_collect_moto_hooks(region, lambda component: component.after_moto_hooks),
-            holds=self._holds,
+            before_hooks=_collect_moto_hooks(region, lambda component: component.before_moto_hooks),
+            after_hooks=_collect_moto_hooks(region, lambda component: component.after_moto_hooks),
+            long_poll_slots=self._long_poll_slots,
         )
         region.component(EventPublisher).attach_moto(moto.locked_backend)
         return moto
@@ -78,7 +78,7 @@ class HttpApplications:
             lab_api,
             region=region.name,
             account=region.account,
-            long_poll_slots=self._holds,
+            long_poll_slots=self._long_poll_slots,
             find_region=self._open_application,
             is_down=partial(is_region_down, region),
             guests=self._guests,
@@ -103,14 +103,14 @@ class HttpApplications:
 
 
 def _collect_moto_hooks(
-    region: RegionState, hooks_of: Callable[[type[Component]], Mapping[str, str]]
+    region: RegionState, get_hooks: Callable[[type[Component]], Mapping[str, str]]
 ) -> dict[str, Callable[[Any], None]]:
     """Return, for each moto service, one function that runs all components' hooks on its backend."""
-    services = {service for component in COMPONENTS for service in hooks_of(component)}
+    services = {service for component in COMPONENTS for service in get_hooks(component)}
     return {
         service: partial(
             _run_moto_hooks,
-            [hooks_of(component)[service] for component in COMPONENTS if service in hooks_of(component)],
+            [get_hooks(component)[service] for component in COMPONENTS if service in get_hooks(component)],
             region,
         )
         for service in services

@@ -164,7 +164,7 @@ def modify_password_management(region: RegionState, cluster: Cluster, params: di
         key = None  # CloudFormation sends the key with each change.
     if key and (is_managed or not manage):
         raise invalid_parameter_combination(
-            "MasterUserSecretKmsKeyId is for a DB cluster whose password RDS begins to manage."
+            "MasterUserSecretKmsKeyId can only be specified when you turn on ManageMasterUserPassword."
         )
     if manage and not is_managed:
         cluster["MasterUserSecret"] = new_master_user_secret(region, key)

@@ -17,12 +17,12 @@ from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, affected_resource_ids
 from aurora_lab.emulator.controlplane.engines.versions import VersionManager
-from aurora_lab.emulator.controlplane.global_databases.steps import reconcile_global_or_local
+from aurora_lab.emulator.controlplane.global_databases.steps import reconcile_cluster_with_global_steps
 from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, Home
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
 from aurora_lab.emulator.controlplane.orphans import stop_orphaned_mysql_servers
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
-from aurora_lab.emulator.controlplane.rds_instances.steps import run_next_rds_step
+from aurora_lab.emulator.controlplane.rds_instances.steps import reconcile_replication_group
 from aurora_lab.emulator.controlplane.region_manager import ManagedRegion, RegionManager
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -54,8 +54,8 @@ log = logging.getLogger(__name__)
 
 
 CONTROLLER_FACTORIES: Mapping[str, Callable[[RegionState, str], Controller[Any]]] = {
-    "cluster": partial(ClusterController, next_step=reconcile_global_or_local),
-    "db": partial(RdsInstanceController, next_step=run_next_rds_step),
+    "cluster": partial(ClusterController, next_step=reconcile_cluster_with_global_steps),
+    "db": partial(RdsInstanceController, next_step=reconcile_replication_group),
 }
 """The controller for each resource id prefix. DSQL clusters are managed by a component instead."""
 
@@ -87,7 +87,7 @@ class Region(ManagedRegion):
         name: str = DEFAULT_REGION,
         first: Region | None = None,
         short_lived: bool = False,
-        stays: bool = False,
+        long_running: bool = False,
         published: PublishedPorts | None = None,
     ) -> None:
         """Create the Region. Call `open` to resume its resources.
@@ -95,7 +95,7 @@ class Region(ManagedRegion):
         - `templates`: a template folder shared with other regions. Nothing is prepared there in advance.
         - `name`, `first`: for an additional Region of the same lab (see `RegionManager`).
         - `short_lived`: the region will never be restarted.
-        - `stays`: the region is long-running, so it keeps its process small.
+        - `long_running`: keep the process small, by creating certificates in a subprocess.
         - `published`: the only ports that other machines can reach.
         """
         store = Store(home.state, flush=not short_lived)
@@ -118,7 +118,7 @@ class Region(ManagedRegion):
             extra_names=(f"*.global-{self.global_dns_id}.global.{RDS_DOMAIN}",),
             ca_folder=first.home.certificates if first else None,
         )
-        if stays:
+        if long_running:
             authority.ensure_in_subprocess()
         else:
             authority.ensure_certificates()
@@ -137,7 +137,7 @@ class Region(ManagedRegion):
         """The ports of all servers, running or not."""
 
     def publish_changes(self, in_background: bool = False) -> None:
-        """Inside a transaction, defer this until the commit, when other threads can see the changes."""
+        """Update the DNS records. Inside a transaction, wait for the commit, when other threads can see the changes."""
         self.store.after_commit(self._dns_publisher.wake if in_background else self._publish_now)
 
     def _publish_now(self) -> None:
@@ -163,7 +163,7 @@ class Region(ManagedRegion):
             self.changed.notify_all()
 
     def wake_cluster(self, cluster_identifier: str) -> None:
-        """Inside a transaction, defer this until the commit."""
+        """Wake the cluster's controller. Inside a transaction, defer this until the commit."""
         cluster = self.store.view(CLUSTER).get(cluster_identifier.lower())
         if cluster is not None:
             self.wake_controller(cluster["DbClusterResourceId"])

@@ -137,7 +137,7 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
     """Patch moto's backend so that managed secrets can be rotated but not otherwise changed."""
     errors = importlib.import_module("moto.secretsmanager.exceptions")
 
-    def find(params: dict[str, Any]) -> ManagedSecret | None:
+    def find_secret(params: dict[str, Any]) -> ManagedSecret | None:
         moto_secret = backend.secrets.get(params["secret_id"])
         return next(
             (
@@ -170,7 +170,7 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
         rotator.set_schedule(secret, days)
         if params.get("rotate_immediately", True) and not rotator.rotate(secret.cluster):
             raise errors.InvalidRequestException(
-                f"DB cluster {secret.cluster} isn't available. Wait until it is, and rotate the secret then."
+                f"DB cluster {secret.cluster} isn't available. Wait until it is, then rotate the secret."
             )
         return str(backend.secrets.get(secret.name).to_short_dict())
 
@@ -179,14 +179,14 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
         return str(backend.secrets.get(secret.name).to_short_dict())
 
     for name in RDS_ONLY_METHODS:
-        setattr(backend, name, _wrap_moto_method(refuse, find, getattr(backend, name)))
-    backend.rotate_secret = _wrap_moto_method(rotate, find, backend.rotate_secret)
-    backend.cancel_rotate_secret = _wrap_moto_method(cancel, find, backend.cancel_rotate_secret)
+        setattr(backend, name, _wrap_moto_method(refuse, find_secret, getattr(backend, name)))
+    backend.rotate_secret = _wrap_moto_method(rotate, find_secret, backend.rotate_secret)
+    backend.cancel_rotate_secret = _wrap_moto_method(cancel, find_secret, backend.cancel_rotate_secret)
 
 
 def _wrap_moto_method(
     handler: Callable[[ManagedSecret, dict[str, Any]], Any],
-    find: Callable[[dict[str, Any]], ManagedSecret | None],
+    find_secret: Callable[[dict[str, Any]], ManagedSecret | None],
     method: Callable[..., Any],
 ) -> Callable[..., Any]:
     """Return a replacement for moto's `method` that calls `handler` for managed secrets."""
@@ -195,7 +195,7 @@ def _wrap_moto_method(
     @functools.wraps(method)
     def call(*args: Any, **kwargs: Any) -> Any:
         params = signature.bind(*args, **kwargs).arguments
-        secret = find(params)
+        secret = find_secret(params)
         return method(*args, **kwargs) if secret is None else handler(secret, params)
 
     return call

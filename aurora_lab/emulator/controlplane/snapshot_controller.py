@@ -74,7 +74,7 @@ class BaseSnapshotController(ReconcilingComponent, Generic[S]):
         """Wake the controller of the snapshot's cluster or instance, whose deletion may be waiting for it."""
 
     def _try_create_image(self, snapshot: S) -> bool:
-        """Return False if the step has to be retried."""
+        """Create the image, or mark the snapshot as failed. Return False if the step has to be retried."""
         name, arn = self.kind.name(snapshot), self.kind.arn(snapshot)
         try:
             self.create_image(snapshot)
@@ -86,7 +86,7 @@ class BaseSnapshotController(ReconcilingComponent, Generic[S]):
             cause = describe_failure(error, "a server")
             log.warning("snapshot %s failed: %s", name, cause)
             source = f"db-{self.kind.arn_kind}"
-            self.region.add_event(source, name, ["backup"], f"The snapshot could not be made: {cause}")
+            self.region.add_event(source, name, ["backup"], f"The snapshot could not be created: {cause}")
             self.set_final_status(snapshot, "failed")
             self.wake_owner(snapshot)
         self._retry_limit.reset(arn)

@@ -147,7 +147,7 @@ def describe_snapshots(
     *,
     identifier: str | None,
     owner: str | None,
-    resource: str | None,
+    owner_resource_id: str | None,
     snapshot_type: str | None,
     filters: Filters | None,
     extra_filters: Mapping[str, Callable[[S], Any]],
@@ -168,7 +168,7 @@ def describe_snapshots(
         f"{kind.owner_api_prefix}Identifier": resolve_resource_name(region, kind.owner_arn_kind, owner)
         if owner is not None
         else None,
-        kind.owner_id_field: resource,
+        kind.owner_id_field: owner_resource_id,
     }
 
     def find_matches() -> list[S]:
@@ -240,7 +240,7 @@ def modify_snapshot_sharing(
         raise rules.invalid_parameter_value(f"Invalid attribute name {attribute}: it must be restore.")
     for account in (*(to_add or ()), *(to_remove or ())):
         if account != "all" and not (len(account) == 12 and account.isdigit()):
-            raise rules.invalid_parameter_value(f"Invalid account {account}: 12 digits, or all.")
+            raise rules.invalid_parameter_value(f"Invalid account {account}: it must be 12 digits, or all.")
     with region.store.transaction():
         snapshot = require_snapshot(region, kind, identifier)
         name = kind.name(snapshot)

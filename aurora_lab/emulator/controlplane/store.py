@@ -30,7 +30,7 @@ DocumentChange = tuple[str, Any, Any]
 """A document's kind, and its content before and after a change. None means that it didn't or doesn't exist."""
 CommitListener = Callable[[Sequence[DocumentChange]], None]
 SCHEMA_VERSION = 1
-"""The format of a region's state. It has been 1 in every release, including 0f9fba8.
+"""The format of a region's state. It has been 1 in every release, including commit 0f9fba8.
 
 A new format needs a migration that names the last commit to write the old format, and a test that opens a home from
 that commit (`checks/tests/releases`).
@@ -89,7 +89,7 @@ class Store:
         except sqlite3.Error as error:
             raise StateFileError(
                 f"The region's state file {path} cannot be used ({error}). "
-                "Run `aurora-lab reset` to start afresh (it keeps the old folder beside the new one), "
+                "Run `aurora-lab reset` to start afresh (it keeps the old folder as a backup), "
                 "or choose another home with --home."
             ) from error
 

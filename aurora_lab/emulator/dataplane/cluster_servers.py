@@ -115,7 +115,7 @@ class ClusterServers(ABC):
             reason = re.search(r"FATAL:\s*([^/]+)", str(failure))
             return (
                 f"{spec.identifier} did not start with its parameters and was started without the changes to "
-                f"{', '.join(names)}. The server said: {(reason[1] if reason else str(failure)).strip()}",
+                f"{', '.join(names)}. Server error: {(reason[1] if reason else str(failure)).strip()}",
             )
         assert failure is not None, "the loop runs at least once"
         raise failure

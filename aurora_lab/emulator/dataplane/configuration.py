@@ -24,7 +24,7 @@ LIMIT_PARAMETERS = (
     "max_locks_per_transaction",
     "max_wal_senders",
 )
-"""The "limits": a standby must have each at least as high as its primary, or it stops replaying."""
+"""The parameters that this package calls "limits". A standby stops replaying if one is below its primary's."""
 
 DEFAULT_LIMITS = {
     "max_connections": 100,

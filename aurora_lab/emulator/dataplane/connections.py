@@ -26,7 +26,7 @@ STATEMENT_TIMEOUT_SECONDS = 10.0
 CONNECT_TIMEOUT_SECONDS = 2
 """The shortest `connect_timeout` that libpq accepts."""
 APPLICATION_NAME = "aurora-lab"
-WRONG_PASSWORD = "password authentication failed"
+WRONG_PASSWORD_ERROR = "password authentication failed"
 
 Address = tuple[str, int]
 
@@ -111,8 +111,8 @@ def connect(
 class SessionCache(ABC, Generic[ConnectionT]):
     """Keeps one connection to each instance, and reconnects when it is lost. Thread-safe."""
 
-    def __init__(self, address_of: Callable[[str], Address | None], password: str) -> None:
-        self._resolve_address = address_of
+    def __init__(self, resolve_address: Callable[[str], Address | None], password: str) -> None:
+        self._resolve_address = resolve_address
         self._password = password
         self._locks_lock = threading.Lock()
         self._connections: dict[str, ConnectionT] = {}

@@ -6,7 +6,7 @@ outside the quorum, over a link with a lag (see `replication_link.py`). The clus
 stream from the storage server.
 
     replicate_from_primary   creates the storage server and starts streaming; needs no instances (FACTS 9.4)
-    promote_storage          ends streaming, and makes its data the cluster volume for the next writer
+    promote_storage_server   ends streaming, and makes its data the cluster volume for the next writer
     delete                   inherited; a former primary removes all its data before it replicates
 
 `writer.json` names the storage server as the writer, because the readers stream from it.
@@ -39,7 +39,7 @@ log = logging.getLogger(__name__)
 
 PROMOTION_TIMEOUT_SECONDS = 120.0
 SERVER_LOG_TAIL_BYTES = 1 << 16
-"""How much of the end of a storage server's log is searched for errors."""
+"""The number of bytes at the end of a storage server's log that are searched for errors."""
 UNSATISFIABLE_STANDBY_NAMES = "ANY 1 (rds_global_db_rpo)"
 """No standby has this name, so every commit waits until `synchronous_standby_names` changes."""
 _NO_CLIENT_PREFIX = "::@:"
@@ -66,7 +66,7 @@ class ReplicationSource:
     passfile: str = field(repr=False)
     """The content of the primary's password file, because passwords are copied with the data."""
     limits: Mapping[str, int]
-    """The minimum limits of a standby."""
+    """The minimum values of LIMIT_PARAMETERS for a standby of the primary."""
 
 
 class GlobalPlane(PostgreSqlPlane):
@@ -105,19 +105,19 @@ class GlobalPlane(PostgreSqlPlane):
             servers.save_spec(spec)
             if not layout.data_dir(name).exists():
                 self._copy_from_primary(name, source)
-            primary = self.servers.primary_conninfo(name, source.link)
+            conninfo = self.servers.primary_conninfo(name, source.link)
             if servers.find(name) is None:
-                servers.start(spec, reader=True, primary=primary)
+                servers.start(spec, reader=True, primary=conninfo)
             else:
                 servers.wait_until_ready(name)
-                if servers.write_postgresql_conf(layout.data_dir(name), name, primary=primary):
+                if servers.write_postgresql_conf(layout.data_dir(name), name, primary=conninfo):
                     servers.reload(name)
             layout.set_writer_state(WriterState(name))
 
-    def wal_receiver_status(self, storage: str) -> tuple[int, bool]:
+    def wal_receiver_status(self, storage_server: str) -> tuple[int, bool]:
         """Return the storage server's received LSN, and whether it is streaming. Raise NotReachableError."""
         ((lsn, is_streaming),) = self.servers.sessions.query(
-            storage.lower(), _RECEIVER_STATUS_SQL, seconds=2.0
+            storage_server.lower(), _RECEIVER_STATUS_SQL, seconds=2.0
         )
         return int(lsn or 0), bool(is_streaming)
 
@@ -154,10 +154,10 @@ class GlobalPlane(PostgreSqlPlane):
         if self.layout.folder.exists():
             self.servers.runtime.write(self.layout.folder / "global.json", format_json(status))
 
-    def needs_storage_rebuild(self, storage: str) -> bool:
+    def needs_storage_rebuild(self, storage_server: str) -> bool:
         """Return whether the storage server has logged an error after which it can never stream again."""
         try:
-            with self.layout.server_log(storage.lower()).open("rb") as file:
+            with self.layout.server_log(storage_server.lower()).open("rb") as file:
                 file.seek(max(0, file.seek(0, os.SEEK_END) - SERVER_LOG_TAIL_BYTES))
                 lines = file.read().decode("utf-8", "replace").splitlines()
         except FileNotFoundError:
@@ -168,13 +168,13 @@ class GlobalPlane(PostgreSqlPlane):
             if _NO_CLIENT_PREFIX in line and UNRECOVERABLE_REPLICATION_ERROR.search(line)
         ]
         if errors:
-            log.warning("the storage server %s can no longer replicate: %s", storage, errors[-1])
+            log.warning("the storage server %s can no longer replicate: %s", storage_server, errors[-1])
         return bool(errors)
 
-    def remove_storage_server(self, storage: str) -> None:
+    def remove_storage_server(self, storage_server: str) -> None:
         """Kill the storage server and remove its files. It is recreated when it next replicates."""
         with self._lock:
-            name = storage.lower()
+            name = storage_server.lower()
             self.servers.kill(name)
             self.servers.remove_data_dir(self.layout.data_dir(name))
             self.layout.server_log(name).unlink(missing_ok=True)
@@ -191,7 +191,7 @@ class GlobalPlane(PostgreSqlPlane):
         high, low = parse_controldata_field(control, "Latest checkpoint location").split("/")
         return (int(high, 16) << 32) + int(low, 16)
 
-    def promote_storage(self, storage: InstanceSpec) -> None:
+    def promote_storage_server(self, storage: InstanceSpec) -> None:
         """Turn the storage server's data into the cluster volume, which has no writer yet.
 
         Raise ClusterError, NotReachableError or ServerStartError.
@@ -212,18 +212,18 @@ class GlobalPlane(PostgreSqlPlane):
             servers.remove_stale_files(*layout.instances.glob(f"{name}.log*"))
 
     def _promote_and_stop(self, storage: InstanceSpec) -> None:
-        """Promote the storage server, so that a new timeline tells its WAL from the former primary's."""
+        """Promote the storage server, so that a new timeline separates its WAL from the former primary's."""
         if not self.servers.promote_standby(storage, PROMOTION_TIMEOUT_SECONDS):
             raise ClusterError(f"The storage server was not promoted within {PROMOTION_TIMEOUT_SECONDS:g} s.")
         self.servers.stop(storage.name)
         self.servers.kill(storage.name)
 
-    def _copy_from_primary(self, name: str, origin: ReplicationSource) -> None:
+    def _copy_from_primary(self, name: str, source: ReplicationSource) -> None:
         layout, runtime = self.layout, self.servers.runtime
         self.servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
         temp_dir = layout.temp_path(layout.data_dir(name))
         options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
-        source = self.servers.primary_conninfo(name, origin.writer)
-        runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(temp_dir), "-d", source, *options)
+        conninfo = self.servers.primary_conninfo(name, source.writer)
+        runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(temp_dir), "-d", conninfo, *options)
         runtime.write(temp_dir / STANDBY_SIGNAL, "")
         temp_dir.rename(layout.data_dir(name))

@@ -45,7 +45,7 @@ class WalSample:
     lsn: int
     replication_states: str
     """The name, state and flushed LSN of each server that streams from the writer."""
-    at: float = field(compare=False)
+    measured_at: float = field(compare=False)
     """The time of the measurement, in seconds since the epoch."""
 
 
@@ -56,7 +56,7 @@ class LagTracker:
         self._lsn_history: deque[tuple[float, int]] = deque(maxlen=_MAX_LSN_SAMPLES)
         self.last_sample: WalSample | None = None
         self.idle_measurements: dict[str, tuple[object, Measurement]] = {}
-        """By instance: the server's activity marker, and the measurement right after it, if that found it idle."""
+        """By instance: its last measurement if it was idle then, with the activity marker that was read just before."""
 
     def record_writer_lsn(self, lsn: int, replication_states: str = "", measured_at: float = 0.0) -> None:
         self._lsn_history.append((monotonic(), lsn))
@@ -75,20 +75,22 @@ class LagTracker:
         self.last_sample = None
 
 
-def run_health_check(servers: PostgreSqlServers, lag: LagTracker, name: str, brief: bool) -> Measurement:
+def run_health_check(
+    servers: PostgreSqlServers, lag_tracker: LagTracker, name: str, brief: bool
+) -> Measurement:
     """Return an instance's role, lag and replication state and, unless `brief`, its metrics.
 
     Raise NotReachableError.
     """
     server = servers.require_running(name)
-    lag.idle_measurements.pop(name, None)
+    lag_tracker.idle_measurements.pop(name, None)
     measured_at = time()
     ((is_reader, lsn, replication_states, is_disconnected),) = servers.sessions.query(
         name, _HEALTH_CHECK_SQL, seconds=HEALTH_CHECK_TIMEOUT_SECONDS
     )
     if not is_reader:
-        lag.record_writer_lsn(lsn, replication_states or "", measured_at)
-    lag_ms = lag.lag_ms(lsn) if is_reader else None
+        lag_tracker.record_writer_lsn(lsn, replication_states or "", measured_at)
+    lag_ms = lag_tracker.lag_ms(lsn) if is_reader else None
     replication_error = "it receives no WAL" if is_disconnected else ""
     if brief:
         return Measurement(is_reader, lsn, lag_ms, 0, 0, stuck=replication_error)
@@ -103,16 +105,19 @@ def run_health_check(servers: PostgreSqlServers, lag: LagTracker, name: str, bri
     )
 
 
-def run_idle_health_check(servers: PostgreSqlServers, lag: LagTracker, name: str) -> Measurement:
-    """Reuse the last measurement if the server has been inactive since. A new session would cost it 20 ms."""
+def run_idle_health_check(servers: PostgreSqlServers, lag_tracker: LagTracker, name: str) -> Measurement:
+    """Run the health check, or reuse the last result if the server has been inactive since.
+
+    A new session would cost the server 20 ms.
+    """
     server = servers.require_running(name)
-    measured_at, trace, sample = time(), server.activity_marker(), lag.last_sample
-    previous_trace, measurement = lag.idle_measurements.get(name, (None, None))
-    if measurement is None or trace is None or trace != previous_trace or sample is None:
-        measurement = run_health_check(servers, lag, name, brief=False)
+    measured_at, marker, sample = time(), server.activity_marker(), lag_tracker.last_sample
+    previous_marker, measurement = lag_tracker.idle_measurements.get(name, (None, None))
+    if measurement is None or marker is None or marker != previous_marker or sample is None:
+        measurement = run_health_check(servers, lag_tracker, name, brief=False)
         if measurement.is_idle:
-            lag.idle_measurements[name] = (trace, measurement)
+            lag_tracker.idle_measurements[name] = (marker, measurement)
         return measurement
     if not measurement.in_recovery:
-        lag.last_sample = replace(sample, at=measured_at)
+        lag_tracker.last_sample = replace(sample, measured_at=measured_at)
     return replace(measurement, cpu_seconds=server.cpu_seconds())

@@ -7,7 +7,7 @@
     unsubscribe, unpublish
 
 PostgreSQL's logical replication leaves out DDL, large objects and unlogged tables. Fingerprints detect such
-unreplicated changes, and an event trigger on the source warns about GRANT and REVOKE. The module's functions
+unreplicated changes, and an event trigger on the source warns about GRANT and REVOKE. The module-level functions
 stop writes for the switchover.
 """
 
@@ -22,6 +22,7 @@ from aurora_lab.emulator.dataplane.connections import ADMIN_USER, AdminConnectio
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.template import read_sql_file
 from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.wal import format_lsn
 from aurora_lab.emulator.dataplane.wal_files import read_timeline_ends
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
@@ -71,12 +72,17 @@ class LogicalReplication:
     """Replication from a source to its clone. Methods are idempotent, and raise NotReachableError or ClusterError."""
 
     def __init__(
-        self, name: str, source: PostgreSqlServers, writer: str, copy: PostgreSqlServers, copys_writer: str
+        self,
+        name: str,
+        source: PostgreSqlServers,
+        source_writer: str,
+        target: PostgreSqlServers,
+        target_writer: str,
     ) -> None:
         """`name` names the publications and subscriptions, and is the prefix of the slots."""
         self.name = name
-        self._source, self._source_writer = source, writer
-        self._target, self._target_writer = copy, copys_writer
+        self._source, self._source_writer = source, source_writer
+        self._target, self._target_writer = target, target_writer
 
     def slot_name(self, oid: int) -> str:
         """Return the name of the replication slot for a database of the source."""
@@ -110,7 +116,7 @@ class LogicalReplication:
                     fingerprints[name][database] = str(digest)
         return fingerprints
 
-    def foreign_slots_and_subscriptions(self) -> list[str]:
+    def list_other_slots_and_subscriptions(self) -> list[str]:
         """Describe the source's other logical replication slots, and its subscriptions."""
         query = """
             SELECT 'the replication slot ' || slot_name FROM pg_replication_slots
@@ -122,8 +128,8 @@ class LogicalReplication:
     def failure_reason(self) -> str:
         """Return why the target isn't replicating, or an empty string if it is."""
         inactive_query = (
-            "SELECT count(*) FILTER (WHERE NOT active) FROM pg_replication_slots WHERE starts_with(slot_name, "
-            "%s)"
+            "SELECT count(*) FILTER (WHERE NOT active) FROM pg_replication_slots "
+            "WHERE starts_with(slot_name, %s)"
         )
         ((inactive_count,),) = self._source.sessions.query(self._source_writer, inactive_query, self.name)
         if not inactive_count:
@@ -133,9 +139,11 @@ class LogicalReplication:
         reason = (
             "a replicated change conflicts with its data: see its server log"
             if error_count
-            else "no worker runs"
+            else "no apply worker is running"
         )
-        return f"in {inactive_count} databases the green cluster does not follow the blue one ({reason})"
+        return (
+            f"the green cluster isn't replicating {inactive_count} of the blue cluster's databases ({reason})"
+        )
 
     def clone_lsn(self) -> int:
         """Return the source's LSN up to which the target, a newly opened clone, has everything."""
@@ -155,7 +163,7 @@ class LogicalReplication:
 
     def subscribe(self, start_lsn: int) -> None:
         """Make the target replicate from an LSN of the source on."""
-        start = f"{start_lsn >> 32:X}/{start_lsn & 0xFFFFFFFF:X}"
+        start = format_lsn(start_lsn)
         for database, oid in _list_databases(self._source, self._source_writer).items():
             with _connect(self._target, self._target_writer, database) as connection:
                 if not (rows := connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)).fetchall()):
@@ -201,7 +209,7 @@ class LogicalReplication:
             SELECT active, (coalesce(%s::pg_lsn, pg_current_wal_lsn()) - confirmed_flush_lsn)::bigint
             FROM pg_replication_slots WHERE slot_name = %s
         """
-        lsn_text = None if up_to_lsn is None else f"{up_to_lsn >> 32:X}/{up_to_lsn & 0xFFFFFFFF:X}"
+        lsn_text = None if up_to_lsn is None else format_lsn(up_to_lsn)
         max_lag = 0
         for oid in _list_databases(self._source, self._source_writer).values():
             rows = self._source.sessions.query(self._source_writer, query, lsn_text, self.slot_name(oid))
@@ -339,7 +347,7 @@ def install_grant_warnings(connection: AdminConnection) -> None:
 
 
 def drop_grant_warnings(connection: AdminConnection) -> None:
-    """Remove that event trigger from a database of the source or of its clone."""
+    """Remove the event trigger that `install_grant_warnings` creates, if it exists."""
     connection.execute(
         sql.SQL("DROP EVENT TRIGGER IF EXISTS {}").format(sql.Identifier(_WARNING_TRIGGER_NAME))
     )

@@ -24,27 +24,27 @@ class NodeProcesses:
         self._records = records
         self._by_node: dict[str, BackgroundTool] = {}
 
-    def register(self, node: str, program: BackgroundTool) -> None:
-        self._by_node[node] = program
+    def register(self, node: str, process: BackgroundTool) -> None:
+        self._by_node[node] = process
 
     def find_running(self, nodes: Iterable[str]) -> dict[str, BackgroundTool]:
         nodes = list(nodes)
         for node in nodes:
             # This also runs without a lock, so another thread may remove the entry.
-            if (program := self._by_node.get(node)) is not None and not program.is_running():
+            if (process := self._by_node.get(node)) is not None and not process.is_running():
                 self._by_node.pop(node, None)
         if any(node not in self._by_node for node in nodes):
             for folder, discovered in self._runtime.find_background_tools(self._records.folder).items():
                 if folder.name not in self._by_node and self._adopt(folder.name, discovered):
                     self._by_node.setdefault(folder.name, discovered)
-        return {node: program for node in nodes if (program := self._by_node.get(node)) is not None}
+        return {node: process for node in nodes if (process := self._by_node.get(node)) is not None}
 
     def kill(self, nodes: Iterable[str]) -> None:
         nodes = list(nodes)
-        programs = list(self.find_running(nodes).values())
-        if programs:
-            with ThreadPoolExecutor(len(programs)) as threads:
-                list(threads.map(lambda program: program.kill(), programs))
+        processes = list(self.find_running(nodes).values())
+        if processes:
+            with ThreadPoolExecutor(len(processes)) as threads:
+                list(threads.map(lambda process: process.kill(), processes))
         for node in nodes:
             self._by_node.pop(node, None)
 
@@ -52,13 +52,13 @@ class NodeProcesses:
         """Forget all processes, after they were killed elsewhere."""
         self._by_node.clear()
 
-    def _adopt(self, node: str, program: BackgroundTool) -> bool:
+    def _adopt(self, node: str, process: BackgroundTool) -> bool:
         """Bring a discovered process to its node's recorded state. Return whether it is still alive."""
         fault = self._records.faults().get(node)
         if fault is None:
-            program.thaw()
+            process.thaw()
         elif fault in FREEZING_FAULTS:
-            program.freeze()
+            process.freeze()
         else:
-            program.kill()
+            process.kill()
         return fault is None or fault in FREEZING_FAULTS

@@ -29,7 +29,7 @@ class NodeRecords:
         """Return the volume's epoch, which is 0 before the first writer."""
         return int(self._read("epochs").get("epoch", 0))
 
-    def longest_node(self) -> str | None:
+    def node_with_most_wal(self) -> str | None:
         """Return the node that had the most WAL when the epoch began."""
         node = self._read("epochs").get("longest")
         return str(node) if node else None
@@ -76,7 +76,9 @@ class NodeRecords:
         return [node for node in NODE_NAMES if node not in faults]
 
     def intact_nodes(self) -> list[str]:
-        """Return the available nodes that still have all the WAL they acknowledged. They form the read quorum."""
+        """Return the available nodes that still have all the WAL they acknowledged. Only they count for a read
+        quorum.
+        """
         rebuilding = self.rebuilding_nodes()
         return [node for node in self.available_nodes() if node not in rebuilding]
 
@@ -106,12 +108,12 @@ class NodeRecords:
             del target_lsns[node]
         self._write("rebuilding", target_lsns)
 
-    def set_fault(self, node: str, fault: str | None, *, injected: bool = False) -> None:
+    def set_fault(self, node: str, fault: str | None, *, from_sql: bool = False) -> None:
         """Record a node's fault, or clear it with None."""
         faults = self._read("faults")
         faults.pop(node, None)
         if fault is not None:
-            faults[node] = {"fault": fault, "since": time(), "injected": injected}
+            faults[node] = {"fault": fault, "since": time(), "injected": from_sql}
         self._write("faults", faults)
 
     def has_sql_injected_fault(self, node: str) -> bool:

@@ -20,7 +20,7 @@ _REJECTED_SETTINGS_SQL = """
 
 
 def reload_parameters(servers: PostgreSqlServers, spec: InstanceSpec) -> frozenset[str]:
-    """Write an instance's identifier and parameters, and reload it. Return those that need a restart.
+    """Write an instance's identifier and parameters, and reload it. Return the names that need a restart.
 
     Raise NotReachableError or ParameterError. After the latter, no parameter has changed.
     """

@@ -20,14 +20,14 @@ _NAME = re.compile(r"[a-z_][a-z0-9_$]*(\.[a-z_][a-z0-9_$]*)?", re.I)
 
 
 def filter_parameters(
-    facts: TemplateMetadata, requested: Mapping[str, str]
+    metadata: TemplateMetadata, requested: Mapping[str, str]
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Return the valid parameters, and an error message for each invalid one.
 
     Names that PostgreSQL doesn't know are skipped silently, because Aurora's parameter groups have hundreds of them.
     Names with a dot belong to an extension, and are accepted as they are.
     """
-    rows = {row["name"].lower(): row for row in facts.settings}
+    rows = {row["name"].lower(): row for row in metadata.settings}
     valid: dict[str, str] = {}
     errors: dict[str, str] = {}
     for name, value in requested.items():
@@ -42,8 +42,8 @@ def filter_parameters(
             continue
         valid[name] = value
         if name.lower().endswith("_preload_libraries"):
-            valid[name], missing = _partition_libraries(facts, value)
-            if name.lower() == "shared_preload_libraries" and rdsutils.NAME in facts.preload.split(","):
+            valid[name], missing = _partition_libraries(metadata, value)
+            if name.lower() == "shared_preload_libraries" and rdsutils.NAME in metadata.preload.split(","):
                 valid[name] = ",".join(filter(None, (rdsutils.NAME, valid[name])))
             if missing:
                 errors[name] = f"Parameter {name}: the lab's PostgreSQL does not have {', '.join(missing)}."
@@ -94,9 +94,9 @@ def _quoting_error(value: str) -> str | None:
     return None
 
 
-def _partition_libraries(facts: TemplateMetadata, value: str) -> tuple[str, list[str]]:
+def _partition_libraries(metadata: TemplateMetadata, value: str) -> tuple[str, list[str]]:
     """Return the installed libraries as a setting, and the missing ones, which would prevent a start."""
     names = [name.strip().strip('"') for name in value.split(",") if name.strip()]
     names = [name for name in names if name != rdsutils.NAME]
-    installed = [name for name in names if name in facts.libraries]
-    return ",".join(installed), [name for name in names if name not in facts.libraries]
+    installed = [name for name in names if name in metadata.libraries]
+    return ",".join(installed), [name for name in names if name not in metadata.libraries]

@@ -33,7 +33,7 @@ ABORT_READERS_TIMEOUT_SECONDS = 20.0
 class BaseStorageNodes:
     """The interface of a volume's storage nodes. Used as is, it stands for a volume that has none."""
 
-    def inject_fault(self, node: str, action: str) -> None:
+    def inject_fault(self, node: str, kind: str) -> None:
         """Inject a fault into a node."""
 
     def clear_fault(self, node: str) -> None:
@@ -42,7 +42,7 @@ class BaseStorageNodes:
     def stop(self) -> None:
         """Stop the nodes' processes."""
 
-    def are_all_streaming(self, _sample: WalSample) -> bool:
+    def are_all_streaming(self, _wal_sample: WalSample) -> bool:
         """Return whether no node needs a restart."""
         return True
 
@@ -100,7 +100,7 @@ class ClusterPlane(ABC):
     """
 
     max_replica_lag_ms: float
-    """How far behind its writer a reader may be and still serve clients."""
+    """The maximum replica lag at which a reader serves clients."""
 
     def __init__(
         self,
@@ -108,13 +108,13 @@ class ClusterPlane(ABC):
         servers: ClusterServers,
         nodes: BaseStorageNodes,
         backup: ContinuousBackup,
-        watch: VolumeMonitor,
+        volume_monitor: VolumeMonitor,
     ) -> None:
         self.layout = layout
         self.servers = servers
         self.nodes = nodes
         self.backup = backup
-        self.volume_monitor = watch
+        self.volume_monitor = volume_monitor
         self._lock = ReadWriteLock()
         self._reader_locks: dict[str, threading.Lock] = {}
         """Serializes the operations on each reader."""
@@ -152,7 +152,7 @@ class ClusterPlane(ABC):
         The master user keeps the current password. If the volume was empty at that time, it gets that user and
         `database`. Raise BackupError, ServerStartError or ClusterError.
         """
-        raise ClusterError("Volumes of this engine can't be set back in place.")
+        raise ClusterError("This engine doesn't support backtracking.")
 
     # Instances.
 
@@ -236,7 +236,7 @@ class ClusterPlane(ABC):
     ) -> None:
         """Promote the reader `target` without losing a commit, and wait until it accepts writes.
 
-        `target` need not be running. If it has no data, or with `reinitialize`, they are rebuilt from the volume. The
+        `target` need not be running. With `reinitialize`, or if it has no data, it is rebuilt from the volume. The
         old writer is fenced first: killed, or stopped cleanly if the failover is `planned`. If the caller dies,
         another call resumes the promotion. A call for another target starts over with that one.
 
@@ -261,7 +261,10 @@ class ClusterPlane(ABC):
     ) -> None: ...
 
     def promoted_successor(self) -> str | None:
-        """Return the instance that is promoted but not yet recorded as the writer. Until then, no other may be."""
+        """Return the instance that is promoted but not yet recorded as the writer, if any.
+
+        Until it is recorded, no other instance may become the writer.
+        """
         return None
 
     def repoint_readers(self, writer: InstanceSpec, reader_specs: Sequence[InstanceSpec]) -> Collection[str]:  # noqa: ARG002
@@ -295,7 +298,10 @@ class ClusterPlane(ABC):
 
     @abstractmethod
     def apply_parameters(self, spec: InstanceSpec) -> frozenset[str]:
-        """Apply an instance's identifier and parameters. Return those that need a restart. Raise ParameterError."""
+        """Apply an instance's identifier and parameters, and return the names of those that need a restart.
+
+        Raise ParameterError.
+        """
 
     @abstractmethod
     def set_replica_lag(self, milliseconds: int) -> None:
@@ -331,7 +337,7 @@ class ClusterPlane(ABC):
 
     def query_mysql(self, _resource_id: str, _sql: str, _values: Sequence[Any]) -> Sequence[Sequence[Any]]:
         """Run a statement as MySQL's administrator. Raise ClusterError if it fails, or the engine isn't MySQL."""
-        raise ClusterError("This cluster's servers are PostgreSQL's.")
+        raise ClusterError("A MySQL statement can't run on a PostgreSQL cluster.")
 
     def last_wal_sample(self) -> WalSample | None:
         """Return the WAL sample from the writer's last measurement, if any."""
@@ -379,9 +385,8 @@ class ClusterPlane(ABC):
             return
 
         def kill_and_check() -> bool:
-            for name in list(
-                self._starting_readers
-            ):  # Repeat, because a failed start falls back to other methods.
+            # Kill them at every poll, because a failed start falls back to other methods.
+            for name in list(self._starting_readers):
                 self.servers.kill(name)
             return not self._starting_readers
 

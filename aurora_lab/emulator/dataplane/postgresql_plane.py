@@ -183,7 +183,7 @@ class PostgreSqlPlane(ClusterPlane):
     # Parameters.
 
     def apply_parameters(self, spec: InstanceSpec) -> frozenset[str]:
-        """Write an instance's identifier and parameters, and reload it. Return those that need a restart.
+        """Write an instance's identifier and parameters, and reload it. Return the names that need a restart.
 
         Values that can be validated without a restart are validated before anything changes. A value that fails only
         at the next start, such as a cache larger than the machine, is then skipped and reported. If ParameterError is

@@ -49,7 +49,7 @@ def invalidate_after_reboot(servers: PostgreSqlServers, nodes: StorageNodes, bac
     """
     layout = servers.layout
     if not nodes.synchronous_standby_names or not layout.volume.is_dir():
-        return False  # An RDS instance has no volume.
+        return False  # An RDS instance has no storage nodes, and flushes its own files.
     if not has_rebooted(servers):
         needs_rebuild = bool(_read_boot_file(servers).get("gone"))
         if not layout.boot_file.exists():

@@ -1,6 +1,6 @@
 """The quorum commit: a commit waits for four of six storage nodes, and recovery needs three of them.
 
-Also has the status of the nodes, with the LSNs that the Aurora papers define: SCL, PGCL, VCL and VDL.
+This module also describes the status of the nodes, with the LSNs that the Aurora papers define: SCL, PGCL, VCL and VDL.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class NodeStatus:
     `destroyed`."""
     scl: int
     """The segment complete LSN: where its copy of the WAL ends."""
-    memory: int
+    memory_bytes: int
     """Bytes of memory that its process uses (proportional set size)."""
 
 
@@ -54,7 +54,7 @@ class VolumeStatus:
     """The storage nodes' current status, and the volume's LSNs."""
 
     epoch: int
-    """How often a writer has opened the volume (FACTS 2.42)."""
+    """The number of times that a writer has opened the volume (FACTS 2.42)."""
     nodes: tuple[NodeStatus, ...]
     pgcl: int
     vcl: int

@@ -1,6 +1,6 @@
 """WAL archiving and base backups for an RDS instance or a DSQL cluster, for point-in-time restores.
 
-WAL is copied from the primary's `pg_wal` each second; complete segments are copied once. A replication slot keeps
+WAL is copied from the primary's `pg_wal` each second, and a complete segment only once. A replication slot keeps
 the primary and its standby from recycling a segment before that, however far ahead a bulk load is. The backup
 starts with the template that a new instance was copied from, or else with a base backup. After enough WAL a newer
 base backup is taken, so that no restore has a long replay. `wal_archive.py` describes the files.
@@ -39,16 +39,18 @@ log = logging.getLogger(__name__)
 
 
 BASE_INTERVAL_BYTES = 128 << 20
-"""The minimum of WAL between two base backups."""
-BULK_LOAD_BYTES, WAL_KEEP_BYTES = 16 << 20, 64 << 20
-"""How much WAL between two polls indicates a bulk load, and how much WAL a server keeps (`wal_keep_size`)."""
-BACKUP_SLOT = "rds_backup"
+"""The minimum amount of WAL between two base backups."""
+BULK_LOAD_BYTES = 16 << 20
+"""More WAL than this between two polls indicates a bulk load."""
+WAL_KEEP_BYTES = 64 << 20
+"""The amount of WAL that a server keeps (`wal_keep_size`)."""
+BACKUP_SLOT_NAME = "rds_backup"
 STANDBY_TIMEOUT_SECONDS = 30.0
 """How long a new base backup waits for the synchronous standby to receive its WAL."""
 _CURRENT_LSN_SQL = "SELECT pg_walfile_name(l), (l - '0/0')::bigint FROM pg_current_wal_lsn() AS l"
-_FROM_SLOT_SQL = f"FROM pg_replication_slots WHERE slot_name = '{BACKUP_SLOT}'"
+_FROM_SLOT_SQL = f"FROM pg_replication_slots WHERE slot_name = '{BACKUP_SLOT_NAME}'"
 _CREATE_SLOT_SQL = (
-    f"SELECT pg_create_physical_replication_slot('{BACKUP_SLOT}', true) WHERE NOT EXISTS (SELECT "
+    f"SELECT pg_create_physical_replication_slot('{BACKUP_SLOT_NAME}', true) WHERE NOT EXISTS (SELECT "
     f"{_FROM_SLOT_SQL})"
 )
 _ADVANCE_SLOT_SQL = (
@@ -108,7 +110,7 @@ class RdsWalArchiver:
                 return
             if not self._plane.is_running(server):
                 raise BackupError(
-                    "The backup lacks a part of the WAL, and its source doesn't run: start that first."
+                    "The backup has a gap in its WAL, and its source isn't running. Start the source first."
                 )
             self._restart_backup(server)
 
@@ -130,7 +132,7 @@ class RdsWalArchiver:
         with self._archiving_lock:
             self.retain_wal([server, *standbys])
             # During a bulk load, a base backup of a large instance would be outdated before it completes.
-            is_deferred = self._is_large() and self._detect_bulk_load(server)
+            is_deferred = self._is_large_volume() and self._detect_bulk_load(server)
             if self._archive_wal(server):
                 new_bytes = self._wal_bytes_since_base()
                 if self.archive.is_base_backup_due(
@@ -169,7 +171,7 @@ class RdsWalArchiver:
                 self._plane.servers.sessions.query(server.lower(), _DROP_SLOT_SQL)
             self.archive.delete()
 
-    def _is_large(self) -> bool:
+    def _is_large_volume(self) -> bool:
         return self.archive.base_backup_bytes() >= LARGE_VOLUME_BYTES
 
     def _detect_bulk_load(self, server: str) -> bool:
@@ -206,7 +208,7 @@ class RdsWalArchiver:
         if not self._archive_segments(server, wal.parse_timeline(current_segment), lsn, first_segment):
             return False
         if not first_segment:
-            self.archive.record_archived(started_at, self._plane.layout.writer_limits().highest, lsn)
+            self.archive.record_archived_until(started_at, self._plane.layout.writer_limits().highest, lsn)
             self._archived_up_to = (server, lsn)
         return True
 
@@ -218,7 +220,7 @@ class RdsWalArchiver:
         timeline, page_lsn = wal.last_written_page(layout.data_dir(server) / "pg_wal")
         if not self._archive_segments(server, timeline, page_lsn, extra_bytes=wal.PAGE_BYTES):
             return False
-        self.archive.record_archived(started_at, layout.writer_limits().highest, page_lsn)
+        self.archive.record_archived_until(started_at, layout.writer_limits().highest, page_lsn)
         return True
 
     def _archive_segments(
@@ -254,7 +256,8 @@ class RdsWalArchiver:
         """Replace all base backups with a new one, unless `should_abort` returns True once it is complete."""
         self._slot_lsns.pop(server, None)  # Its slot may have been dropped.
         self.retain_wal([server])
-        if self._is_large():  # No restore uses the old one any more, and this way the disk needn't hold both.
+        if self._is_large_volume():
+            # No restore uses the old one any more, and this way the disk needn't hold both.
             self.archive.drop_all_bases(WAL_KEEP_BYTES)
         self._take_base_backup(server, replace_all=True, should_abort=should_abort)
 
@@ -266,7 +269,7 @@ class RdsWalArchiver:
         work_dir = layout.temp_path(layout.volume / "backup-base")
         try:
             first_segment = wal_replay.take_base_backup(servers, server, work_dir)
-            at = time()
+            completed_at = time()
             self._wait_for_standby(server)
             servers.runtime.flush(work_dir)
             if should_abort():
@@ -274,7 +277,7 @@ class RdsWalArchiver:
             if not self._archive_wal(server, first_segment if replace_all else ""):
                 raise ClusterError(f"The WAL that a new base backup of {server} needs is gone.")
             self.archive.install_base(
-                work_dir, BaseBackup("", first_segment, first_segment, at), replace_all=replace_all
+                work_dir, BaseBackup("", first_segment, first_segment, completed_at), replace_all=replace_all
             )
         finally:
             servers.runtime.remove_tree(work_dir)

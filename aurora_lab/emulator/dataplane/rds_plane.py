@@ -135,7 +135,7 @@ class RdsInstancePlane(PostgreSqlPlane):
     def promote_read_replica(self, replica: InstanceSpec, target: RdsInstancePlane) -> None:
         """Promote a read replica, and move its data to `target`, the plane of an independent RDS instance.
 
-        Its server is stopped, and `target` starts it again. The data stay here until the last step, a rename. Raise
+        Its server is stopped, and `target` starts it again. The data stays here until the last step, a rename. Raise
         ClusterError, NotReachableError or ServerStartError.
         """
         name = replica.name

@@ -11,7 +11,7 @@ from pathlib import Path
 from time import sleep
 
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
-from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
+from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, InstanceRecord, is_storage_server
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
@@ -69,7 +69,7 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
     name, layout = spec.name, servers.layout
     _validate_writer_role(servers, name, writer)
     if not servers.is_compatible_data_dir(layout.data_dir(name)):
-        servers.kill(name)  # Its data are from before an upgrade.
+        servers.kill(name)  # Its data is from before an upgrade.
         servers.remove_data_dir(layout.data_dir(name))
     servers.save_spec(spec)
     servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
@@ -81,9 +81,8 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
         except _WriterGoneError:
             raise
         except NotReachableError as error:
-            _require_running_writer(
-                servers, name, writer, error
-            )  # If the writer runs, the reader hangs or has just exited.
+            # If the writer is running, then it is the reader that hangs or has just exited.
+            _require_running_writer(servers, name, writer, error)
         servers.kill(name)
     if layout.data_dir(name).exists() and not layout.is_standby(name):
         _rewind_former_writer(servers, name, writer)
@@ -126,10 +125,10 @@ def repoint_reader(servers: PostgreSqlServers, name: str, writer: str) -> bool:
     min_limits = servers.layout.writer_limits().current
     if any(limits.get(limit, 0) < value for limit, value in min_limits.items()):
         return False  # It would stop replaying, and only a restart can raise its limits.
-    primary = servers.primary_conninfo(name, writer)
-    changed = servers.write_postgresql_conf(servers.layout.data_dir(name), name, primary=primary)
+    conninfo = servers.primary_conninfo(name, writer)
+    changed = servers.write_postgresql_conf(servers.layout.data_dir(name), name, primary=conninfo)
     # The region may have been killed between writing the file and reloading it.
-    if changed or not servers.sessions.query(name, _HAS_CONNINFO_SQL, primary):
+    if changed or not servers.sessions.query(name, _HAS_CONNINFO_SQL, conninfo):
         servers.require_running(name).reload()
     return True
 
@@ -231,9 +230,9 @@ def reconfigure_readers(servers: PostgreSqlServers, writer: str) -> None:
     """Give the running readers the writer's address and the replica lag. Those that have both are unaffected."""
     for record in running_readers(servers):
         name = record.spec.name
-        primary = servers.primary_conninfo(name, writer)
+        conninfo = servers.primary_conninfo(name, writer)
         servers.write_postgresql_conf(
-            servers.layout.data_dir(name), name, primary=primary, with_replica_lag=True
+            servers.layout.data_dir(name), name, primary=conninfo, with_replica_lag=True
         )
         server = servers.find(name)
         if server is not None:
@@ -243,9 +242,9 @@ def reconfigure_readers(servers: PostgreSqlServers, writer: str) -> None:
 def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) -> EventMessages:
     """Start a standby and wait until it streams. Raise ServerStartError or ClusterError."""
     server_log = _ServerLogTail(servers.layout.server_log(spec.name))
-    primary = servers.primary_conninfo(spec.name, writer)
+    conninfo = servers.primary_conninfo(spec.name, writer)
     try:
-        messages = servers.start(spec, reader=True, primary=primary)
+        messages = servers.start(spec, reader=True, primary=conninfo)
     except ServerStartError as error:
         if servers.find(writer) is not None:
             raise
@@ -254,14 +253,14 @@ def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: st
         raise _WriterGoneError(message) from error
     if not _wait_for_streaming(servers, spec.name, writer, server_log):
         raise ClusterError(f"{spec.identifier} has started but does not stream from {writer}.")
-    _enable_replica_lag(servers, spec.name, primary)
+    _enable_replica_lag(servers, spec.name, conninfo)
     return messages
 
 
-def _enable_replica_lag(servers: PostgreSqlServers, name: str, primary: str) -> None:
+def _enable_replica_lag(servers: PostgreSqlServers, name: str, conninfo: str) -> None:
     """Apply the replica lag to a streaming reader. Applied earlier, it would also delay a timeline switch."""
     if servers.write_postgresql_conf(
-        servers.layout.data_dir(name), name, primary=primary, with_replica_lag=True
+        servers.layout.data_dir(name), name, primary=conninfo, with_replica_lag=True
     ):
         servers.reload(name)
 
@@ -273,8 +272,8 @@ def _wait_for_streaming(
 
     Raise NotReachableError if either server has died.
     """
-    source = servers.require_running(writer)
-    host, port = source.peer_address
+    writer_server = servers.require_running(writer)
+    host, port = writer_server.peer_address
     # A new reader must replay the WAL up to here.
     try:
         ((end_lsn,),) = servers.sessions.query(
@@ -290,7 +289,7 @@ def _wait_for_streaming(
         try:
             rows = servers.sessions.query(name, _WAL_RECEIVER_SQL, end_lsn)
         except NotReachableError as error:
-            if WRONG_PASSWORD not in str(error):
+            if WRONG_PASSWORD_ERROR not in str(error):
                 raise
             return False  # It has not yet replayed the administrator's password.
         return bool(rows) and tuple(rows[0]) == (host, port)
@@ -305,7 +304,7 @@ def _wait_for_streaming(
         # Once is enough. Streaming pauses briefly when the reader reaches the writer's timeline.
         if is_streaming():
             return True
-        if not source.is_running():
+        if not writer_server.is_running():
             raise _WriterGoneError(f"The writer {writer} has died: {name} waits for the next one.")
         if error_line := server_log.find_unrecoverable_error():
             reason = error_line
@@ -320,7 +319,7 @@ def _validate_writer_role(servers: PostgreSqlServers, name: str, writer: str) ->
     if state.writer != writer or state.successor is not None or name == writer:
         raise NotTheWriterError(
             f"{name} cannot read from {writer}: the writer is {state.writer or 'nobody'}"
-            + (f", and {state.successor} is to become it." if state.successor else ".")
+            + (f", and {state.successor} is being promoted." if state.successor else ".")
         )
     if not is_storage_server(writer) and servers.is_in_recovery(writer):
         raise NotTheWriterError(f"{name} cannot read from {writer}, which has not become the writer yet.")
@@ -394,7 +393,7 @@ def _copy_template(servers: PostgreSqlServers, name: str, writer: str) -> bool:
 def _copy_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
     """Create a reader's data directory with a base backup of the writer. Raise ToolError.
 
-    The old data stay until the copy is complete, because they may be the only ones left if the writer dies meanwhile.
+    The old data stays until the copy is complete, because it may be the only copy left if the writer dies meanwhile.
     """
     layout, runtime = servers.layout, servers.runtime
     temp_dir = layout.temp_path(layout.data_dir(name))

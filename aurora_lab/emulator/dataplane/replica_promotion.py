@@ -45,12 +45,13 @@ from time import monotonic
 from aurora_lab.emulator.dataplane import power_cut, readers, wal_files
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.configuration import build_restore_command
-from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
+from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, WriterState
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.storage_nodes import QUORUM_TIMEOUT_SECONDS, StorageNodes
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotReachableError
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
+from aurora_lab.emulator.dataplane.wal_files import SEGMENT_PATTERN
 from aurora_lab.emulator.dataplane.wal_replay import RECOVERY_SIGNAL, REPLAY_STALL_SECONDS
 from aurora_lab.emulator.runtime.base import ToolError
 from aurora_lab.emulator.runtime.timeouts import wait_until
@@ -60,10 +61,9 @@ PLANNED_STOP_SECONDS = 5.0
 PROMOTION_TIMEOUT_SECONDS = 120.0
 """How long the target may take to replay the WAL and accept writes. Without lag it takes about 20 ms."""
 THAW_INTERVAL_SECONDS = 1.0
-"""How often a target is thawed during its promotion, in case it hangs."""
+"""The interval at which a target is thawed during its promotion, in case it is frozen."""
 _MAX_SEGMENT_REQUESTS = 20
-"""A standby is too far behind after this many requests, ten a second, for a segment that it has only in part."""
-_SEGMENT_PATTERN = re.compile("[0-9A-F]{24}")
+"""A standby that requests an incomplete segment more often than this (ten times a second) is too far behind."""
 _WAL_FILE_PATTERN = re.compile(r"[0-9A-F]{24}|[0-9A-F]{8}\.history")
 
 
@@ -79,7 +79,7 @@ def promote_replica(
 ) -> EventMessages:
     """Promote the reader `target` to writer, and wait until it accepts writes.
 
-    If the target has no data, or with `reinitialize`, they are rebuilt from the volume. Raise NoReadQuorumError
+    With `reinitialize`, or if the target has no data, it is rebuilt from the volume. Raise NoReadQuorumError
     before changing anything, or ClusterError, NotReachableError or ServerStartError.
     """
     name, layout = target.name, servers.layout
@@ -140,7 +140,7 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
     newest_timeline = max(
         (int(file[:8], 16) for file in available if _WAL_FILE_PATTERN.fullmatch(file)), default=0
     )
-    oldest_segment = min((file[8:] for file in available if _SEGMENT_PATTERN.fullmatch(file)), default="")
+    oldest_segment = min((file[8:] for file in available if SEGMENT_PATTERN.fullmatch(file)), default="")
     clear_wal_requests(servers, name)
     # Use a new name for each attempt, because an earlier attempt's restore_command may still be running.
     requests_dir = layout.state_dir(name) / f"asked-{token_hex(4)}"
@@ -152,7 +152,7 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
 
     def has_caught_up() -> bool:
         for request in requests_dir.iterdir():
-            if not _SEGMENT_PATTERN.fullmatch(request.name):
+            if not SEGMENT_PATTERN.fullmatch(request.name):
                 continue
             if request.name[8:] >= oldest_segment:
                 if int(request.name[:8], 16) >= newest_timeline:
@@ -160,8 +160,7 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
                 continue
             local_files = list((layout.data_dir(name) / "pg_wal").glob(f"*{request.name[8:]}"))
             if request.stat().st_size > (_MAX_SEGMENT_REQUESTS if local_files else 1):
-                # It keeps requesting a segment that is older than the sources', and that it lacks or has only in
-                # part.
+                # It keeps requesting a segment that is missing or incomplete, and older than all in `sources`.
                 raise ClusterError(f"{name} is too far behind to be promoted: the WAL that it needs is gone.")
         # A standby that an earlier attempt has promoted may request no more WAL.
         return not layout.is_standby(name)
@@ -187,7 +186,7 @@ def establish_quorum_commit(nodes: StorageNodes, writer: str) -> None:
     nodes.attach_to_writer(writer)
     if not nodes.wait_for_write_quorum(writer):
         raise NotReachableError(
-            f"The storage nodes did not follow {writer} within {QUORUM_TIMEOUT_SECONDS:g} s."
+            f"The storage nodes did not attach to {writer} within {QUORUM_TIMEOUT_SECONDS:g} s."
         )
 
 
@@ -360,7 +359,7 @@ def start_detached_standby(servers: PostgreSqlServers, spec: InstanceSpec) -> No
         try:
             servers.is_in_recovery(spec.name)
         except NotReachableError as error:
-            if WRONG_PASSWORD not in str(error):
+            if WRONG_PASSWORD_ERROR not in str(error):
                 raise
             return False
         return True

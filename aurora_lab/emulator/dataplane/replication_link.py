@@ -69,7 +69,7 @@ class _RelayedConnection:
             self.writer_closed = True
 
     def deliver_due_chunks(self, lag: float) -> float | None:
-        """Send the standby all data that are due. Return the seconds until the next call, or None at the end."""
+        """Send the standby all data that is due. Return the seconds until the next call, or None at the end."""
         now = monotonic()
         while self._in_flight:
             sent_at, chunk = self._in_flight[0]
@@ -93,15 +93,15 @@ class _RelayedConnection:
 
 
 class ReplicationLink:
-    """Relays WAL in one direction, in a background thread. `writer` returns the current source, if any."""
+    """Relays WAL in one direction, in a background thread. `writer_address` returns the source, if any."""
 
-    def __init__(self, host: str, writer: Callable[[], Address | None], lag: float) -> None:
+    def __init__(self, host: str, writer_address: Callable[[], Address | None], lag: float) -> None:
         """Listen on a free port of `host`. Raise OSError."""
         self.lag: float | None = lag
-        """Seconds; None while the link is cut."""
+        """The delay in seconds, or None while the link is cut."""
         self.extra_delay: Callable[[], float] = lambda: 0.0
-        """A function for the seconds by which WAL that is sent now is delayed, on top of the lag."""
-        self._writer_address = writer
+        """Returns the seconds by which WAL that is sent now is delayed, in addition to the lag."""
+        self._writer_address = writer_address
         self._listener = socket.create_server((host, 0))
         self._listener.setblocking(False)
         self.address: Address = self._listener.getsockname()[:2]

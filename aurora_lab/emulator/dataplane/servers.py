@@ -101,8 +101,8 @@ class PostgreSqlServers(ClusterServers):
 
     def is_in_recovery(self, name: str, seconds: float = 2.0) -> bool:
         """Return whether a running server is a standby. Raise NotReachableError."""
-        ((answer,),) = self.sessions.query(name, "SELECT pg_is_in_recovery()", seconds=seconds)
-        return bool(answer)
+        ((in_recovery,),) = self.sessions.query(name, "SELECT pg_is_in_recovery()", seconds=seconds)
+        return bool(in_recovery)
 
     def install_data_dir(self, source: Path, target: Path, *, flushed: bool = False) -> None:
         """Rename a complete data directory to its final name, and flush it if the servers use fsync.
@@ -130,18 +130,18 @@ class PostgreSqlServers(ClusterServers):
 
         A standby gets its WAL from the connection string `primary`, or from the given restore command.
         """
-        facts = self.template.metadata()
+        metadata = self.template.metadata()
         configuration = PostgresqlConf(
             parameters_file=self.layout.parameters_file(name) if name else None,
-            preload=facts.preload,
-            extensions=facts.rds_extensions,
+            preload=metadata.preload,
+            extensions=metadata.rds_extensions,
             tls=(self.layout.certificate, self.layout.key),
             primary_conninfo=primary,
             restore_command=restore_command,
             synchronous_standby_names=self.synchronous_standby_names,
             replica_lag_ms=self.replica_lag_ms if with_replica_lag else 0,
             fsync=self.fsync,
-            major=facts.major,
+            major=metadata.major,
         )
         file, text = data / "postgresql.conf", configuration.render()
         if file.exists() and file.read_text(encoding="utf-8", errors="replace") == text:
@@ -223,7 +223,7 @@ class PostgreSqlServers(ClusterServers):
         return (*errors.values(), *self.start_with_fallback(spec, parameters, start_server))
 
     def promote_standby(self, spec: InstanceSpec, seconds: float) -> bool:
-        """Promote a standby with all its WAL. Return whether that took at most `seconds`. Idempotent."""
+        """Promote a standby once it has replayed all its WAL. Return False on timeout. Idempotent."""
         name = spec.name
         if self.find(name) is None:
             self.start(spec, reader=self.layout.is_standby(name))
@@ -309,12 +309,10 @@ def require_matching_version(runtime: Runtime, data: Path) -> None:
     data_major, runtime_version = data_dir_major_version(data), runtime.version()
     if data_major not in (None, parse_major_version(runtime_version)):
         raise VersionMismatchError(
-            f"The data are of PostgreSQL {data_major}, and PostgreSQL {runtime_version} runs here, which cannot "
-            "read them. Connect this "
-            f"machine to the network, so that the lab can install PostgreSQL {data_major}, or install it "
-            "yourself and let "
-            f"{BIN_VARIABLE} name the folder of its `postgres`. Then run `aurora-lab stop` and `aurora-lab start`: "
-            "nothing is lost."
+            f"The data directory is from PostgreSQL {data_major}, and the installed PostgreSQL {runtime_version} "
+            "cannot read it. Connect this machine to the network, so that the lab can install "
+            f"PostgreSQL {data_major}, or install it yourself and set {BIN_VARIABLE} to the folder of its "
+            "`postgres`. Then run `aurora-lab stop` and `aurora-lab start`. No data is lost."
         )
 
 

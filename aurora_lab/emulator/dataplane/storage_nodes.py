@@ -38,7 +38,7 @@ from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.layout import WriterState
-from aurora_lab.emulator.dataplane.node_processes import NodeProcesses
+from aurora_lab.emulator.dataplane.node_processes import FREEZING_FAULTS, NodeProcesses
 from aurora_lab.emulator.dataplane.node_records import NodeRecords
 from aurora_lab.emulator.dataplane.plane import BaseStorageNodes
 from aurora_lab.emulator.dataplane.quorum_commit import (
@@ -86,7 +86,7 @@ _UNRECOVERABLE_PATTERN = re.compile(
 )
 
 MIN_RETAINED_SEGMENTS = 32
-"""How many complete segments (of 1 MB) a node keeps at least. A reader that is further behind is recreated."""
+"""The minimum number of complete segments (of 1 MB) on a node. A reader that is further behind is recreated."""
 _CURRENT_SEGMENT_SQL = "SELECT pg_walfile_name(pg_current_wal_insert_lsn())"
 
 
@@ -143,7 +143,7 @@ class StorageNodes(BaseStorageNodes):
         with self._lock:
             self.require_read_quorum()
             intact = self.records.intact_nodes()
-            longest = self.records.longest_node()
+            longest = self.records.node_with_most_wal()
             if longest not in intact or wal_files.newest_segment(self.wal_dir(longest)) is None:
                 longest = self._find_longest_copy(intact)
             if longest is None:
@@ -276,8 +276,8 @@ class StorageNodes(BaseStorageNodes):
 
     def memory_bytes(self, node: str) -> int:
         """Return the memory that a node's process uses, or 0 if it isn't running."""
-        program = self._processes.find_running([node]).get(node)
-        return program.memory_bytes() if program is not None else 0
+        process = self._processes.find_running([node]).get(node)
+        return process.memory_bytes() if process is not None else 0
 
     # Faults.
 
@@ -289,14 +289,14 @@ class StorageNodes(BaseStorageNodes):
         """
         if kind not in FAULT_STATES or node not in NODE_NAMES:
             raise ClusterError(
-                f"Storage nodes are {', '.join(NODE_NAMES)}; what can be done to them is {', '.join(FAULT_STATES)}."
+                f"Unknown storage node or fault. Nodes: {', '.join(NODE_NAMES)}. Faults: {', '.join(FAULT_STATES)}."
             )
         with self._lock:
             self.records.set_fault(node, kind)
-            program = self._processes.find_running([node]).get(node)
-            if kind in ("pause", "cut"):
-                if program is not None:
-                    program.freeze()
+            process = self._processes.find_running([node]).get(node)
+            if kind in FREEZING_FAULTS:
+                if process is not None:
+                    process.freeze()
                 return
             self._kill_receivers([node])
             if kind == "destroy":
@@ -307,22 +307,22 @@ class StorageNodes(BaseStorageNodes):
         with self._lock:
             if node not in self.records.faults():
                 return
-            program = self._processes.find_running([node]).get(node)
-            if program is not None:
+            process = self._processes.find_running([node]).get(node)
+            if process is not None:
                 if self.records.node_epoch(node) == self.records.epoch():
-                    program.thaw()
+                    process.thaw()
                 else:
-                    program.kill()  # It streams from a writer of an earlier epoch.
+                    process.kill()  # It streams from a writer of an earlier epoch.
             # Do this last, because without the record a frozen process would stay frozen.
             self.records.set_fault(node, None)
 
-    def set_injected_pause(self, node: str, paused: bool) -> bool:
+    def set_sql_injected_pause(self, node: str, paused: bool) -> bool:
         """Pause or resume a node for a fault requested in SQL. Other faults stay. Return whether it changed."""
         with self._lock:
             if paused and node not in self.records.faults():
-                self.records.set_fault(node, "pause", injected=True)
-                for program in self._processes.find_running([node]).values():
-                    program.freeze()
+                self.records.set_fault(node, "pause", from_sql=True)
+                for process in self._processes.find_running([node]).values():
+                    process.freeze()
                 return True
             if not paused and self.records.has_sql_injected_fault(node):
                 self.clear_fault(node)
@@ -336,9 +336,8 @@ class StorageNodes(BaseStorageNodes):
             if address is not None:
                 self._source_overrides[node, writer] = address
             # A detached node, as after fencing, must not be attached to this writer.
-            is_attached = self.records.node_state(node).get(
-                "writer"
-            ) == writer and self._processes.find_running([node])
+            attached_writer = self.records.node_state(node).get("writer")
+            is_attached = attached_writer == writer and self._processes.find_running([node])
             if is_attached and node in self.records.available_nodes():
                 self._attach([node], writer)
 
@@ -367,11 +366,11 @@ class StorageNodes(BaseStorageNodes):
         self._runtime.make_folder(self.folder)
         self._kill_receivers(to_start)
         with ThreadPoolExecutor(len(to_start)) as threads:
-            programs = threads.map(
+            processes = threads.map(
                 lambda node: self._start_receiver(node, writer, desired_state(node)), to_start
             )
-            for node, program in zip(to_start, programs, strict=True):
-                self._processes.register(node, program)
+            for node, process in zip(to_start, processes, strict=True):
+                self._processes.register(node, process)
                 self._stalled_since[node] = monotonic()
 
     def _start_receiver(self, node: str, writer: str, state: dict[str, Any]) -> BackgroundTool:

@@ -378,7 +378,7 @@ def _populate_template(server: Server, password: str, preload: str) -> dict[str,
                 if row["name"] in TEMPLATE_LIMITS:  # a cluster's server has other values
                     row["setting"] = str(DEFAULT_LIMITS[row["name"]])
     except psycopg.Error as error:
-        raise ClusterError(f"The template could not be filled: {error}") from error
+        raise ClusterError(f"The template could not be populated: {error}") from error
     return {
         "preload": preload,
         "extensions": extensions,

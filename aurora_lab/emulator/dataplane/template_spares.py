@@ -24,7 +24,7 @@ log = logging.getLogger(__name__)
 SPARE_COUNT = 3
 """Enough for a writer and two readers. Each takes 30 MB of disk."""
 REFILL_DELAY_SECONDS = 1.0
-"""The wait after a spare was taken before more are created, because copying competes for CPU and disk."""
+"""The delay between taking a spare and creating more, because copying competes for CPU and disk."""
 MIN_FREE_DISK_BYTES = 2 * 1024**3
 
 

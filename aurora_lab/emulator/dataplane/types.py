@@ -79,7 +79,7 @@ class Measurement:
     lsn: int
     """The LSN up to which the writer has written, or a reader has replayed."""
     lag_ms: float | None
-    """How far a reader is behind the writer, in milliseconds; None on the writer."""
+    """A reader's replica lag in milliseconds; None on the writer."""
     connections: int
     """Client connections, excluding the region's."""
     memory: int

@@ -29,7 +29,7 @@ _CLUSTER_CHECKS: Final = (
     ),
     (
         "SELECT datname FROM pg_database WHERE datconnlimit = -2 ORDER BY datname",
-        "there are invalid databases ({names}), whose removal was cut short: drop them",
+        "there are invalid databases ({names}), whose removal was interrupted: drop them",
     ),
     (
         "SELECT datname FROM pg_database WHERE NOT datallowconn AND datname <> 'template0' ORDER BY datname",
@@ -138,7 +138,7 @@ def try_fetch_postgis(servers: PostgreSqlServers, runtime: Runtime) -> list[str]
     return []
 
 
-def check_disk_space(servers: ClusterServers, folder: Path) -> list[str]:
+def find_disk_space_problems(servers: ClusterServers, folder: Path) -> list[str]:
     """Return an error message if two copies of a data directory, one for the backup, don't fit on the disk."""
     sizes = (file_size(Path(parent, name)) for parent, _, names in os.walk(folder) for name in names)
     needed, free = 2 * sum(sizes), shutil.disk_usage(servers.layout.folder).free

@@ -46,14 +46,13 @@ def _parse_restore_error(text: str) -> str:
         return ""
     reason = error[1].strip().rstrip(".")
     preceding = text[: error.start()]
-    database, created = _DATABASE_LINE.findall(preceding), _CREATING_LINE.findall(preceding)
-    if not database or not created:
+    databases, created_objects = _DATABASE_LINE.findall(preceding), _CREATING_LINE.findall(preceding)
+    if not databases or not created_objects:
         return reason
-    failed_object = created[-1].replace('"', "")
+    failed_object = created_objects[-1].replace('"', "")
     return (
-        f"the new version does not take the {failed_object} in the database {database[-1]}: {reason}. Change or "
-        "drop it before the "
-        "upgrade"
+        f"the new version does not take the {failed_object} in the database {databases[-1]}: {reason}. "
+        "Change or drop it before the upgrade"
     )
 
 

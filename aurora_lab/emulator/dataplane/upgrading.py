@@ -34,7 +34,7 @@ from aurora_lab.emulator.dataplane.template import (
 )
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.upgrade_checks import Extension, uses_lab_postgis
-from aurora_lab.emulator.dataplane.upgrade_errors import explain_upgrade_failure
+from aurora_lab.emulator.dataplane.upgrade_errors import OUTPUT_DIR, explain_upgrade_failure
 from aurora_lab.emulator.dataplane.wal_archive import BaseBackup
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.dataplane.wal_replay import read_redo_segment
@@ -46,9 +46,9 @@ from aurora_lab.emulator.runtime.ports import find_free_port
 UPGRADE_TIMEOUT_SECONDS = 3600.0
 """Generous, because `pg_upgrade` copies all data."""
 PARALLEL_JOBS = 4
-"""How many databases `pg_upgrade` copies at once. Every volume has at least three."""
+"""The number of databases that `pg_upgrade` copies at once. Every volume has at least three."""
 CANCEL_POLL_SECONDS = 0.5
-"""How often the upgrade checks whether it was canceled."""
+"""The interval between checks for cancellation."""
 UPGRADE_LOGS_DIR = "upgrade_logs"
 """The folder for the logs of upgrades, inside an instance's state folder."""
 PUBLISHED_LOGS = ("pg_upgrade_internal.log", "pg_upgrade_server.log")
@@ -113,8 +113,10 @@ def _init_target(servers: PostgreSqlServers, runtime: Runtime, temp_dir: Path) -
     data, password_file = temp_dir / "data", temp_dir / "password"
     runtime.write(password_file, servers.password + "\n")
     options = initdb_options(parse_major_version(runtime.version()))
-    old = layout.data_dir(layout.writer_state().writer or "")
-    control = servers.runtime.run_tool(layout.folder, "pg_controldata", "-D", str(old), env={"LC_ALL": "C"})
+    old_data = layout.data_dir(layout.writer_state().writer or "")
+    control = servers.runtime.run_tool(
+        layout.folder, "pg_controldata", "-D", str(old_data), env={"LC_ALL": "C"}
+    )
     if (
         parse_major_version(runtime.version()) >= 18
         and parse_controldata_field(control, "Data page checksum version") == "0"
@@ -122,7 +124,7 @@ def _init_target(servers: PostgreSqlServers, runtime: Runtime, temp_dir: Path) -
         options.append("--no-data-checksums")
     runtime.run_tool(layout.folder, "initdb", "-D", str(data), f"--pwfile={password_file}", *options)
     password_file.unlink()
-    if not (old / ICU_MARKER_FILE).exists():
+    if not (old_data / ICU_MARKER_FILE).exists():
         (data / ICU_MARKER_FILE).unlink(missing_ok=True)
     # New databases are copies of template0, and a learner's views and functions may use Aurora's functions.
     runtime.write(data / "postgresql.conf", _UPGRADE_CONF)
@@ -160,10 +162,10 @@ def run_pg_upgrade(
     The logs of `pg_upgrade` go to `log_dir`. `extensions` were listed while the writer ran. Raise UpgradeError on
     failure, on cancellation, or if the old server hangs. Nothing has changed in that case.
     """
-    finished, old = threading.Event(), servers.layout.data_dir(writer)
+    finished, old_data = threading.Event(), servers.layout.data_dir(writer)
 
     def is_old_server_frozen() -> bool:
-        server = processes.find_postmaster(old)
+        server = processes.find_postmaster(old_data)
         return server is not None and processes.is_frozen(server)
 
     def watchdog() -> None:
@@ -194,11 +196,10 @@ def _upgrade_and_install(
     extensions: Sequence[Extension],
 ) -> None:
     layout = servers.layout
-    old = layout.data_dir(writer)
-    preload = (
-        rdsutils.NAME if uses_lab_postgis(servers, extensions) else ""
-    )  # Servers need it to find PostGIS.
-    for folder, folder_runtime in ((old, servers.runtime), (data, runtime)):
+    old_data = layout.data_dir(writer)
+    # Servers need `rdsutils` to find PostGIS.
+    preload = rdsutils.NAME if uses_lab_postgis(servers, extensions) else ""
+    for folder, folder_runtime in ((old_data, servers.runtime), (data, runtime)):
         folder_runtime.write(
             folder / "postgresql.conf", f"{_UPGRADE_CONF}shared_preload_libraries = '{preload}'\n"
         )
@@ -211,7 +212,7 @@ def _upgrade_and_install(
             layout.folder,
             "pg_upgrade",
             f"--old-bindir={runtime.old_bindir(servers.runtime.version())}",
-            f"--old-datadir={old}",
+            f"--old-datadir={old_data}",
             f"--new-datadir={data}",
             f"--old-port={find_free_port()}",
             f"--new-port={find_free_port()}",
@@ -272,7 +273,7 @@ def _finalize_data_dir(
     servers: PostgreSqlServers, runtime: Runtime, data: Path, extensions: Sequence[Extension]
 ) -> None:
     """Restore extension owners, and leave the data directory like a template: low limits, a new WAL segment."""
-    for output_dir in data.glob("pg_upgrade_output.d"):
+    for output_dir in data.glob(OUTPUT_DIR):
         runtime.remove_tree(output_dir)
     with suppress(FileNotFoundError):
         (servers.layout.folder / "delete_old_cluster.sh").unlink()
@@ -310,7 +311,7 @@ def _save_logs(runtime: Runtime, data: Path, log_dir: Path) -> None:
     for name in PUBLISHED_LOGS:
         texts = [
             file.read_text(encoding="utf-8", errors="replace")
-            for file in sorted(data.glob(f"pg_upgrade_output.d/*/log/{name}"))
+            for file in sorted(data.glob(f"{OUTPUT_DIR}/*/log/{name}"))
         ]
         if texts:
             runtime.write(log_dir / f"{name}.{int(time())}", "\n".join(texts))

@@ -18,7 +18,7 @@ from aurora_lab.emulator.dataplane import connections, wal, wal_replay
 from aurora_lab.emulator.dataplane.configuration import render_passfile
 from aurora_lab.emulator.dataplane.connections import (
     ADMIN_USER,
-    WRONG_PASSWORD,
+    WRONG_PASSWORD_ERROR,
     AdminConnection,
     first_error_line,
     scram_verifier,
@@ -106,7 +106,7 @@ def bootstrap_volume(servers: PostgreSqlServers, writer: str) -> None:
                 _create_initial_objects(connection, bootstrap.master, bootstrap.database, passwords)
         except psycopg.Error as error:
             raise ClusterError(
-                f"The cluster volume could not be finished: {first_error_line(error)}."
+                f"The cluster volume could not be bootstrapped: {first_error_line(error)}."
             ) from error
     servers.layout.set_bootstrap_record(
         replace(bootstrap, master=None, database=None, replication_password=None)
@@ -143,7 +143,7 @@ def attach_volume(servers: PostgreSqlServers, name: str) -> None:
     """Give the volume to the instance that will be the writer.
 
     Restartable, because the writer is recorded before the seed is renamed. Raise NotTheWriterError if another
-    instance has the data, or ClusterError if there are none.
+    instance has the data, or ClusterError if the data is gone.
     """
     layout = servers.layout
     state = layout.writer_state()
@@ -152,7 +152,7 @@ def attach_volume(servers: PostgreSqlServers, name: str) -> None:
         _cancel_promotion(servers, state.successor)
     if current_writer is not None and current_writer != name and layout.data_dir(current_writer).exists():
         raise NotTheWriterError(
-            f"{name} cannot start as the writer: {current_writer} is, and has the latest data."
+            f"{name} cannot start as the writer, because {current_writer} is the writer and has the latest data."
         )
     if layout.seed.exists():
         # Whatever this instance had before is older than the seed.
@@ -190,10 +190,10 @@ def set_password(servers: PostgreSqlServers, writer: str, username: str, passwor
         servers.sessions.cached_connection(writer, PASSWORD_TIMEOUT_SECONDS) as connection,
         connection.transaction(),
     ):
-        secret = scram_verifier(connection, username, password)
+        verifier = scram_verifier(connection, username, password)
         connection.execute("SET LOCAL synchronous_commit = on")
         connection.execute(
-            sql.SQL("ALTER ROLE {} PASSWORD {}").format(sql.Identifier(username), sql.Literal(secret))
+            sql.SQL("ALTER ROLE {} PASSWORD {}").format(sql.Identifier(username), sql.Literal(verifier))
         )
 
 
@@ -234,11 +234,8 @@ def _reset_admin_password(servers: PostgreSqlServers, writer: str) -> AdminConne
     This is needed if the only password is gone with the template, as in a home that was copied without its templates.
     Raise ToolError, ServerStartError or ClusterError.
     """
-    layout, record, password = (
-        servers.layout,
-        servers.layout.instance_record(writer),
-        secrets.token_urlsafe(24),
-    )
+    layout, password = servers.layout, secrets.token_urlsafe(24)
+    record = layout.instance_record(writer)
     assert record is not None, "it has been started"
     servers.stop(writer)
     # No storage node is attached, so a commit must not wait for one.
@@ -258,7 +255,7 @@ def _reset_admin_password(servers: PostgreSqlServers, writer: str) -> AdminConne
     servers.start(record.spec, reader=False)
     connection = _try_password(servers, writer, password)
     if connection is None:
-        raise ClusterError(f"The cluster volume in {layout.folder} does not let the administrator in.")
+        raise ClusterError(f"The administrator cannot log in to the cluster volume in {layout.folder}.")
     return connection
 
 
@@ -269,7 +266,7 @@ def _try_password(servers: PostgreSqlServers, writer: str, password: str) -> Adm
         try:
             return connections.connect(servers.require_running(writer).address, password)
         except psycopg.OperationalError as error:
-            if WRONG_PASSWORD in str(error):
+            if WRONG_PASSWORD_ERROR in str(error):
                 return None
             if timeout.expired() or not any(text in str(error) for text in STARTUP_ERRORS):
                 message = f"The server of {writer} does not answer ({first_error_line(error)})."
@@ -341,13 +338,13 @@ def restore_volume(
     try:
         login = wal_replay.try_connect_as_admin(servers, server)
         if login is None:
-            raise ClusterError("The restored volume does not let the administrator in.")
+            raise ClusterError("The administrator cannot log in to the restored volume.")
         connection, is_bootstrapped = login
         with connection:
             if is_bootstrapped:
-                secret = scram_verifier(connection, REPLICATION_USER, replication_password)
+                verifier = scram_verifier(connection, REPLICATION_USER, replication_password)
                 command = sql.SQL("ALTER ROLE {} PASSWORD {}")
-                connection.execute(command.format(sql.Identifier(REPLICATION_USER), sql.Literal(secret)))
+                connection.execute(command.format(sql.Identifier(REPLICATION_USER), sql.Literal(verifier)))
             ((lsn,),) = connection.execute("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
     finally:
         server.stop("fast")

@@ -102,7 +102,7 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         return self._get_page_counter().is_clone
 
     def _publish_status(self) -> None:
-        """Replace `storage.json`, which the volume's functions in SQL read on every instance."""
+        """Replace `storage.json`, which the SQL functions about the volume read on every instance."""
         status = self.status(with_memory=False)
         rows = [
             {

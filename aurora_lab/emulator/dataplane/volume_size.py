@@ -46,9 +46,9 @@ def fingerprint_volume(data: Path, lsn: int) -> dict[str, str]:
 class PageCounter:
     """Counts the bytes of one volume, and reads only files that have changed. Not thread-safe."""
 
-    def __init__(self, fork: dict[str, str] | None) -> None:
-        """`fork` is the fingerprint from when the volume was cloned, or None if it shares no pages."""
-        self._clone_fingerprint = fork or None
+    def __init__(self, clone_fingerprint: dict[str, str] | None) -> None:
+        """`clone_fingerprint` was taken when the volume was cloned. It is None if the volume shares no pages."""
+        self._clone_fingerprint = clone_fingerprint or None
         self._cache: dict[str, tuple[_MtimeAndSize, int]] = {}
 
     @property

@@ -38,7 +38,10 @@ def format_lsn(lsn: int) -> str:
 
 
 def timeline_starts(folder: Path, timeline: int) -> dict[int, int]:
-    """Return the LSN at which a timeline and each of its ancestors begin. Without a history file, it has none."""
+    """Return the LSN at which a timeline and each of its ancestors begin.
+
+    A timeline without a history file has no ancestors.
+    """
     try:
         ends = wal_files.read_timeline_ends(folder / f"{timeline:08X}.history")
     except FileNotFoundError:

@@ -41,16 +41,16 @@ LARGE_VOLUME_BYTES = 512 << 20
 MAX_BASE_BACKUPS = 4
 """Each base backup may be as large as the volume; only the template takes no extra space."""
 STALE_FILE_SECONDS = 600.0
-_SYSTEM_ID = slice(24, 32)
+_SYSTEM_ID_SLICE = slice(24, 32)
 """The position of the database system identifier in a WAL segment. `pg_control` begins with the same bytes."""
 PERSIST_INTERVAL_SECONDS = 10.0
-"""How often the latest restorable time is written to the manifest while commits arrive."""
+"""The interval at which the latest restorable time is written to the manifest while commits arrive."""
 SIZE_LIMIT_REASON = (
     "a backup in this local region keeps only about 1 GB of transaction log, and more was written"
 )
 MISSING_WAL_REASON = "a part of the transaction log before that time is missing from the backup"
 MISSING_BASE_REASON = "the backup's earlier copy of the data is missing or unusable"
-"""Why a restore window has shrunk, as worded in events."""
+"""This and the two previous constants tell in an event why a restore window has shrunk."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +162,11 @@ class BackupArchive:
         return cached[1]
 
     def is_base_backup_due(self, new_bytes: int, min_bytes: int) -> bool:
-        """Return whether this much new WAL justifies a base backup. This keeps copying proportional to the WAL."""
+        """Return whether `new_bytes` of WAL justify a base backup.
+
+        They must exceed `min_bytes` and half the size of the newest base backup, which keeps the copying proportional
+        to the WAL.
+        """
         return new_bytes > min_bytes and new_bytes > self.base_backup_bytes() // 2
 
     # Adding.
@@ -202,7 +206,7 @@ class BackupArchive:
                 if file != target and (file.name < target.name or self.has_segment(file.with_suffix(""))):
                     file.unlink(missing_ok=True)
 
-    def record_archived(self, latest: float, limits: Mapping[str, int], end_lsn: int = 0) -> None:
+    def record_archived_until(self, latest: float, limits: Mapping[str, int], end_lsn: int = 0) -> None:
         """Record that every commit acknowledged until `latest` is archived."""
         with self.lock:
             previous = _clamp_to_now(self.manifest())
@@ -255,7 +259,7 @@ class BackupArchive:
     def add_base(self, base: BaseBackup) -> None:
         with self.lock:
             self._write_manifest(
-                replace(self.manifest(), bases=self._thin_bases([*self.manifest().bases, base]))
+                replace(self.manifest(), bases=self._thin_out_bases([*self.manifest().bases, base]))
             )
 
     def drop_newest_base(self) -> None:
@@ -353,7 +357,10 @@ class BackupArchive:
             while (
                 len(bases) > 1
                 and not restore_pending
-                and (bases[1].at <= earliest or self._bytes_from(bases[0].first_log) > MAX_ARCHIVE_BYTES)
+                and (
+                    bases[1].at <= earliest
+                    or self._archived_bytes_from(bases[0].first_log) > MAX_ARCHIVE_BYTES
+                )
             ):
                 del bases[0]
                 if bases[0].at > earliest:
@@ -431,14 +438,14 @@ class BackupArchive:
 
     # Overridden for MySQL.
 
-    def _thin_bases(self, bases: list[BaseBackup]) -> tuple[BaseBackup, ...]:
+    def _thin_out_bases(self, bases: list[BaseBackup]) -> tuple[BaseBackup, ...]:
         """Return at most MAX_BASE_BACKUPS base backups, without those that save the least replay."""
         while len(bases) > MAX_BASE_BACKUPS:
             middle = range(1, len(bases) - 1)
             del bases[min(middle, key=lambda index: _segment_distance(bases[index - 1], bases[index + 1]))]
         return tuple(bases)
 
-    def _bytes_from(self, first_segment: str) -> int:
+    def _archived_bytes_from(self, first_segment: str) -> int:
         """Return the size of the archived WAL from a segment on."""
         return self.archived_bytes(previous_segment_name(first_segment))
 
@@ -461,7 +468,7 @@ class BackupArchive:
         for file in wal_files.list_files(self.segment_dir):
             if SEGMENT_PATTERN.match(file.name):
                 with file.open("rb") as segment:
-                    return segment.read(_SYSTEM_ID.stop)[_SYSTEM_ID] in (system_id, bytes(8), b"")
+                    return segment.read(_SYSTEM_ID_SLICE.stop)[_SYSTEM_ID_SLICE] in (system_id, bytes(8), b"")
         return True
 
     def _remove_segments_before(self, first_segment: str) -> None:

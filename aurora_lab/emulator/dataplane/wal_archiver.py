@@ -65,13 +65,15 @@ from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
 BASE_INTERVAL_BYTES = 128 << 20
-"""The approximate maximum of WAL between two base backups. Replaying it takes a few seconds."""
+"""The approximate maximum amount of WAL between two base backups. Replaying it takes a few seconds."""
 MAX_ROLL_FORWARD_BYTES = 512 << 20
 """The most WAL to replay in place at once. Meanwhile the disk holds both the WAL and its result, and snapshots wait."""
 MIN_IDLE_SECONDS = 2.0
-"""How long no WAL must arrive for the volume to count as idle."""
-IDLE_BASE_BYTES, IDLE_BASE_REFLINK_BYTES = 32 << 20, 4 << 20
-"""How much WAL to replay justifies a base backup of an idle volume: as a full copy, and with shared blocks."""
+"""The volume counts as idle after this time without new WAL."""
+IDLE_BASE_BYTES = 32 << 20
+"""An idle volume gets a new base backup if a restore would have to replay more WAL than this."""
+IDLE_BASE_REFLINK_BYTES = 4 << 20
+"""The same threshold for a file system with reflinks, where a copy is cheap."""
 RETRY_SECONDS = 30.0
 """The delay before a failed base backup is retried."""
 CHECKPOINT_TIMEOUT_SECONDS, WAL_SWITCH_TIMEOUT_SECONDS = 60.0, 5.0
@@ -116,7 +118,7 @@ class WalArchiver:
         with self._archiving_lock:
             started_at = time()
             if not self._records.epoch():
-                self.archive.record_archived(started_at, self._limits())
+                self.archive.record_archived_until(started_at, self._highest_limits())
                 return  # No writer has opened the volume yet, so it has no WAL.
             longest_copy = self._longest_wal_copy(writer)
             self._servers.runtime.make_folder(self.archive.segment_dir)
@@ -134,7 +136,7 @@ class WalArchiver:
                 self._archive_writer_wal(writer)
                 if self.archive.has_gap():
                     return  # No later time is restorable until there is a new base backup.
-            self.archive.record_archived(started_at, self._limits())
+            self.archive.record_archived_until(started_at, self._highest_limits())
 
     def export_image(self, target: Path, writer: str | None, until: float | None = None) -> None:
         """Create an image of the volume as it is now, or as it was at `until` (seconds since the epoch).
@@ -149,9 +151,8 @@ class WalArchiver:
             # A time before a gap is restored from the old base backup, which closing the gap would drop.
             if (until is None or until > self.archive.manifest().latest) and self._has_gap():
                 self._close_gap()
-                self.archive_commits(
-                    writer
-                )  # A base backup is useless without the WAL that was written during it.
+                # A base backup is useless without the WAL that was written during it.
+                self.archive_commits(writer)
             with self._archiving_lock:
                 self.archive.export_image(target, until)
 
@@ -188,7 +189,7 @@ class WalArchiver:
     # Helpers.
 
     def _due_action(self) -> Callable[[], None] | None:
-        """Return the method that must create a base backup now, or None if none is due."""
+        """Return the method that creates the base backup that is due, or None if none is due."""
         bases = self.archive.manifest().bases
         if not bases or self._has_gap():
             return self._restart_backup
@@ -305,7 +306,7 @@ class WalArchiver:
         with self._archiving_lock:
             return self.archive.has_gap()
 
-    def _limits(self) -> Mapping[str, int]:
+    def _highest_limits(self) -> Mapping[str, int]:
         return self._servers.layout.writer_limits().highest
 
     def _longest_wal_copy(self, writer: str | None) -> Path:
@@ -407,7 +408,7 @@ class WalArchiver:
         running = [name for name in layout.instance_names() if servers.find(name) is not None]
         if not running:
             raise BackupError(
-                "WAL is missing from the backup, and no instance runs that a base backup could be taken from."
+                "WAL is missing from the backup, and there is no running instance to take a base backup from."
             )
         source = next((name for name in running if layout.is_standby(name)), running[0])
         if self.archive.manifest().bases and self.archive.base_backup_bytes() >= LARGE_VOLUME_BYTES:

@@ -38,7 +38,7 @@ _MAX_LSN = 1 << 64
 SEGMENT_BYTES = 1 << 20
 """The size of every segment, set by the template."""
 _MAX_SAFE_SEGMENTS = 48
-"""How many of the newest segments are safe to copy, of the 64 that a server keeps (`wal_keep_size`)."""
+"""The number of newest segments that are safe to copy, of the 64 that a server keeps (`wal_keep_size`)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,11 +73,11 @@ def end_lsn(folder: Path) -> int:
         return 0
     try:
         size = segment.file.stat().st_size
-        filled = size if segment.is_complete else len(read_written_bytes(segment.file))
+        written_bytes = size if segment.is_complete else len(read_written_bytes(segment.file))
     except OSError:  # just renamed
         return 0
     # Records begin at multiples of eight.
-    return segment_start_lsn(segment.name, size) + min(size, (filled + 7) & ~7)
+    return segment_start_lsn(segment.name, size) + min(size, (written_bytes + 7) & ~7)
 
 
 def read_written_bytes(segment: Path) -> bytes:
@@ -128,8 +128,8 @@ def find_longest_copy(runtime: Runtime, root: Path, copies: Mapping[str, Path]) 
             lambda name: last_valid_record_lsn(runtime, root, ends[name], copies[name].parent), names
         )
     # If no record begins in the segment, one may still end there. The copy with more bytes has it.
-    filled = [len(read_written_bytes(ends[name].file)) for name in names]
-    return max(zip(last_records, filled, names, strict=True))[2]
+    written_bytes = [len(read_written_bytes(ends[name].file)) for name in names]
+    return max(zip(last_records, written_bytes, names, strict=True))[2]
 
 
 def link_for_replay(

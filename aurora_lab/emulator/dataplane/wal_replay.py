@@ -16,7 +16,7 @@ from secrets import token_hex
 
 from aurora_lab.emulator.dataplane import connections, wal, wal_files
 from aurora_lab.emulator.dataplane.configuration import DEFAULT_LIMITS
-from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD, AdminConnection
+from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR, AdminConnection
 from aurora_lab.emulator.dataplane.hard_links import copy_atomically, link_or_copy
 from aurora_lab.emulator.dataplane.images import BackupError, read_image_manifest
 from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL
@@ -36,8 +36,8 @@ BASE_BACKUP_TIMEOUT_SECONDS = 900.0
 """A base backup of a few GB takes minutes on a busy disk."""
 RECOVERY_SIGNAL = "recovery.signal"
 _STANDBY_SETTINGS = {"hot_standby": "on", "synchronous_standby_names": ""}
-_TARGET_NOT_REACHED = "recovery ended before configured recovery target was reached"
-_UNRECOVERABLE = re.compile(
+_TARGET_NOT_REACHED_ERROR = "recovery ended before configured recovery target was reached"
+_UNRECOVERABLE_ERROR = re.compile(
     "WAL ends before (end of online backup|consistent recovery point)"
     "|could not locate (a valid|required) checkpoint record"
     "|could not find redo location"
@@ -65,7 +65,7 @@ def restore_image(servers: PostgreSqlServers, image: Path, data: Path, until: fl
         try:
             return _start_recovery(servers, spec)
         except ServerStartError:
-            if _TARGET_NOT_REACHED not in _read_server_log(spec):
+            if _TARGET_NOT_REACHED_ERROR not in _read_server_log(spec):
                 raise
         # Either nothing was committed after `until`, or the WAL breaks off before it. Replay all of it to find out.
         spec = replace(spec, settings={**spec.settings, "recovery_target_time": ""})
@@ -82,7 +82,7 @@ def _start_recovery(servers: PostgreSqlServers, spec: ServerSpec) -> Server:
     try:
         return servers.runtime.start(spec, REPLAY_STALL_SECONDS)
     except ServerStartError as error:
-        if (cause := _UNRECOVERABLE.search(_read_server_log(spec))) is None:
+        if (cause := _UNRECOVERABLE_ERROR.search(_read_server_log(spec))) is None:
             raise
         raise BackupError(f"The WAL of the backup is damaged or has a gap: {cause[0]}.") from error
 
@@ -126,15 +126,19 @@ def roll_forward_copy(servers: PostgreSqlServers, image: Path, data: Path, targe
 
 
 def roll_forward_in_place(
-    servers: PostgreSqlServers, archive: BackupArchive, data: Path, segments: Collection[str], at: float
+    servers: PostgreSqlServers,
+    archive: BackupArchive,
+    data: Path,
+    segments: Collection[str],
+    last_commit_at: float,
 ) -> None:
-    """Replay complete segments, which have no commit after `at`, directly on the base backup `data`.
+    """Replay complete segments, which have no commit after `last_commit_at`, directly on the base backup `data`.
 
     Raise ServerStartError, ToolError, ClusterError or OSError.
     """
     end = max(segments, key=lambda name: (segment_number(name), name))
     limits = {name: str(value) for name, value in {**DEFAULT_LIMITS, **archive.manifest().limits}.items()}
-    with archive.modifying_base(data, at):
+    with archive.modifying_base(data, last_commit_at):
         require_matching_version(servers.runtime, data)
         for file in wal_files.list_files(archive.segment_dir):
             if file.name in segments:
@@ -161,12 +165,12 @@ def _replay_to_lsn(servers: PostgreSqlServers, spec: ServerSpec, target_lsn: int
             nonlocal replayed_lsn
             if not server.is_running():
                 raise ClusterError("The server that replays WAL for a new base backup has exited.")
-            connection = try_connect_as_admin(servers, server)
-            if connection is None:
+            login = try_connect_as_admin(servers, server)
+            if login is None:
                 return False
             row = None
             # If the server has just been killed, the next poll notices it.
-            with suppress(psycopg.OperationalError), connection[0] as session:
+            with suppress(psycopg.OperationalError), login[0] as session:
                 row = session.execute("SELECT (pg_last_wal_replay_lsn() - '0/0')::bigint").fetchone()
             replayed_lsn = int(row[0]) if row is not None and row[0] is not None else 0
             return replayed_lsn >= target_lsn
@@ -223,15 +227,15 @@ def take_base_backup(servers: PostgreSqlServers, instance: str, data: Path) -> s
 
 
 def try_connect_as_admin(servers: PostgreSqlServers, server: Server) -> tuple[AdminConnection, bool] | None:
-    """Return a connection to a restored server and whether its volume is bootstrapped; None if login fails.
+    """Connect to a restored server. Return the connection and whether its volume is bootstrapped.
 
-    A volume keeps the template's password until its first writer bootstraps it.
+    Return None if the login fails. A volume keeps the template's password until its first writer bootstraps it.
     """
     for password in chain([servers.password], servers.template.candidate_passwords()):
         try:
             return connections.connect(server.address, password), password == servers.password
         except psycopg.OperationalError as error:
-            if WRONG_PASSWORD not in str(error):
+            if WRONG_PASSWORD_ERROR not in str(error):
                 return None
     return None
 

@@ -20,8 +20,8 @@ from dataclasses import dataclass, field
 from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
 MAX_HASH_ATTEMPTS = 8
-"""How many IP addresses are tried for a name. The chance that two names collide is one in sixteen million."""
-BACKLOG = 1024
+"""The number of IP addresses that are tried for a name. Two names collide with a chance of one in sixteen million."""
+LISTEN_BACKLOG = 1024
 
 
 SocketAddress = tuple[str, int]
@@ -56,7 +56,7 @@ def create_listener(host: str, port: int) -> socket.socket:
         if hasattr(socket, "SO_REUSEPORT"):  # not on Windows, where two processes could have one port
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind((host, port))
-        listener.listen(BACKLOG)
+        listener.listen(LISTEN_BACKLOG)
         listener.setblocking(False)
     except OSError:
         listener.close()

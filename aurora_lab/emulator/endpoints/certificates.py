@@ -71,11 +71,11 @@ class UsablePeriod:
     A start in the future means that the machine's clock was ahead when the certificate was issued.
     """
 
-    begin: datetime.datetime
+    valid_from: datetime.datetime
     renew_at: datetime.datetime
 
     def __contains__(self, now: datetime.datetime) -> bool:
-        return self.begin <= now < self.renew_at
+        return self.valid_from <= now < self.renew_at
 
 
 NEVER_USABLE = UsablePeriod(*[datetime.datetime.min.replace(tzinfo=datetime.UTC)] * 2)
@@ -156,13 +156,14 @@ class CertificateAuthority:
                 self._contexts.clear()
             self._record_verified(
                 UsablePeriod(
-                    max(ca_period.begin, server_period.begin), min(ca_period.renew_at, server_period.renew_at)
+                    max(ca_period.valid_from, server_period.valid_from),
+                    min(ca_period.renew_at, server_period.renew_at),
                 )
             )
             return created
 
     def ensure_in_subprocess(self) -> None:
-        """Run `ensure_certificates` in a subprocess. It takes 15 MB, and is needed only once in three years.
+        """Run `ensure_certificates` in a subprocess, because it takes 15 MB and is needed only every three years.
 
         Raise OSError if the subprocess fails.
         """
@@ -194,13 +195,13 @@ class CertificateAuthority:
         name = normalize_host(server_name or "localhost")
         is_covered = name.partition(".")[2] in {pattern.removeprefix("*.") for pattern in self.server_names()}
         can_sign = name == "localhost" or name.endswith(tuple(f".{domain}" for domain in PERMITTED_DOMAINS))
-        key = name if can_sign and not is_covered else ""
+        cache_key = name if can_sign and not is_covered else ""
         with self._lock:
-            if key not in self._contexts:
+            if cache_key not in self._contexts:
                 if len(self._contexts) >= _MAX_CACHED_CONTEXTS:
                     self._contexts.clear()
-                self._contexts[key] = self._create_context(key)
-            return self._contexts[key]
+                self._contexts[cache_key] = self._create_context(cache_key)
+            return self._contexts[cache_key]
 
     def _create_context(self, name: str) -> ssl.SSLContext:
         if not name:
@@ -216,10 +217,10 @@ class CertificateAuthority:
             return create_refusal_context(self.certificate, self.key)
         # OpenSSL reads certificates from files only.
         with tempfile.TemporaryDirectory(prefix="aurora-lab-") as folder:
-            crt, pem = Path(folder) / "crt", Path(folder) / "key"
-            crt.write_bytes(pair.certificate)
-            pem.write_bytes(pair.key)
-            return create_refusal_context(crt, pem)
+            certificate_file, key_file = Path(folder) / "crt", Path(folder) / "key"
+            certificate_file.write_bytes(pair.certificate)
+            key_file.write_bytes(pair.key)
+            return create_refusal_context(certificate_file, key_file)
 
     def _is_verified(self) -> bool:
         """Return whether these files were verified before, for the same names, and are still valid.
@@ -240,7 +241,7 @@ class CertificateAuthority:
             return False
 
     def _record_verified(self, period: UsablePeriod) -> None:
-        dates = {"begin": period.begin.isoformat(), "renew": period.renew_at.isoformat()}
+        dates = {"begin": period.valid_from.isoformat(), "renew": period.renew_at.isoformat()}
         text = json.dumps({"digest": self._digest(), "names": self.server_names(), **dates})
         _write_atomically(self.folder / "checked.json", text.encode(), 0o600)
 

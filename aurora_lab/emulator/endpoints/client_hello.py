@@ -67,7 +67,7 @@ class ClientHelloReader:
             return None
         length = int.from_bytes(header[3:], "big")
         if not 0 < length <= _MAX_RECORD_BYTES:
-            raise MalformedHelloError(f"a TLS handshake record of {length} bytes")
+            raise MalformedHelloError(f"invalid TLS handshake record of {length} bytes")
         end = self._next_record + _RECORD_HEADER_BYTES + length
         return end if end <= len(self.data) else None
 
@@ -79,7 +79,7 @@ class ClientHelloReader:
             return None
         length = _MESSAGE_HEADER_BYTES + int.from_bytes(self._message[1:_MESSAGE_HEADER_BYTES], "big")
         if length > MAX_HELLO_BYTES:
-            raise MalformedHelloError(f"a TLS ClientHello of {length} bytes")
+            raise MalformedHelloError(f"the TLS ClientHello of {length} bytes is too long")
         return length
 
 
@@ -110,7 +110,7 @@ def _parse_server_name(content: _Cursor) -> str | None:
         if kind == 0:  # host_name, the only kind there is
             # The name is quoted in messages, so it may only have visible ASCII characters.
             if not 0 < len(name) <= 255 or not all(0x21 <= byte <= 0x7E for byte in name):
-                raise MalformedHelloError("the TLS server name is no host name")
+                raise MalformedHelloError("the TLS server name is not a valid host name")
             return name.decode("ascii")
     return None
 
@@ -136,7 +136,7 @@ class _Cursor:
     def read_bytes(self, count: int) -> bytes:
         end = self._offset + count
         if end > len(self._data):
-            raise MalformedHelloError("a TLS ClientHello that ends too early")
+            raise MalformedHelloError("the TLS ClientHello ends too early")
         chunk = self._data[self._offset : end]
         self._offset = end
         return chunk

@@ -56,7 +56,7 @@ RECV_BYTES = 16 * 1024
 LINGER_SECONDS = 1.0
 """How long a refused client may take to read and close."""
 READY_POLL_SECONDS = 0.02
-"""How often to poll an instance that isn't ready, such as a paused one."""
+"""The interval for polling an instance that isn't ready, such as a paused one."""
 SYN_TIMEOUT_SECONDS = 130.0
 """The time after which Linux gives up connecting to a host that drops all packets."""
 CANCEL_TIMEOUT_SECONDS = 2.0
@@ -65,8 +65,10 @@ CANCEL_TIMEOUT_SECONDS = 2.0
 _ER_HOST_NOT_PRIVILEGED = 1130
 """MySQL's error number for a refused host. Clients display the message that comes with it."""
 
+_requested_hosts: OrderedDict[Any, str] = OrderedDict()
+"""The requested endpoint of each backend connection, by the router's address in that connection."""
 MAX_REQUESTED_HOSTS = 1024
-"""A limit is needed because entries for connections straight to a database server are never removed."""
+"""The size limit of `_requested_hosts`. Entries for connections straight to a database server are never popped."""
 
 
 class _RefusedError(Exception):
@@ -91,12 +93,12 @@ class Connector:
     - `ports()` returns the ports that the router listens on.
     - `endpoints_by_port` gives the endpoint for clients that use none of Aurora's host names.
     - `on_connect(name, instance, requested_at)` and `on_refusal(refusal)` report the outcome.
-    - `context_for(server_name)` returns the TLS context for refusing a client.
+    - `tls_context(server_name)` returns the TLS context for refusing a client.
     """
 
     resolver: Resolver
     backends: Callable[[], Iterable[tuple[str, int]]]
-    context_for: Callable[[str | None], ssl.SSLContext]
+    tls_context: Callable[[str | None], ssl.SSLContext]
     forward: Callable[[socket.socket, socket.socket, str], None]
     is_ready: Callable[[str], bool]
     ports: Callable[[], Iterable[int]]
@@ -114,7 +116,7 @@ class Connector:
         hello: TlsHello | None = None
         endpoint = endpoint or self.endpoints_by_port.get(client.getsockname()[1])
         if (mysql_endpoint := find_mysql_endpoint(self.resolver.zone, endpoint, client)) is not None:
-            return await self._connect_server_first(client, mysql_endpoint)
+            return await self._connect_mysql_client(client, mysql_endpoint)
         try:
             configure_socket(client)
             denied_uid = peers.unauthorized_peer_uid(client)
@@ -145,7 +147,7 @@ class Connector:
             pass
         return False
 
-    async def _connect_server_first(self, client: socket.socket, name: str) -> bool:
+    async def _connect_mysql_client(self, client: socket.socket, name: str) -> bool:
         """Like `connect_client`, for a protocol in which the server speaks first (MySQL)."""
         try:
             configure_socket(client)
@@ -247,7 +249,7 @@ class Connector:
             if hello is None:
                 await loop.sock_sendall(client, error.plaintext)
             else:
-                tls = TlsRefusalSession(self.context_for(hello.server_name), error.refused)
+                tls = TlsRefusalSession(self.tls_context(hello.server_name), error.refused)
                 await loop.sock_sendall(client, tls.receive(hello.data))
                 while not tls.done:
                     await loop.sock_sendall(client, tls.receive(await loop.sock_recv(client, RECV_BYTES)))
@@ -372,9 +374,6 @@ def mysql_error_packet(refused: Refusal) -> bytes:
     text = f"{refused.message}. {refused.hint}".strip().encode()[:1000]
     body = b"\xff" + _ER_HOST_NOT_PRIVILEGED.to_bytes(2, "little") + text
     return len(body).to_bytes(3, "little") + b"\0" + body
-
-
-_requested_hosts: OrderedDict[Any, str] = OrderedDict()
 
 
 def record_requested_host(address: Any, host: str) -> None:

@@ -34,7 +34,7 @@ class Record:
 
     name: str
     targets: tuple[Target, ...]
-    empty_reason: str = ""
+    no_target_reason: str = ""
     """The reason why `targets` is empty, as a clause for users, such as `cluster shop is stopped`."""
     port: int | None = None
     """The port on which the endpoint accepts connections. None means every port of the router."""
@@ -150,7 +150,7 @@ class Resolver:
                 self._cache[name] = (now, target)
                 return target
         if record is not None:
-            raise NoTargetError(name, record.empty_reason)
+            raise NoTargetError(name, record.no_target_reason)
         similar = difflib.get_close_matches(name, self.zone.names(), n=MAX_SUGGESTIONS, cutoff=0.0)
         raise UnknownNameError(name, tuple(similar))
 

@@ -97,9 +97,9 @@ class Flow:
 class Forwarder:
     """Forwards the bytes of established connections. Only the thread that runs it may call its methods."""
 
-    def __init__(self, poller: Callable[[], Poller] = create_poller, *, native: bool = False) -> None:
+    def __init__(self, poller_factory: Callable[[], Poller] = create_poller, *, native: bool = False) -> None:
         """With `native`, the common case runs in C if this platform supports it."""
-        self._poller = poller()
+        self._poller = poller_factory()
         self._flows: dict[int, Flow] = {}
         self._buffer = bytearray(BUFFER_BYTES)
         self._view = memoryview(self._buffer)
@@ -114,11 +114,11 @@ class Forwarder:
 
     def add_connection(self, client: socket.socket, server: socket.socket, label: str) -> None:
         """Take over two connected, non-blocking sockets. The connection is counted under `label`."""
-        up, down = Flow(client, server, label), Flow(server, client, label)
-        up.back, down.back = down, up
-        down.is_counted = True
+        to_server, to_client = Flow(client, server, label), Flow(server, client, label)
+        to_server.back, to_client.back = to_client, to_server
+        to_client.is_counted = True
         self._open_counts[label] += 1
-        for flow in (up, down):
+        for flow in (to_server, to_client):
             self._flows[flow.fd] = flow
             if self._relay:
                 self._relay.set_route(flow.fd, flow.back.fd)
@@ -177,7 +177,7 @@ class Forwarder:
                         if sent != count or not count:
                             self._handle_partial_send(flow, count, sent)
                 except Exception:
-                    self._close_after_bug(flow)
+                    self._log_and_close(flow)
             if control_readable:
                 running = handle_control()
         for flow in list(flows.values()):
@@ -195,11 +195,11 @@ class Forwarder:
                 else:
                     self._handle_partial_send(flow, incomplete.received, incomplete.sent)
             except Exception:
-                self._close_after_bug(flow)
+                self._log_and_close(flow)
         return events
 
-    def _close_after_bug(self, flow: Flow) -> None:
-        """An error in one connection must not end all others."""
+    def _log_and_close(self, flow: Flow) -> None:
+        """Log an unexpected error and close its connection, so that it doesn't end all the others."""
         log.exception("Unexpected error in the router; closing a connection to %s.", flow.label)
         self._close(flow)
 
@@ -294,8 +294,8 @@ class ForwarderThread:
     It has the forwarder's methods, and any thread may call them.
     """
 
-    def __init__(self, poller: Callable[[], Poller] = create_poller) -> None:
-        self._forwarder = Forwarder(poller)
+    def __init__(self, poller_factory: Callable[[], Poller] = create_poller) -> None:
+        self._forwarder = Forwarder(poller_factory)
         self._requests: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
         self._waker, self._control = socket.socketpair()
         self._waker.setblocking(False)

@@ -9,8 +9,8 @@ sends both sockets of each connection to this process over a control socket:
     region → forwarder    .                            are all sockets closed?
     forwarder → region    JSON                         the response
 
-However the region exits, its end of the control socket is closed, and the process exits, too. The process takes 7
-MiB, so the region starts it with the first connection and stops it when it has been idle for a while.
+However the region exits, its end of the control socket is closed, and the process exits, too. The process takes
+7 MiB, so the region starts it with the first connection and stops it when it has been idle for a while.
 
 It runs with `python -S`, so this module and its imports may use only the standard library.
 """
@@ -53,7 +53,7 @@ class ForwarderProcess:
 
     @property
     def pid(self) -> int | None:
-        """None while there is no process."""
+        """The id of the process, or None while there is none."""
         return process.pid if (process := self._process) else None
 
     def add_connection(self, client: socket.socket, server: socket.socket, label: str) -> None:

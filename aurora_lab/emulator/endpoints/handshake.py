@@ -1,7 +1,7 @@
 """Parses a PostgreSQL client's handshake until the router knows where to forward it. No I/O.
 
-Theory
-======
+Protocol
+--------
 
 A client speaks first. Its first packet has no type byte, only a length of four bytes (which counts itself)
 and a code of four bytes; or its first byte is 0x16, and TLS begins at once:
@@ -161,7 +161,7 @@ class HandshakeParser:
 
     @property
     def buffered_bytes(self) -> int:
-        """At most `client_hello.MAX_BUFFERED_BYTES`, plus the size of one `receive`."""
+        """The number of buffered bytes: at most `client_hello.MAX_BUFFERED_BYTES` plus the size of one `receive`."""
         return len(self._packet) + len(self._hello_reader.data)
 
     def receive(self, data: bytes) -> None:
@@ -267,5 +267,5 @@ def _parse_startup_parameters(packet: bytes) -> dict[str, str]:
     # The layout is name \0 value \0 … \0, so the split yields pairs and then two empty fields.
     if len(fields) % 2 or fields[-2:] != [b"", b""]:
         raise _ViolationError("invalid startup packet layout: expected terminator as last byte")
-    strings = [word.decode("utf-8", "replace") for word in fields[:-2]]
+    strings = [raw_field.decode("utf-8", "replace") for raw_field in fields[:-2]]
     return dict(zip(strings[::2], strings[1::2], strict=True))

@@ -71,7 +71,7 @@ def tls_required_error(startup: PlainStartup, client_host: str) -> Refusal:
         "28000",
         f'no pg_hba.conf entry for host "{client_host}", user "{user}", database "{database}", no encryption',
         "Connect with TLS: sslmode=verify-full, or at least sslmode=require. "
-        "The TLS server name is also what leads to your instance.",
+        "The TLS server name also selects your instance.",
     )
 
 

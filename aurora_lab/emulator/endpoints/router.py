@@ -85,7 +85,7 @@ class Router:
         certificate: Path,
         key: Path,
         *,
-        context_for: Callable[[str | None], ssl.SSLContext] | None = None,
+        tls_context: Callable[[str | None], ssl.SSLContext] | None = None,
         is_ready: Callable[[str], bool] = lambda _instance: True,
         on_connect: Callable[[str, str, datetime], None] = lambda _name, _instance, _requested_at: None,
         endpoints_by_port: Mapping[int, str] | None = None,
@@ -94,11 +94,9 @@ class Router:
     ) -> None:
         """Configure the router. It doesn't listen until `start`.
 
-        - `backends()` returns the address of every instance's server. Cancel requests go to all, because they name
-          none.
+        - `backends()` returns every server's address. A cancel request names no instance, so it goes to all.
         - `certificate` and `key` are PEM files for the endpoints' names, used to refuse TLS clients.
-        - `context_for(server_name)` may return a TLS context that fits a name better
-          (`CertificateAuthority.tls_context`).
+        - `tls_context(server_name)` may return a context for that name (`CertificateAuthority.tls_context`).
         - `is_ready(instance)` returns whether an instance accepts connections now. Until it does, the client waits.
         - `on_connect(name, instance, requested_at)` is called for every established connection.
         - `endpoints_by_port` gives the endpoint for clients that use none of Aurora's host names.
@@ -109,7 +107,7 @@ class Router:
         self._backends = backends
         self._certificate = certificate
         self._key = key
-        self._context_for = context_for
+        self._tls_context = tls_context
         self._is_ready = is_ready
         self._on_connect = on_connect
         self._endpoints_by_port = endpoints_by_port or {}
@@ -139,13 +137,13 @@ class Router:
             raise RuntimeError("The router is already running.")
         default_context = create_refusal_context(self._certificate, self._key)
         listener = _listen(host, port)
-        raise_file_limit()
+        increase_open_files_limit()
         self._host = host
         self._forwarder = create_forwarder()
         self._connector = Connector(
             resolver=self._resolver,
             backends=self._backends,
-            context_for=self._context_for or (lambda _name: default_context),
+            tls_context=self._tls_context or (lambda _name: default_context),
             forward=self._forwarder.add_connection,
             is_ready=self._is_ready,
             ports=self.ports,
@@ -220,7 +218,7 @@ class Router:
         }
 
     def statistics(self) -> RouterStatistics:
-        """May be called from any thread while the router runs."""
+        """Return the connection counts. Any thread may call this while the router runs."""
         with self._lock:
             accepted, refused = self._accepted, dict(self._refused)
         return RouterStatistics(
@@ -310,7 +308,7 @@ class Router:
             asyncio.get_running_loop().add_reader(listener, self._accept, listener)
 
     def _pause_accepting(self) -> None:
-        """New connections wait in the listen backlog meanwhile."""
+        """Stop accepting connections. New ones wait in the listen backlog."""
         self._paused = True
         for listener in self._all_listeners():
             asyncio.get_running_loop().remove_reader(listener)
@@ -361,12 +359,12 @@ def _listen(host: str, port: int) -> socket.socket:
     except OSError as error:
         raise PortTakenError(
             f"The router cannot listen on port {port} of {host} ({error.strerror}). "
-            "Choose another port, or end the program that has it."
+            "Choose another port, or end the program that uses it."
         ) from error
 
 
-def raise_file_limit() -> None:
-    """Raise this process's limit of open files as far as the system allows, up to `OPEN_FILES_LIMIT`."""
+def increase_open_files_limit() -> None:
+    """Increase this process's limit of open files as far as the system allows, up to `OPEN_FILES_LIMIT`."""
     if sys.platform == "win32":
         return
     import resource  # noqa: PLC0415 - not on Windows

@@ -107,7 +107,7 @@ def inspect_certificate(pair: CertificatePair, ca: bytes) -> CertificateInfo:
         certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(ca))
         key_matches = _load_private_key(pair.key).public_key() == certificate.public_key()
     except (TypeError, InvalidSignature) as error:
-        raise ValueError(f"no certificate of this authority: {error}") from error
+        raise ValueError(f"the certificate was not issued by this CA: {error}") from error
     if not key_matches:
         raise ValueError("certificate and key do not belong together")
     names = _dns_names(certificate)
@@ -169,7 +169,7 @@ def _load_private_key(pem: bytes) -> _PrivateKey:
     # Validating an RSA key takes 50 ms, too long for refusing a client, and the lab wrote the file itself.
     key = serialization.load_pem_private_key(pem, None, unsafe_skip_rsa_key_validation=True)
     if not isinstance(key, _PrivateKey):
-        raise TypeError("neither an RSA key nor one on an elliptic curve")
+        raise TypeError("the key is neither an RSA key nor an elliptic-curve key")
     return key
 
 

@@ -25,9 +25,9 @@ from aurora_lab.emulator.runtime.resource_usage import memory_bytes
 
 BACKGROUND_TOOLS = frozenset({"pg_receivewal"})
 """The tools that run until they are killed."""
-_COMMON_PREFIX = "pg_"
+_TOOL_NAME_PREFIX = "pg_"
 """A substring of every background tool's command line."""
-_KILL_SECONDS = 5.0
+_KILL_TIMEOUT_SECONDS = 5.0
 
 
 class LocalBackgroundTool:
@@ -42,7 +42,7 @@ class LocalBackgroundTool:
 
     def kill(self) -> None:
         send_signal([self._process], signal.SIGKILL)
-        wait_for_exit(self._process, _KILL_SECONDS)
+        wait_for_exit(self._process, _KILL_TIMEOUT_SECONDS)
 
     def freeze(self) -> None:
         freeze(self._process)
@@ -67,9 +67,9 @@ def parse_tool_folder(command: Sequence[str]) -> Path | None:
 
 
 def find_local_tools(below: Path) -> dict[Path, BackgroundTool]:
-    """Return the visible, running background tools below `below`, by folder."""
+    """Return the visible, running background tools under the folder `below`, by their own folder."""
     tools: dict[Path, BackgroundTool] = {}
-    for pid, command in scan_command_lines(_COMMON_PREFIX):
+    for pid, command in scan_command_lines(_TOOL_NAME_PREFIX):
         folder = parse_tool_folder(command)
         if folder is not None and folder.is_relative_to(below):
             with contextlib.suppress(psutil.Error):

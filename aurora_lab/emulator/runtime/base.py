@@ -26,6 +26,8 @@ class ServerStartError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ServerSpec:
+    """The name, folders, port and settings with which a server is started."""
+
     name: str
     """Unique on this machine, in lower-case letters, digits and hyphens. Also the container's name."""
     root: Path
@@ -224,7 +226,7 @@ class Runtime(Protocol):
         """Kill all processes on the spec's data directory, and wait until they have exited."""
 
     def find_orphans(self, below: Path, known_names: Collection[str]) -> list[Server]:
-        """Return the running servers with files below `below` whose names aren't in `known_names`.
+        """Return the running servers under the folder `below` whose names aren't in `known_names`.
 
         Also kill the tools that a dead region left running there.
         """
@@ -236,10 +238,10 @@ class Runtime(Protocol):
         """
 
     def find_background_tools(self, below: Path) -> dict[Path, BackgroundTool]:
-        """Return the running background tools below `below` by folder, including those of a dead region."""
+        """Return the running background tools under `below` by folder, including a dead region's."""
 
     def kill_background_tools(self, below: Path) -> None:
-        """Kill all background tools below `below`, and remove their containers."""
+        """Kill all background tools under the folder `below`, and remove their containers."""
 
     def region_host(self) -> str:
         """Return the host at which servers and tools can reach this process, if it listens there."""

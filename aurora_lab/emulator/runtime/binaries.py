@@ -67,7 +67,7 @@ class BinariesCandidate:
     """Downloaded binaries are copied before they are used."""
 
 
-def copies_folder() -> Path:
+def patched_copies_folder() -> Path:
     """Return the folder with the lab's patched copies of PostgreSQL."""
     return package_cache.cache_folder() / "postgresql"
 
@@ -120,14 +120,14 @@ def default_binaries() -> Binaries:
     errors = []
     for version in downloaded or versions:
         try:
-            return downloaded_binaries(version)
+            return ensure_downloaded_binaries(version)
         except RuntimeUnavailableError as error:
             errors.append(error)
     package_cache.record_download_failure()
     raise errors[0]
 
 
-def downloaded_binaries(version: str) -> Binaries:
+def ensure_downloaded_binaries(version: str) -> Binaries:
     """Return the binaries of a version, downloading them if needed. Raises RuntimeUnavailableError."""
     tree = package_cache.ensure_postgres(version)
     # In some builds, the modules have no rpath to their libraries.
@@ -194,7 +194,7 @@ def _probe_version(candidate: BinariesCandidate) -> str:
 
 
 def _run_postgres(candidate: BinariesCandidate, *arguments: str) -> subprocess.CompletedProcess[str]:
-    """Raises RuntimeUnavailableError if `postgres` can't be run."""
+    """Run the candidate's `postgres`. Raise RuntimeUnavailableError if it can't be run."""
     try:
         return subprocess.run(
             [str(candidate.folder / "postgres"), *arguments],
@@ -244,7 +244,7 @@ def _ensure_accessible(binaries: Binaries, candidate: BinariesCandidate) -> Bina
             )
         return binaries
     name = f"{binaries.version}-{tree_fingerprint(tree)}-{patch_fingerprint(binaries.major)}"
-    locations = (copies_folder() / name, package_cache.SHARED_CACHE / "postgresql" / name)
+    locations = (patched_copies_folder() / name, package_cache.SHARED_CACHE / "postgresql" / name)
     target = next(
         (location for location in locations if (location / "bin" / "postgres").is_file()), locations[0]
     )

@@ -20,7 +20,7 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 CALL_TIMEOUT_SECONDS = 30.0
 """The longest wait for a response. A loaded machine needs up to 5 s to start a container."""
 LABEL_PREFIX = "aurora-lab."
-ADVICE = "Start the engine, or use the embedded runtime (`aurora-lab start --runtime embedded`)."
+ENGINE_ADVICE = "Start the engine, or use the embedded runtime (`aurora-lab start --runtime embedded`)."
 
 ContainerError = docker.errors.ContainerError
 NotFoundError = docker.errors.NotFound
@@ -28,7 +28,7 @@ APIError = docker.errors.APIError
 
 _DEFAULT_HOST = "unix:///var/run/docker.sock"
 _BOOTSTRAP_API_VERSION = "1.41"
-"""The API version that is used to query the engine's API version."""
+"""The API version of the first request, which asks the engine for its own API version."""
 _PROC_PID_INIT_INO = 0xEFFFFFFC
 """The fixed inode number of the kernel's initial PID namespace."""
 TIMEOUT_ERRORS = (requests.exceptions.ReadTimeout, requests.exceptions.ConnectionError)
@@ -38,9 +38,9 @@ TIMEOUT_ERRORS = (requests.exceptions.ReadTimeout, requests.exceptions.Connectio
 class RequestRejectedError(RuntimeUnavailableError):
     """The container engine rejected a request."""
 
-    def __init__(self, said: str) -> None:
-        super().__init__(f"The container engine refuses: {said}.")
-        self.engine_message = said
+    def __init__(self, engine_message: str) -> None:
+        super().__init__(f"The container engine rejected a request: {engine_message}.")
+        self.engine_message = engine_message
 
 
 def client_options(seconds: float = CALL_TIMEOUT_SECONDS) -> dict[str, Any]:
@@ -90,7 +90,7 @@ def _require_engine(seconds: float) -> None:
             probe.ping_container_engine(host.removeprefix("unix://"), seconds)
         except OSError as error:
             raise RuntimeUnavailableError(
-                f"No container engine answers at {host} ({_summarize_error(error)}). {ADVICE}"
+                f"No container engine answers at {host} ({_summarize_error(error)}). {ENGINE_ADVICE}"
             ) from error
 
 
@@ -145,7 +145,7 @@ def translate_errors() -> Iterator[None]:
         raise RequestRejectedError(api_error_message(error)) from error
     except (requests.exceptions.ConnectionError, requests.exceptions.Timeout) as error:
         raise RuntimeUnavailableError(
-            f"The container engine does not answer ({_summarize_error(error)}). {ADVICE}"
+            f"The container engine does not answer ({_summarize_error(error)}). {ENGINE_ADVICE}"
         ) from error
 
 

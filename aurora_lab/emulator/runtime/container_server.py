@@ -13,7 +13,7 @@ from aurora_lab.emulator.runtime.base import ServerSpec
 from aurora_lab.emulator.runtime.server_log import HOST
 
 _STOP_SIGNALS = {"smart": "SIGTERM", "fast": "SIGINT", "immediate": "SIGQUIT"}
-_REMOVAL_SECONDS = 10.0
+_REMOVAL_TIMEOUT_SECONDS = 10.0
 _PAUSE_ATTEMPTS = 5
 CPU_PERIOD_MICROSECONDS = 100_000
 """The engine's default."""
@@ -24,11 +24,11 @@ NANOSECONDS_PER_SECOND = 1e9
 class ContainerServer:
     """A `Server` that runs in a container."""
 
-    def __init__(self, client: Any, spec: ServerSpec, identifier: str, *, in_sight: bool) -> None:
+    def __init__(self, client: Any, spec: ServerSpec, identifier: str, *, processes_visible: bool) -> None:
         self.spec = spec
         self.identifier = identifier
         self._client = client
-        self._processes_visible = in_sight
+        self._processes_visible = processes_visible
         self._process: psutil.Process | None = None
 
     @property
@@ -78,12 +78,12 @@ class ContainerServer:
         else:
             killed = self._kill_through_engine()
         # A container's main process is the last to exit.
-        if not killed or main is None or not processes.wait_for_exit(main, _REMOVAL_SECONDS):
+        if not killed or main is None or not processes.wait_for_exit(main, _REMOVAL_TIMEOUT_SECONDS):
             self.wait_removed()
 
     def wait_removed(self) -> None:
         """Wait until the engine has removed the container, and its name and port are free."""
-        self._wait_for_condition("removed", _REMOVAL_SECONDS)
+        self._wait_for_condition("removed", _REMOVAL_TIMEOUT_SECONDS)
 
     def freeze(self) -> None:
         with container_engine.translate_errors():
@@ -100,10 +100,8 @@ class ContainerServer:
                         raise
 
     def thaw(self) -> None:
-        with (
-            container_engine.translate_errors(),
-            contextlib.suppress(container_engine.APIError),
-        ):  # not paused, or removed
+        # The engine reports an error if the container isn't paused, or was removed.
+        with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
             self._client.api.unpause(self.identifier)
 
     def reload(self) -> None:
@@ -140,9 +138,8 @@ class ContainerServer:
                     mem_limit=memory,
                     memswap_limit=memory,
                 )
-            except (
-                container_engine.APIError
-            ):  # it has exited, or this engine can't update a running container
+            except container_engine.APIError:
+                # The container has exited, or this engine can't update a running one.
                 return False
         return True
 
@@ -173,10 +170,8 @@ class ContainerServer:
                 return {}
 
     def _send_signal(self, name: str) -> None:
-        with (
-            container_engine.translate_errors(),
-            contextlib.suppress(container_engine.APIError),
-        ):  # it has exited
+        # The engine reports an error if the container has exited.
+        with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
             self._client.api.kill(self.identifier, name)
 
     def _kill_through_engine(self) -> bool:

@@ -47,21 +47,19 @@ class ContainerRuntime(files.ServerFiles):
     def __init__(
         self,
         home: Path,
-        answer_seconds: float = container_engine.CALL_TIMEOUT_SECONDS,
+        call_timeout_seconds: float = container_engine.CALL_TIMEOUT_SECONDS,
         version: str | None = None,
     ) -> None:
         """Connect to the engine, and build the node image if it is missing.
 
-        `answer_seconds` is the timeout for each call to the engine. `version` is PostgreSQL's, and defaults to the
-        lab's default version. Raises RuntimeUnavailableError.
+        `version` is PostgreSQL's, and defaults to the lab's default version. Raises RuntimeUnavailableError.
         """
         super().__init__(files.ServerUser.current())
         self.home = home.resolve()
-        self._client = container_engine.connect(answer_seconds)
+        self._client = container_engine.connect(call_timeout_seconds)
         try:
-            ensure = image.ensure_image
             self.image = (
-                ensure(self._client)
+                image.ensure_image(self._client)
                 if version is None
                 else image.ensure_image_for_version(self._client, version)
             )
@@ -279,10 +277,8 @@ class ContainerRuntime(files.ServerFiles):
                 networks = self._client.api.networks(filters={"label": f"{LABEL_PREFIX}home"})
             for network in networks:
                 if _is_missing(network["Labels"][f"{LABEL_PREFIX}home"]):
-                    with (
-                        container_engine.translate_errors(),
-                        contextlib.suppress(container_engine.APIError),
-                    ):  # in use by servers
+                    # The engine reports an error if servers still use the network.
+                    with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
                         self._client.api.remove_network(network["Id"])
 
     def _remove_network(self) -> None:
@@ -297,10 +293,8 @@ class ContainerRuntime(files.ServerFiles):
             return
         for server in servers:  # the engine is removing them
             server.wait_removed()
-        with (
-            container_engine.translate_errors(),
-            contextlib.suppress(container_engine.APIError),
-        ):  # already removed, or in use
+        # The engine reports an error if the network is in use, or was already removed.
+        with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
             self._client.api.remove_network(self._network)
 
     def _server_from_container(self, container: dict[str, Any]) -> ContainerServer:
@@ -313,7 +307,7 @@ class ContainerRuntime(files.ServerFiles):
         return self._server_handle(spec, container["Id"])
 
     def _server_handle(self, spec: ServerSpec, identifier: str) -> ContainerServer:
-        return ContainerServer(self._client, spec, identifier, in_sight=self._processes_visible)
+        return ContainerServer(self._client, spec, identifier, processes_visible=self._processes_visible)
 
     def _ensure_network(self) -> None:
         with container_engine.translate_errors():
@@ -330,8 +324,8 @@ class ContainerRuntime(files.ServerFiles):
                 # Another process may have created it first.
                 if "already exists" not in container_engine.api_error_message(error):
                     raise RuntimeUnavailableError(
-                        f"The engine could not make a network: {container_engine.api_error_message(error)}. "
-                        f"{container_engine.ADVICE}"
+                        f"The engine could not create a network: {container_engine.api_error_message(error)}. "
+                        f"{container_engine.ENGINE_ADVICE}"
                     ) from error
 
 

@@ -31,4 +31,4 @@ def disk_full_message(folder: Path) -> str:
             return ""
     except OSError:
         return ""
-    return f"The disk that holds {folder} is full. Free some space: then everything goes on by itself."
+    return f"The disk that holds {folder} is full. Free some space, and the region continues automatically."

@@ -91,8 +91,9 @@ class EmbeddedServer:
         return processes.wait_for_exit(self._main, seconds)
 
     def stop(self, mode: str = "fast", seconds: float = 30.0) -> None:
-        """Shut down the server. A frozen one is killed, because if resumed it might serve clients that have moved
-        on.
+        """Shut down the server.
+
+        A frozen server is killed instead. If it were resumed, it might serve clients that have already failed over.
         """
         signum = _STOP_SIGNALS.get(mode)
         if signum is None:

@@ -24,7 +24,7 @@ from contextlib import contextmanager
 from enum import Enum, auto
 from pathlib import Path
 
-AWS_REDIRECTS = (
+AWS_REDIRECT_VARIABLES = (
     "AWS_PROFILE",
     "AWS_DEFAULT_PROFILE",
     "AWS_SESSION_TOKEN",
@@ -48,8 +48,8 @@ AWS_REDIRECTS = (
 )
 """Variables that select other credentials, another endpoint or another signature. Always dropped."""
 AWS_REDIRECT_PREFIXES = ("AWS_ENDPOINT_URL_", "AWS_BEARER_TOKEN_")
-"""Like AWS_REDIRECTS, for a single service."""
-DATABASE_REDIRECTS = (
+"""Like AWS_REDIRECT_VARIABLES, for a single service."""
+DATABASE_REDIRECT_VARIABLES = (
     "PGHOST",
     "PGSERVICE",
     "PGSERVICEFILE",
@@ -73,7 +73,7 @@ DATABASE_REDIRECTS = (
 """Variables that name another server or user, or require what the region doesn't offer. Always dropped."""
 SESSION_OPTIONS = ("PGOPTIONS", "PGTARGETSESSIONATTRS", "PGLOADBALANCEHOSTS")
 """Dropped because they were meant for another database. A program under test keeps them as part of the test."""
-PREFERENCES = (
+PREFERENCE_VARIABLES = (
     # libpq and psql
     "PGAPPNAME",
     "PGCHANNELBINDING",
@@ -161,19 +161,19 @@ class Audience(Enum):
 
 def is_variable_dropped(name: str, audience: Audience) -> bool:
     """Whether the user's value of a variable is withheld from an audience."""
-    if is_aws_redirect(name) or name in DATABASE_REDIRECTS:
+    if is_aws_redirect(name) or name in DATABASE_REDIRECT_VARIABLES:
         return True
     if audience is Audience.PROGRAM:
         return False
-    return name in SESSION_OPTIONS or (audience is Audience.NOTEBOOK and is_preference(name))
+    return name in SESSION_OPTIONS or (audience is Audience.NOTEBOOK and is_preference_variable(name))
 
 
 def is_aws_redirect(name: str) -> bool:
-    return name in AWS_REDIRECTS or name.startswith(AWS_REDIRECT_PREFIXES)
+    return name in AWS_REDIRECT_VARIABLES or name.startswith(AWS_REDIRECT_PREFIXES)
 
 
-def is_preference(name: str) -> bool:
-    return name in PREFERENCES or name in PYTHON_OPTIONS or name.startswith(LOCALE_PREFIXES)
+def is_preference_variable(name: str) -> bool:
+    return name in PREFERENCE_VARIABLES or name in PYTHON_OPTIONS or name.startswith(LOCALE_PREFIXES)
 
 
 def notebook_variables(environ: Mapping[str, str]) -> dict[str, str]:

@@ -52,7 +52,7 @@ def patch_fingerprint(major: int) -> str:
     """Return an identifier of the patches. When it changes, a new copy of PostgreSQL is needed."""
     library = rdsutils.find_compiled_library(major)
     added = [*sorted(SQL_EXTENSIONS_FOLDER.iterdir()), *([library] if library else [])]
-    contents = [*(file.read_bytes() for file in added), postgis.VERSIONS.get(major, "").encode()]
+    contents = [*(file.read_bytes() for file in added), postgis.POSTGIS_VERSIONS.get(major, "").encode()]
     digest = hashlib.sha256(b"\0".join(contents)).hexdigest()
     return f"{PATCH_VERSION}-{digest[:8]}"
 

@@ -25,13 +25,15 @@ NOBODY = 65534
 """The user `nobody`, which every /etc/passwd has. PostgreSQL refuses to run as root."""
 
 CP_MALLOC_SETTINGS = {"MALLOC_MMAP_MAX_": "0", "MALLOC_TRIM_THRESHOLD_": str(8 << 20)}
-"""Makes glibc reuse cp's read buffer. A data directory has a thousand small files, and cp takes a third longer with
-new memory for each.
+"""Makes glibc reuse cp's read buffer.
+
+A data directory has a thousand small files, and cp takes a third longer if it allocates new memory for each.
 """
 LARGE_FILE_BYTES = 256 << 20
-CHUNK_BYTES = 64 << 20
-"""How much of a large file is flushed at once. Every cluster's commits, and every request that changes something,
-wait for the whole disk queue, which takes a second per GB.
+COPY_CHUNK_BYTES = 64 << 20
+"""How much of a large file is flushed at once.
+
+Commits of all clusters, and API requests that write, wait for the whole disk queue. That takes a second per GB.
 """
 _MAX_OPEN_FILES = 64
 _FICLONE = 0x40049409
@@ -257,7 +259,7 @@ def add_disk_full_advice(message: str) -> str:
 
 
 def _copy_with_owner(source: str, target: str) -> None:
-    if sys.platform == "linux" and os.lstat(source).st_size > CHUNK_BYTES:
+    if sys.platform == "linux" and os.lstat(source).st_size > COPY_CHUNK_BYTES:
         _copy_in_chunks(source, target)
         shutil.copystat(source, target)
     else:
@@ -272,10 +274,10 @@ def _copy_in_chunks(source: str, target: str) -> None:
         _open_descriptor(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as target_fd,
         ThreadPoolExecutor(1) as flusher,
     ):
-        copied_bytes = os.sendfile(target_fd, source_fd, None, CHUNK_BYTES)
+        copied_bytes = os.sendfile(target_fd, source_fd, None, COPY_CHUNK_BYTES)
         while copied_bytes:
             flushed = flusher.submit(os.fdatasync, target_fd)
-            copied_bytes = os.sendfile(target_fd, source_fd, None, CHUNK_BYTES)
+            copied_bytes = os.sendfile(target_fd, source_fd, None, COPY_CHUNK_BYTES)
             flushed.result()
             if not os.fstat(target_fd).st_nlink:
                 # After an OSError, copytree would continue with the next file.

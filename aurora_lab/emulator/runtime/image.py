@@ -53,6 +53,8 @@ _GENERATED_FILES = {
 
 @dataclass(frozen=True, slots=True)
 class NodeImage:
+    """The node image: the container image in which servers and tools run."""
+
     identifier: str
     """The image ID (`sha256:…`). An image that is referenced by ID is never pulled."""
     name: str
@@ -113,7 +115,7 @@ def ensure_image(client: Any, binaries: Binaries | None = None) -> NodeImage:
         return NodeImage(image.id, name, _read_postgres_version(client, image))
     if not native:
         raise RuntimeUnavailableError(
-            f"The image {name} is missing, and this machine's files cannot make one. "
+            f"The image {name} is missing, and can't be built from this machine's files. "
             f"Build it with `docker build -t {name} docker/postgres`."
         )
     binaries = binaries or find_binaries()
@@ -131,7 +133,7 @@ def ensure_image_for_version(client: Any, version: str) -> NodeImage:
         image = _get_docker_image(client, name)
         if image is None:
             raise RuntimeUnavailableError(
-                f"The image {name} is missing, and this machine's files cannot make one. Build it with "
+                f"The image {name} is missing, and can't be built from this machine's files. Build it with "
                 f"`docker build -t {name} --build-arg MAJOR={name.partition(':')[2]} docker/postgres`."
             )
         return NodeImage(image.id, name, _read_postgres_version(client, image))
@@ -151,7 +153,7 @@ def _build_if_outdated(
         image = _get_docker_image(client, name)
     if image is None:
         raise RuntimeUnavailableError(
-            f"The engine accepted the image {name}, but can't find it now. {container_engine.ADVICE}"
+            f"The engine accepted the image {name}, but can't find it now. {container_engine.ENGINE_ADVICE}"
         )
     return NodeImage(image.id, name, binaries.version, outdated, (str(older.major),) if older else ())
 

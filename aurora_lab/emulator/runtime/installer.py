@@ -42,7 +42,7 @@ def download_package(package: str, folder: Path) -> None:
 def run_installer(command: Sequence[str], package: str, folder: Path) -> None:
     """Run a command that installs `package`. Raise RuntimeUnavailableError with its output if it fails."""
     try:
-        with ownership.popen(
+        with ownership.popen_owned(
             command,
             cwd=folder,  # avoids picking up a project's installer settings
             env={**os.environ, **_INSTALLER_ENVIRONMENT, **ownership.owner_environment()},
@@ -91,7 +91,7 @@ def _installer_command() -> list[str]:
     }
     command = commands.get(_recorded_installer()) or commands["uv"] or commands["pip"]
     if command is None:
-        raise RuntimeUnavailableError("neither uv nor pip is here to fetch it")
+        raise RuntimeUnavailableError("the download needs uv or pip, and neither is installed")
     return command
 
 

@@ -28,7 +28,7 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 
 OWNER_VARIABLE = "AURORA_LAB_OWNER"
 """The environment variable that names the owner of a child process."""
-TERMINATE_SECONDS = 20.0
+TERMINATE_STALL_SECONDS = 20.0
 """The stall timeout after SIGTERM. A change in the number of processes counts as progress."""
 POLL_SECONDS = 0.05
 _OWNED_NAME = re.compile(r"(?:aurora-lab-(?P<kind>[\w-]*)|\..+\.new)-(?P<owner>\d*_\d+_[\d.]+)-(?P<last>\w+)")
@@ -72,7 +72,7 @@ def parent_death_hook() -> Callable[[], object] | None:
     return partial(ctypes.CDLL(None).prctl, _PR_SET_PDEATHSIG, signal.SIGTERM, 0, 0, 0)
 
 
-def popen(command: Sequence[str], **options: Any) -> subprocess.Popen[Any]:
+def popen_owned(command: Sequence[str], **options: Any) -> subprocess.Popen[Any]:
     """Start a child that is terminated when this thread exits, without losing signals during the fork.
 
     Python ignores exceptions in fork handlers, such as that of `logging`. If a signal raised SystemExit or
@@ -129,7 +129,7 @@ def terminate_owned_processes(path: Path) -> None:
             processes.send_signal(targets, signum)
             wait_until(
                 partial(_have_exited, targets),
-                TERMINATE_SECONDS,
+                TERMINATE_STALL_SECONDS,
                 POLL_SECONDS,
                 partial(_count_with_descendants, targets),
             )

@@ -96,7 +96,9 @@ def _fallback_cache_folder() -> Path:
     info = folder.lstat()
     if info.st_uid != os.geteuid() or not stat.S_ISDIR(info.st_mode) or info.st_mode & 0o022:
         # Anyone with write access could replace the binaries.
-        raise RuntimeUnavailableError(f"{folder} isn't yours alone. Set XDG_CACHE_HOME to a folder that is.")
+        raise RuntimeUnavailableError(
+            f"{folder} isn't private to you. Set XDG_CACHE_HOME to a folder that is."
+        )
     return folder
 
 
@@ -142,7 +144,7 @@ def ensure_postgres(version: str) -> Path:
                 return legacy
     except OSError as error:
         raise RuntimeUnavailableError(
-            f"PostgreSQL {version} could not be put into {target} ({error})."
+            f"PostgreSQL {version} could not be installed in {target} ({error})."
         ) from error
 
 
@@ -197,7 +199,7 @@ def _download_postgres(version: str, target: Path) -> Path:
             raise RuntimeUnavailableError(
                 f"PostgreSQL {version} is not on this machine yet, and could not be fetched{cause}. "
                 f"{download_advice()}. What was tried: "
-                f"{'; '.join(filter(None, errors)) or 'nothing is known for this system'}"
+                f"{'; '.join(filter(None, errors)) or 'no source is known for this system'}"
             )
         _remove_unused_files(tree)
         deduplicate_libraries(tree, target.parent)

@@ -26,7 +26,7 @@ from aurora_lab.emulator.runtime import installer, ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.folder_watcher import FolderWatcher
 
-VERSIONS = {17: "3.6.0", 18: "3.6.3"}
+POSTGIS_VERSIONS = {17: "3.6.0", 18: "3.6.3"}
 """The latest PostGIS on conda-forge for each major version of PostgreSQL."""
 EXTENSIONS = (
     *("address_standardizer", "address_standardizer_data_us"),
@@ -73,8 +73,8 @@ _GRANTS = {
 class PostgisUnavailableError(RuntimeUnavailableError):
     """PostGIS can't be provided. The message is one sentence, and `detail` has the underlying error."""
 
-    def __init__(self, sentence: str, detail: object) -> None:
-        super().__init__(sentence)
+    def __init__(self, message: str, detail: object) -> None:
+        super().__init__(message)
         self.detail = " ".join(str(detail).split())
 
 
@@ -91,13 +91,15 @@ def server_environment() -> dict[str, str]:
 
 def _path_prefix(folder: Path) -> str:
     """Return a path that depends on `folder`, because PROJ finds its data only where it was installed."""
-    digest = hashlib.sha256(os.fsencode(f"{folder} {VERSIONS} {_REQUIRED_FILES} {_GRANTS}")).hexdigest()
+    digest = hashlib.sha256(
+        os.fsencode(f"{folder} {POSTGIS_VERSIONS} {_REQUIRED_FILES} {_GRANTS}")
+    ).hexdigest()
     return str(folder / "packages" / f"postgis-{digest[:6]}")
 
 
 def write_placeholder_controls(tree: Path, major: int) -> None:
     """List PostGIS in `pg_available_extensions` of the PostgreSQL in `tree`, which programs check first."""
-    text = f"comment = 'A part of PostGIS, fetched at its first use'\ndefault_version = '{VERSIONS[major]}'\n"
+    text = f"comment = 'A part of PostGIS, fetched at its first use'\ndefault_version = '{POSTGIS_VERSIONS[major]}'\n"
     for sibling in list(tree.rglob("plpgsql.control")):
         for name in EXTENSIONS:
             control = sibling.with_name(f"{name}.control")
@@ -123,14 +125,14 @@ def ensure_postgis(major: int) -> Path:
                 if os.access(shared, os.R_OK | os.X_OK):
                     target.symlink_to(shared)
                 else:
-                    _download(major, target)
+                    _download_postgis(major, target)
     except OSError as error:
         message = f"PostGIS could not be put into {target.parent} ({error.strerror}): fix that, and try again"
         raise PostgisUnavailableError(message, error) from error
     return target
 
 
-def _download(major: int, target: Path) -> None:
+def _download_postgis(major: int, target: Path) -> None:
     package_cache.remove_stale_staging(target)
     staging = ownership.staging_path(target)
     staging.mkdir()
@@ -141,7 +143,7 @@ def _download(major: int, target: Path) -> None:
             destination = pruned_tree / file.relative_to(full_tree)
             destination.parent.mkdir(parents=True, exist_ok=True)
             file.rename(destination)
-        _mark_extensions_trusted(pruned_tree / "share" / "extension", VERSIONS[major])
+        _mark_extensions_trusted(pruned_tree / "share" / "extension", POSTGIS_VERSIONS[major])
         package_cache.deduplicate_libraries(pruned_tree, target.parent)
         package_cache.make_world_readable(pruned_tree)
         pruned_tree.rename(target)
@@ -153,12 +155,12 @@ def _install_packages(major: int, staging: Path, target: Path) -> None:
     no_build_message = (
         f"conda-forge has no PostGIS for PostgreSQL {major} on this system: use another version or system"
     )
-    if major not in VERSIONS:
+    if major not in POSTGIS_VERSIONS:
         raise PostgisUnavailableError(
-            no_build_message, f"There is one for {' and '.join(map(str, VERSIONS))}."
+            no_build_message, f"There is one for {' and '.join(map(str, POSTGIS_VERSIONS))}."
         )
     # Without a constraint, the solver may pick an SQLite from 2020, whose library replaces the one that GDAL needs.
-    packages = (f"postgis =={VERSIONS[major]}", f"postgresql {major}.*", "sqlite >=3.45")
+    packages = (f"postgis =={POSTGIS_VERSIONS[major]}", f"postgresql {major}.*", "sqlite >=3.45")
     try:
         package_cache.install_conda_packages(packages, staging, target)
     except RuntimeUnavailableError as error:

@@ -30,7 +30,7 @@ def download_tasks() -> dict[str, Callable[[], object]]:
         },
         **{
             f"PostGIS for PostgreSQL {major}": partial(postgis.ensure_postgis, major)
-            for major in postgis.VERSIONS
+            for major in postgis.POSTGIS_VERSIONS
         },
     }
 

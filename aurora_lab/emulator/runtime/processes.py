@@ -142,7 +142,7 @@ def find_postmaster(data: Path) -> psutil.Process | None:
 def find_postmasters(
     below: Path, commands: Iterable[CommandLine] | None = None
 ) -> Iterator[tuple[psutil.Process, Path]]:
-    """Yield the main process and data directory of each server below `below`.
+    """Yield the main process and data directory of each server under the folder `below`.
 
     This includes visible servers in containers. Pass `commands` to reuse command lines that were just read.
     """
@@ -224,7 +224,7 @@ def _start_time(pid: int) -> str:
 
 
 def find_orphaned_tools(below: Path, bin_folder: Path, owner_variable: str) -> list[psutil.Process]:
-    """Return the processes from `bin_folder` that work below `below` and whose owner has died."""
+    """Return the processes from `bin_folder` that work under `below` and whose owner has died."""
     orphans = []
     for pid, command in scan_command_lines(str(bin_folder)):
         if Path("".join(command[:1])).parent == bin_folder:
@@ -310,12 +310,12 @@ def freeze(main: psutil.Process) -> list[psutil.Process]:
     process, because a backend may have been about to fork an archive or restore command.
     """
     stopped: dict[int, psutil.Process] = {}
-    new = server_processes(main)  # nearly always complete, and ten times faster than `process_tree`
-    while new:
-        send_signal(new, signal.SIGSTOP)
-        _wait_until_stopped(new)
-        stopped.update((process.pid, process) for process in new)
-        new = [process for process in process_tree(main) if process.pid not in stopped]
+    pending = server_processes(main)  # nearly always complete, and ten times faster than `process_tree`
+    while pending:
+        send_signal(pending, signal.SIGSTOP)
+        _wait_until_stopped(pending)
+        stopped.update((process.pid, process) for process in pending)
+        pending = [process for process in process_tree(main) if process.pid not in stopped]
     return list(stopped.values())
 
 

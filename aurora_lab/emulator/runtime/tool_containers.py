@@ -1,6 +1,6 @@
 """Runs short-lived PostgreSQL tools in containers, with one long-lived container for each cluster's folder.
 
-Starting a container for each call would take a third of a second, and an exec in a running one takes a fifteenth.
+Starting a container for each call would take 1/3 s, whereas an exec in a running one takes 1/15 s.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class ToolContainers:
             container_engine.remove_container(self._client, container.identifier)
 
     def remove_orphans(self, below: Path) -> None:
-        """Remove the tool containers below `below` whose owning process has died."""
+        """Remove the tool containers under the folder `below` whose owning process has died."""
         with container_engine.translate_errors():
             containers = self._client.api.containers(all=True, filters={"label": f"{LABEL_PREFIX}role=tools"})
         for container in containers:
@@ -122,13 +122,15 @@ class ToolContainers:
         digest = hashlib.sha256(str(root).encode()).hexdigest()[:12]
         # initdb and the single-user server need the user's name, but the image only knows `nobody`.
         entry = f"servers:x:{self._user.uid}:{self._user.gid}::/:/bin/sh"
-        prepare = (
+        startup_script = (
             f"id -un {self._user.uid} >/dev/null 2>&1 || echo '{entry}' >>/etc/passwd; exec sleep infinity"
         )
         container = DockerContainer(
             self._image.identifier, docker_client_kw=container_engine.client_options()
         )
-        container.with_name(f"aurora-lab-tools-{digest}-{secrets.token_hex(3)}").with_command(["-c", prepare])
+        container.with_name(f"aurora-lab-tools-{digest}-{secrets.token_hex(3)}").with_command(
+            ["-c", startup_script]
+        )
         container.with_kwargs(
             entrypoint=["/bin/sh"],
             network=self._network,
@@ -153,7 +155,7 @@ class ToolContainers:
             if "bind source path does not exist" in message:
                 raise RuntimeUnavailableError(
                     f"The container engine does not see the folder {root}: it runs on another machine, or in "
-                    "another container than we do. Use the embedded runtime (`--runtime embedded`)."
+                    "another container than the region. Use the embedded runtime (`--runtime embedded`)."
                 ) from error
             raise RuntimeUnavailableError(f"The container for tools could not start: {message}.") from error
         finally:

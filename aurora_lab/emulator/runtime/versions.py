@@ -14,7 +14,7 @@ from functools import cache, partial
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import (
     Binaries,
-    downloaded_binaries,
+    ensure_downloaded_binaries,
     find_binaries,
     prepare_binaries,
     system_candidates,
@@ -55,7 +55,7 @@ def ensure_binaries(version: str) -> Binaries:
     reasons = [f"PostgreSQL {version} is not on this machine, and aurora-lab does not know where to get it."]
     for candidate in [*([version] if version in downloadable else []), *([] if local else downloadable)]:
         try:
-            return downloaded_binaries(candidate)
+            return ensure_downloaded_binaries(candidate)
         except RuntimeUnavailableError as error:
             reasons.append(str(error))
     if local:
@@ -82,7 +82,9 @@ def _satisfies(version: str, requested: tuple[int, ...]) -> bool:
 def _local_binaries() -> list[Binaries]:
     """Return the downloaded versions and the installed ones, such as Homebrew's or Debian's."""
     downloaded = [
-        partial(downloaded_binaries, version) for version in OFFERED_VERSIONS if find_cached_postgres(version)
+        partial(ensure_downloaded_binaries, version)
+        for version in OFFERED_VERSIONS
+        if find_cached_postgres(version)
     ]
     return [*_collect_usable([find_binaries, *downloaded]), *_system_binaries()]
 

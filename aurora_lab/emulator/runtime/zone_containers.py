@@ -1,6 +1,6 @@
 """Runs background tools in containers, with one long-lived container for each zone (AZ) of a cluster.
 
-Starting a container for each tool would take a third of a second, and an exec in a running one takes a fifteenth.
+Starting a container for each tool would take 1/3 s, whereas an exec in a running one takes 1/15 s.
 Tools that are visible to this process are signaled directly, and others by a shell in the container.
 """
 
@@ -29,8 +29,8 @@ from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX
 from aurora_lab.emulator.runtime.image import NodeImage
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
-_START_SECONDS = 10.0
-_KILL_SECONDS = 5.0
+_START_TIMEOUT_SECONDS = 10.0
+_KILL_TIMEOUT_SECONDS = 5.0
 _POLL_SECONDS = 0.005
 _ACT_ON_TOOL_SCRIPT = """
 for process in /proc/[0-9]*; do
@@ -72,7 +72,7 @@ class RemoteBackgroundTool:
 
     def kill(self) -> None:
         kill_action = "echo found; kill -KILL ${process#/proc/}"
-        wait_until(lambda: "found" not in self._run_action(kill_action), _KILL_SECONDS, _POLL_SECONDS)
+        wait_until(lambda: "found" not in self._run_action(kill_action), _KILL_TIMEOUT_SECONDS, _POLL_SECONDS)
 
     def freeze(self) -> None:
         self._run_action("kill -STOP ${process#/proc/}")
@@ -125,7 +125,7 @@ class ZoneContainers:
         return RemoteBackgroundTool(self._client, container, self._settings.user, spec.folder)
 
     def find_tools(self, below: Path) -> dict[Path, BackgroundTool]:
-        """Return the running background tools below `below`, by folder. Raises RuntimeUnavailableError."""
+        """Return the running background tools under `below`, by folder. Raises RuntimeUnavailableError."""
         if self._processes_visible:
             return background_tools.find_local_tools(below)
         tools: dict[Path, BackgroundTool] = {}
@@ -143,7 +143,7 @@ class ZoneContainers:
         return tools
 
     def remove_containers(self, below: Path) -> None:
-        """Remove the zone containers of the clusters below `below`. Raises RuntimeUnavailableError."""
+        """Remove the zone containers of the clusters under `below`. Raises RuntimeUnavailableError."""
         with self._lock:
             for root, zone in [key for key in self._container_ids if key[0].is_relative_to(below)]:
                 del self._container_ids[root, zone]
@@ -173,7 +173,7 @@ class ZoneContainers:
                 workdir=str(spec.root),
             )
             self._client.api.exec_start(execution["Id"], detach=True)
-            timeout = StallTimeout(_START_SECONDS)
+            timeout = StallTimeout(_START_TIMEOUT_SECONDS)
             while True:
                 state = self._client.api.exec_inspect(execution["Id"])
                 if state["Pid"] or not state["Running"] or timeout.expired():

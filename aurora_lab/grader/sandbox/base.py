@@ -156,9 +156,9 @@ def visible_paths() -> list[Path]:
     for folder in (sys.base_prefix, sys.prefix, sysconfig.get_path("purelib")):
         paths += [Path(folder), Path(folder).resolve()]
     paths.append(package)
-    tools = find_psql_folder()
-    if tools is not None:
-        paths.append(tools.resolve().parent)
+    psql_folder = find_psql_folder()
+    if psql_folder is not None:
+        paths.append(psql_folder.resolve().parent)
     existing = [path for path in dict.fromkeys(paths) if path.exists() or path.is_symlink()]
     # Skip paths inside another visible folder.
     return [path for path in existing if not any(other in path.parents for other in existing)]

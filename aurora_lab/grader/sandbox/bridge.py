@@ -82,15 +82,19 @@ class NetworkBridge:
                     and (backend := client.getsockname()) not in self._endpoints()
                 ):
                     return
-                region = self._track_socket(socket.create_connection(backend, timeout=TIMEOUT_SECONDS))
-                for side in (client, region):
+                backend_socket = self._track_socket(
+                    socket.create_connection(backend, timeout=TIMEOUT_SECONDS)
+                )
+                for side in (client, backend_socket):
                     side.settimeout(None)
                     side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                response_thread = threading.Thread(target=_copy_stream, args=(region, client), daemon=True)
+                response_thread = threading.Thread(
+                    target=_copy_stream, args=(backend_socket, client), daemon=True
+                )
                 response_thread.start()
-                _copy_stream(client, region)
+                _copy_stream(client, backend_socket)
                 response_thread.join()
-                self._release_socket(region)
+                self._release_socket(backend_socket)
         finally:
             self._release_socket(client)
             self._connection_slots.release()

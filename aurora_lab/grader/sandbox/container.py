@@ -43,11 +43,9 @@ class ContainerSandbox:
         self._client = container_engine.connect()
         try:
             if not container_engine.matches_local_platform(self._client):
-                raise container_engine.RequestRejectedError(
-                    "it runs programs of another kind of machine than this one"
-                )
+                raise container_engine.RequestRejectedError("its platform differs from this machine's")
             self._image = ensure_image(self._client).identifier
-            _remove_orphans(self._client)
+            _remove_orphaned_containers(self._client)
         except BaseException:
             self._client.close()
             raise
@@ -147,7 +145,7 @@ class _ContainerKernel:
             self._container.remove(force=True)
 
 
-def _remove_orphans(client: Any) -> None:
+def _remove_orphaned_containers(client: Any) -> None:
     """Remove the exited containers that killed graders have left behind."""
     with container_engine.translate_errors():
         for container in client.containers.list(

@@ -30,8 +30,8 @@ SANDBOX_LEVELS = ("container", "user", "limits")
 def create_sandbox(requested_level: str = "auto", shared: SharedResources = NOTHING_SHARED) -> Sandbox:
     """Create a sandbox of the requested level, or of the strongest available one for `auto`.
 
-    Kernels are forked from the fork server in `shared` where possible. Raise SandboxError if the level is
-    unavailable.
+    Raise SandboxError if the level is unavailable. Kernels are forked from the fork server in `shared` where
+    possible.
     """
     if requested_level not in ("auto", *SANDBOX_LEVELS):
         raise SandboxError(
@@ -40,13 +40,13 @@ def create_sandbox(requested_level: str = "auto", shared: SharedResources = NOTH
     errors = []
     for level in SANDBOX_LEVELS if requested_level == "auto" else (requested_level,):
         try:
-            return _create_level(level, shared)
+            return _create_sandbox_of_level(level, shared)
         except SandboxError as error:
             errors.append(f"{level}: {error}")
     raise SandboxError("; ".join(errors))
 
 
-def _create_level(level: str, shared: SharedResources) -> Sandbox:
+def _create_sandbox_of_level(level: str, shared: SharedResources) -> Sandbox:
     if os.name != "posix":
         raise SandboxError("Grading needs Linux or macOS. On Windows, use WSL.")
     if level == "limits":

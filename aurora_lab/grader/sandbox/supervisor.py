@@ -302,11 +302,11 @@ def _bind_mount(path: str, root: str, flags: int) -> None:
     _mount("none", target, flags=MS_BIND | MS_REMOUNT | flags)
 
 
-def _run_and_exit(work: Callable[[], int]) -> None:
-    """In a forked child, call `work` and exit with its result. Never return to the parent's code."""
+def _run_and_exit(function: Callable[[], int]) -> None:
+    """In a forked child, call `function` and exit with its result. Never return to the parent's code."""
     code = 126
     try:
-        code = work()
+        code = function()
     except BaseException as error:
         os.write(2, f"{type(error).__name__}: {error}\n".encode())
     finally:

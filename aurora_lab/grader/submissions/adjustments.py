@@ -30,7 +30,7 @@ MONTHS = (
     *("jan", "feb", "mar mrz mär", "apr", "may mai", "jun"),
     *("jul", "aug", "sep", "oct okt", "nov", "dec dez"),
 )
-"""In some languages, Excel turns 05.4 into a date."""
+"""Month abbreviations in English and German. In some languages, Excel turns 05.4 into a date."""
 YEAR_SUFFIX_PATTERN = re.compile(r"(?<=\w)[ .-]+20\d\d$")
 DAY_MONTH_PATTERN = re.compile(r"\d+(?:\. ?|-)[^\W\d]{3,5}\.?")
 """Matches a day and a month name in any language."""
@@ -119,11 +119,13 @@ def _parse_adjustment(
     cells: Mapping[str, str], learners: LearnerIndex, get_max_points: MaxPointsLookup
 ) -> Adjustment:
     """Parse one row. Raise ValueError with the reason if it is invalid."""
-    learner, reason = cells.get("learner", ""), cells.get("reason", "")
+    learner_text, reason = cells.get("learner", ""), cells.get("reason", "")
     lesson, exercise = _parse_exercise_id(cells.get("exercise", ""), get_max_points)
-    adjustment = Adjustment(0, lesson, exercise, reason, is_for_late=normalize_text(learner) == LATE_WORD)
-    if not adjustment.is_for_late and normalize_text(learner) not in EVERYBODY_WORDS:
-        adjustment = replace(adjustment, learner=_resolve_learner(learner, learners))
+    adjustment = Adjustment(
+        0, lesson, exercise, reason, is_for_late=normalize_text(learner_text) == LATE_WORD
+    )
+    if not adjustment.is_for_late and normalize_text(learner_text) not in EVERYBODY_WORDS:
+        adjustment = replace(adjustment, learner=_resolve_learner(learner_text, learners))
     points = cells.get("points", "")
     match = re.fullmatch(r"(\d+(?:[.,]\d+)?)\s?(%?)", points)
     if match:
@@ -137,9 +139,9 @@ def _parse_adjustment(
     else:
         raise ValueError(f"“{points}” is neither a number of points, nor a share as 50%, nor `on time`.")
     if adjustment.is_for_late and adjustment.exercise:
-        raise ValueError(f"a lesson is late in whole. Write {lesson} for {exercise}.")
+        raise ValueError(f"only a whole lesson can be late. Write {lesson} for {exercise}.")
     if adjustment.points is not None and not lesson:
-        raise ValueError("it gives points, and names no exercise or lesson to give them for.")
+        raise ValueError("it has points, but names no exercise or lesson.")
     return adjustment
 
 

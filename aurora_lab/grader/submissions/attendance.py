@@ -18,26 +18,26 @@ HEADER = ("learner", "lesson", "solved", "of", "done", "exercises", "first solve
 
 
 def write_attendance(
-    path: Path, homes: Mapping[str, Home], lessons: Sequence[CatalogEntry], *, night: bool
+    path: Path, homes: Mapping[str, Home], lessons: Sequence[CatalogEntry], *, include_shift: bool
 ) -> None:
     """Write a row for each learner and started lesson, and one for each learner who only signed in. Raise OSError."""
     lines: list[Sequence[str]] = [HEADER]
     for name, home in homes.items():
-        rows = [*_lesson_rows(home, lessons), *(_shift_rows(home) if night else ())]
+        rows = [*_lesson_rows(home, lessons), *(_shift_rows(home) if include_shift else ())]
         lines += [[escape_formula(name), *line] for line in rows or [["", "0", "", "no", "", "", ""]]]
     write_csv(path, lines)
 
 
 def _lesson_rows(home: Home, lessons: Sequence[CatalogEntry]) -> Iterator[list[str]]:
-    done = ProgressLog(home).solved_exercises()
+    solved_at = ProgressLog(home).solved_exercises()
     for lesson in lessons:
-        solved = [name for name in lesson.exercises if name in done]
+        solved = [name for name in lesson.exercises if name in solved_at]
         if solved or LessonRecord(home, lesson.number).has_activity():
-            times = sorted(filter(None, (_format_local_time(done[name]) for name in solved))) or [""]
+            times = sorted(filter(None, (_format_local_time(solved_at[name]) for name in solved))) or [""]
             counts = [
                 str(len(solved)),
                 str(len(lesson.exercises)),
-                "no" if lesson.unsolved_required(done) else "yes",
+                "no" if lesson.unsolved_required(solved_at) else "yes",
             ]
             yield [f"{lesson.number} {lesson.title}", *counts, " ".join(solved), times[0], times[-1]]
 

@@ -47,32 +47,35 @@ CLASS_FOLDER_PATTERN = re.compile(
 def identify_submitters(files: Sequence[SubmittedFile], roster: Roster | None = None) -> list[Submitter]:
     """Return who submitted each file. The name is empty if the path doesn't show it."""
     folders = _find_learner_folders(files)
-    people = [
+    submitters = [
         _identify_by_platform(file, roster)
         or (_identify_by_roster(file, roster) if roster else None)
-        or _person_from_folder(folders[number])
+        or _submitter_from_folder(folders[number])
         for number, file in enumerate(files)
     ]
-    return _strip_group_prefixes(people, roster) if roster else people
+    return _strip_group_prefixes(submitters, roster) if roster else submitters
 
 
-def _strip_group_prefixes(people: Sequence[Submitter], roster: Roster) -> list[Submitter]:
+def _strip_group_prefixes(submitters: Sequence[Submitter], roster: Roster) -> list[Submitter]:
     """Remove the group name that Moodle may put before a learner's, as in `Group A-Ann Smith`."""
-    names = {person.name for person in people if person.feedback_path.startswith("moodle/")}
+    names = {submitter.name for submitter in submitters if submitter.feedback_path.startswith("moodle/")}
     if not all("-" in name for name in names):
-        return list(people)
+        return list(submitters)
     # A single Mary-Ann Smith who isn't in the roster must not be taken for Ann Smith.
     groups = [name.partition("-")[0] for name in names]
     if len(groups) == 1 and not re.search(r"[\s\d]", groups[0]):
-        return list(people)
-    return [_strip_group_prefix(person, roster) if person.name in names else person for person in people]
+        return list(submitters)
+    return [
+        _strip_group_prefix(submitter, roster) if submitter.name in names else submitter
+        for submitter in submitters
+    ]
 
 
-def _strip_group_prefix(person: Submitter, roster: Roster) -> Submitter:
+def _strip_group_prefix(submitter: Submitter, roster: Roster) -> Submitter:
     """Try each hyphen as the end of the group name, and return the first remainder that is in the roster."""
-    ends = [match.end() for match in re.finditer("-", person.name)]
-    candidates = [person, *(replace(person, name=person.name[end:]) for end in ends)]
-    return next((candidate for candidate in candidates if roster.find_row(candidate) is not None), person)
+    ends = [match.end() for match in re.finditer("-", submitter.name)]
+    candidates = [submitter, *(replace(submitter, name=submitter.name[end:]) for end in ends)]
+    return next((candidate for candidate in candidates if roster.find_row(candidate) is not None), submitter)
 
 
 def moodle_feedback_path(name: str, number: str) -> str:
@@ -80,7 +83,7 @@ def moodle_feedback_path(name: str, number: str) -> str:
     return f"moodle/{name.replace('_', ' ')}_{number}_assignsubmission_file/{FEEDBACK_FILE}"
 
 
-def is_late(file: SubmittedFile) -> bool:
+def is_marked_late(file: SubmittedFile) -> bool:
     """Return whether Canvas marked the file as late."""
     return any(match["late"] for part in _path_parts(file) if (match := CANVAS_PATTERN.fullmatch(part)))
 
@@ -91,10 +94,9 @@ def _identify_by_platform(file: SubmittedFile, roster: Roster | None) -> Submitt
             return Submitter(match["name"], match["id"], moodle_feedback_path(match["name"], match["id"]))
     zip_name = file.root.name if file.root.suffix.lower() == ".zip" else ""
     for part in (zip_name, *_path_parts(file)):
-        # Skip folders, which may have names like `course_12_2026_handed_in`. `_find_learner_folders` compares them
-        # all.
+        # Skip folders, which may be named like `course_12_2026_handed_in`. `_find_learner_folders` handles them.
         if ("." in part or part == _path_parts(file)[-1]) and (match := CANVAS_PATTERN.fullmatch(part)):
-            return _person_from_canvas_match(match)
+            return _submitter_from_canvas_match(match)
         if match := BLACKBOARD_PATTERN.fullmatch(part):
             return _parse_blackboard_name(match["id"], roster)
         if match := BRIGHTSPACE_PATTERN.fullmatch(part):
@@ -116,10 +118,10 @@ def _identify_by_workshop_home(file: SubmittedFile) -> Submitter | None:
 def _identify_by_roster(file: SubmittedFile, roster: Roster) -> Submitter | None:
     """Return the first name in the path that is in the roster, trying folders before the file's name."""
     candidates = map(
-        _person_from_folder,
+        _submitter_from_folder,
         (_strip_zip_suffix(file.root.name), *_folder_names(file), *_names_in_file_name(file)),
     )
-    return next((person for person in candidates if roster.find_row(person) is not None), None)
+    return next((submitter for submitter in candidates if roster.find_row(submitter) is not None), None)
 
 
 def _names_in_file_name(file: SubmittedFile) -> Iterator[str]:
@@ -198,18 +200,21 @@ def _learner_folder_depth(paths: Sequence[tuple[str, ...]], *, is_explicit: bool
 def _parse_blackboard_name(text: str, roster: Roster | None) -> Submitter:
     """Return the suffix of `text` that is in the roster. Assignment and user names may both have underscores."""
     ends = [0, *(match.end() for match in re.finditer("_", text))]
-    people = [Submitter(text[end:], text[end:]) for end in ends]
-    return next((person for person in people if roster and roster.find_row(person) is not None), people[0])
+    submitters = [Submitter(text[end:], text[end:]) for end in ends]
+    return next(
+        (submitter for submitter in submitters if roster and roster.find_row(submitter) is not None),
+        submitters[0],
+    )
 
 
-def _person_from_canvas_match(match: re.Match[str]) -> Submitter:
-    page = f"canvas/{match['name']}_{match['id']}_{match['file']}_{FEEDBACK_FILE}"
-    return Submitter(match["name"], match["id"], page)
+def _submitter_from_canvas_match(match: re.Match[str]) -> Submitter:
+    feedback_path = f"canvas/{match['name']}_{match['id']}_{match['file']}_{FEEDBACK_FILE}"
+    return Submitter(match["name"], match["id"], feedback_path)
 
 
-def _person_from_folder(folder: str) -> Submitter:
+def _submitter_from_folder(folder: str) -> Submitter:
     if match := CANVAS_PATTERN.fullmatch(folder):
-        return _person_from_canvas_match(match)
+        return _submitter_from_canvas_match(match)
     if match := ILIAS_PATTERN.fullmatch(folder):
         name = f"{match['first']} {match['last'].replace('_', ' ')}"
         return Submitter(name, match["id"], f"ilias/multi_feedback/{folder}/{FEEDBACK_FILE}")

@@ -1,9 +1,8 @@
-"""Recognizes the roster columns that identify a person, as Canvas, Moodle, Blackboard, Brightspace, ILIAS and
-teachers name them.
+"""Recognizes the roster columns that identify a person, and normalizes names for comparison.
 
-words.toml lists the names in English, German, French, Spanish, Italian, Portuguese, Dutch, the Nordic languages,
-Polish, Czech and Turkish, as `normalize_text` returns them. For other languages, the roster infers the roles from the
-cells.
+words.toml lists the column names that Canvas, Moodle, Blackboard, Brightspace, ILIAS and teachers use, as
+`normalize_text` returns them. It covers English, German, French, Spanish, Italian, Portuguese, Dutch, the Nordic
+languages, Polish, Czech and Turkish. For other languages, `roster.py` infers the roles from the cells.
 """
 
 from __future__ import annotations

@@ -50,11 +50,11 @@ class CsvDialect:
     has_separator_line: bool = False
     """Whether the file begins with Excel's `sep=;` line."""
 
-    def encode(self, lines: Iterable[Sequence[str]]) -> bytes:
+    def encode(self, rows: Iterable[Sequence[str]]) -> bytes:
         """Return the rows as CSV. Fall back to UTF-8 if the dialect's encoding lacks one of their characters."""
         text = StringIO(newline="")
         text.write(f"sep={self.separator}\r\n" if self.has_separator_line else "")
-        csv.writer(text, delimiter=self.separator).writerows(lines)
+        csv.writer(text, delimiter=self.separator).writerows(rows)
         try:
             errors = CP1252_ERROR_HANDLER if self.encoding == "cp1252" else "strict"
             return f"{BOM if self.has_bom else ''}{text.getvalue()}".encode(self.encoding, errors)
@@ -90,8 +90,8 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
             ]
             for header_index, cells in enumerate(sample):
                 # A wrong separator splits names, which makes rows wider than the header.
-                wider = sum(len(row) > len(cells) for row in sample[header_index:])
-                score = (count_known_columns(sample[header_index:]), sum(map(bool, cells)), -wider)
+                wider_row_count = sum(len(row) > len(cells) for row in sample[header_index:])
+                score = (count_known_columns(sample[header_index:]), sum(map(bool, cells)), -wider_row_count)
                 if score[0] and score > best_score:
                     best_score, best_reading = score, (candidate, separator, header_index)
         if best_reading is None:
@@ -114,9 +114,9 @@ def _candidate_texts(text: str, separators: str) -> list[str]:
         except csv.Error:
             continue
         if not any(any(row[1:]) for row in rows):
-            inner = "\n".join("".join(row[:1]) for row in rows)
+            unquoted = "\n".join("".join(row[:1]) for row in rows)
             # With semicolons as separators, Excel quotes only the lines that contain one, and not the header.
-            return [inner, text] if '""' in text else [text, inner]
+            return [unquoted, text] if '""' in text else [text, unquoted]
     return [text]
 
 

@@ -7,9 +7,8 @@
     *.zip                                     opened, as is one level of nested zips
     README.md, data.csv, a picture …          ignored, since such files often accompany a notebook
 
-A lesson as text and a zip are also recognized without a suffix, or with .bin or .txt. Symlinks and all other files
-are
-skipped and reported with the reason.
+A lesson as text and a zip are also recognized without a suffix, or with .bin or .txt. Symlinks and all other
+files are skipped and reported with the reason.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ IGNORED_SUFFIXES = frozenset(
 """Suffixes of files that often accompany a notebook."""
 GENERIC_SUFFIXES = frozenset({"", "bin", "dat", "txt", "download"})
 """Suffixes that say nothing about a file's contents."""
-HEAD_BYTES = 4096
+SNIFF_BYTES = 4096
 IPYNB, TEXT, ZIP = "ipynb", "py", "zip"
 JUNK_NAMES = frozenset({"__macosx", "thumbs.db", "desktop.ini", "node_modules", "__pycache__"})
 WORKSPACE_FOLDER, REGION_FOLDER = "aurora-lab", "region"
@@ -110,7 +109,7 @@ class _Collector:
             current = Path(folder)
             for name in sorted(subfolders):
                 if (current / name).is_symlink() and not _is_junk(name):
-                    self._skip(str(current / name), "it is a link, which may lead anywhere")
+                    self._skip(str(current / name), "it is a link, which may point anywhere")
             if WORKSPACE_FOLDER in subfolders and REGION_FOLDER in subfolders:
                 subfolders[:] = [
                     WORKSPACE_FOLDER
@@ -138,9 +137,9 @@ class _Collector:
         suffix = path.suffix.lower().removeprefix(".")
         if path.is_symlink():
             if suffix not in IGNORED_SUFFIXES:
-                self._skip(name, "it is a link, which may lead anywhere")
+                self._skip(name, "it is a link, which may point anywhere")
         elif not path.is_file():
-            self._skip(name, "it is no file")
+            self._skip(name, "it is not a regular file")
         elif (kind := _detect_file_kind(path)) == ZIP:
             self._collect_zip(name, path, nested=False, relative_path=relative_path)
         elif kind:
@@ -199,7 +198,7 @@ class _Collector:
             self._skip(name, "it is too large")
         elif kind == ZIP:
             if nested:
-                self._skip(name, "it is a zip in a zip in a zip")
+                self._skip(name, "it is a zip that is nested too deeply")
             else:
                 self._collect_zip(name, BytesIO(content), nested=True, relative_path=file.relative_path)
         else:
@@ -227,7 +226,7 @@ def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
         return ZIP if suffix == ZIP else IPYNB
     try:
         with open_file() as file:
-            head = file.read(HEAD_BYTES)
+            head = file.read(SNIFF_BYTES)
             if head.startswith(b"PK\x03\x04"):
                 return ZIP if suffix in GENERIC_SUFFIXES else ""  # a .docx is also a zip
             is_json = head.lstrip(b"\xef\xbb\xbf\xff\xfe\0 \t\r\n").startswith(b"{")

@@ -112,15 +112,15 @@ def _render_page(
     student: str, submissions: Sequence[Submission], grades: Sequence[FinalGrade], remarks: Mapping[str, str]
 ) -> str:
     page_remarks = dict.fromkeys(
-        remarks[submitted.content] for submitted in submissions if submitted.content in remarks
+        remarks[submission.content] for submission in submissions if submission.content in remarks
     )
     parts = [f"<p><b>{html.escape(remark)}</b></p>" for remark in page_remarks]
     for grade in sorted(grades, key=lambda grade: grade.attempt.lesson):
         parts.append(_render_lesson_summary(grade))
         parts += [
-            _render_attempt(submitted, grade)
-            for submitted in submissions
-            if submitted.lesson == grade.attempt.lesson
+            _render_attempt(submission, grade)
+            for submission in submissions
+            if submission.lesson == grade.attempt.lesson
         ]
     for submission in submissions:
         if submission.trouble:

@@ -42,25 +42,27 @@ def assign_learner_folders(
     `paths` has each file's folders, starting at the depth of most learners' folders. `could_be_one_learner` returns
     whether some files could be a single learner's only attempt, such as one file per lesson.
     """
-    by_top: defaultdict[str, dict[int, Folders]] = defaultdict(dict)
+    by_top_folder: defaultdict[str, dict[int, Folders]] = defaultdict(dict)
     parents: defaultdict[str, set[str]] = defaultdict(set)
     for number, path in paths.items():
-        by_top["".join(path[:1])][number] = path[1:]
+        by_top_folder["".join(path[:1])][number] = path[1:]
         if len(path) > 1:
             parents[path[1]].add(path[0])
     folders: dict[int, str] = {}
-    for top, subpaths in by_top.items():
+    for top_folder, subpaths in by_top_folder.items():
         subfolders = {path[0] for path in subpaths.values() if path}
         # A name that appears in several learners' folders is not a person's name.
-        people = {name for name in subfolders if len(parents[name]) == 1 and not _is_generic(name)}
-        is_shared = len(people) > 1 and all(subpaths.values()) and not could_be_one_learner(list(subpaths))
-        if CATEGORY_FOLDER_PATTERN.fullmatch(top) or is_shared:
+        learner_names = {name for name in subfolders if len(parents[name]) == 1 and not _is_generic(name)}
+        holds_several_learners = (
+            len(learner_names) > 1 and all(subpaths.values()) and not could_be_one_learner(list(subpaths))
+        )
+        if CATEGORY_FOLDER_PATTERN.fullmatch(top_folder) or holds_several_learners:
             nested = assign_learner_folders(subpaths, could_be_one_learner)
             folders |= {
                 number: "" if WORK_FOLDER_PATTERN.fullmatch(name) else name for number, name in nested.items()
             }
         else:
-            folders |= dict.fromkeys(subpaths, top)
+            folders |= dict.fromkeys(subpaths, top_folder)
     return folders
 
 

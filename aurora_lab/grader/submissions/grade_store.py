@@ -37,11 +37,11 @@ def content_hash(content: bytes) -> str:
 @cache
 def _checks_digest(lesson: str) -> bytes:
     try:
-        places = find_places()
+        course = find_places()
         files = [
-            places.notebook_path(lesson),
-            places.checks / SHARED_CHECKS_FILE,
-            *places.check_files(lesson),
+            course.notebook_path(lesson),
+            course.checks / SHARED_CHECKS_FILE,
+            *course.check_files(lesson),
         ]
         return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).digest()
     except (CourseError, OSError):
@@ -75,8 +75,8 @@ class GradeStore:
                 self._put(submission.place or self._relative_path(submission.name), submission)
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise GradeStoreError(
-                f"The grades of before in {folder / GRADES_FILE} cannot be read ({type(error).__name__}: {error}). "
-                "Choose another folder, or remove that file to begin anew."
+                f"The stored grades in {folder / GRADES_FILE} cannot be read ({type(error).__name__}: {error}). "
+                "Choose another folder, or remove that file to start over."
             ) from error
 
     def all_submissions(self) -> list[Submission]:
@@ -88,22 +88,25 @@ class GradeStore:
         with self._lock:
             return self._by_path.get(self._relative_path(name))
 
-    def find_unchanged(self, name: str, content: bytes, person: Submitter | None = None) -> Submission | None:
+    def find_unchanged(
+        self, name: str, content: bytes, submitter: Submitter | None = None
+    ) -> Submission | None:
         """Return a notebook's stored grades if neither it nor the lesson's checks have changed.
 
         The learner's file may have been graded at another path, such as in an earlier download. Grades that a busy
-        machine may
-        have lowered aren't reused.
+        machine may have lowered aren't reused.
         """
         if self._regrade:
             return None
         with self._lock:
-            own_path = self._relative_path(name)
+            current_path = self._relative_path(name)
             other_paths = (
-                self._paths_by_learner.get((person.name, person.id), ()) if person and person.name else ()
+                self._paths_by_learner.get((submitter.name, submitter.id), ())
+                if submitter and submitter.name
+                else ()
             )
             candidates = [
-                self._by_path[path] for path in (own_path, *sorted(other_paths)) if path in self._by_path
+                self._by_path[path] for path in (current_path, *sorted(other_paths)) if path in self._by_path
             ]
         for stored in candidates:
             in_doubt = any(result.in_doubt for result in stored.results)

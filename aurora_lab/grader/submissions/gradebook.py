@@ -22,9 +22,9 @@ from aurora_lab.grader.submissions.outliers import find_rare_lessons
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.scoring import FinalGrade
 
-POINTS_POSSIBLE = "points possible"
+POINTS_POSSIBLE_LABEL = "points possible"
 """The first cell of the row in which Canvas lists each assignment's maximum points."""
-END_OF_LINE = "endoflineindicator"
+END_OF_LINE_COLUMN = "endoflineindicator"
 EMPTY_CELL_VALUES = ("", "-", "–")
 """How platforms write a missing grade."""
 FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
@@ -45,7 +45,7 @@ class GradebookOptions:
 
 def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
     """Write a row for each learner and exercise, with the reasons for adjustments. Raise OSError."""
-    lines = [["student", "lesson", "exercise", "points", "tries", "reason", "extra"]]
+    rows = [["student", "lesson", "exercise", "points", "tries", "reason", "extra"]]
     for grade in grades:
         lesson, earned = grade.attempt.lesson, grade.exercise_points
         reasons = {change.target: change.reason for change in grade.changes}
@@ -54,12 +54,12 @@ def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
             (lesson, change.points, change.reason) for change in grade.changes if change.target == lesson
         ]
         for target, points, reason in entries:
-            line = [grade.student, lesson, target, format_points(points), str(grade.attempt_count), reason]
-            lines.append([*map(escape_formula, line), "yes" if target in extra_exercise_ids(lesson) else ""])
-    is_changed = any(grade.changes for grade in grades)
-    has_extras = any(line[-1] for line in lines[1:])
-    included_columns = [True] * 5 + [is_changed, has_extras]
-    write_csv(path, [list(compress(line, included_columns)) for line in lines])
+            row = [grade.student, lesson, target, format_points(points), str(grade.attempt_count), reason]
+            rows.append([*map(escape_formula, row), "yes" if target in extra_exercise_ids(lesson) else ""])
+    has_adjustments = any(grade.changes for grade in grades)
+    has_extras = any(row[-1] for row in rows[1:])
+    included_columns = [True] * 5 + [has_adjustments, has_extras]
+    write_csv(path, [list(compress(row, included_columns)) for row in rows])
 
 
 def write_gradebook(
@@ -102,7 +102,7 @@ def write_gradebook(
             )
         if extras := extra_exercise_ids(lesson):
             notes.append(
-                f"Its points include the extras, {', '.join(sorted(extras))}. grades.csv has them apart."
+                f"Its points include the extras, {', '.join(sorted(extras))}. grades.csv lists them separately."
             )
         lesson_grades = [grade for grade in grades if grade.attempt.lesson == lesson]
         book.set_points_possible(column, max(grade.attempt.of for grade in lesson_grades))
@@ -136,7 +136,7 @@ class _Gradebook:
 
     def add_column(self, name: str) -> int:
         """Append a column, before Brightspace's end-of-line column if there is one, and return its index."""
-        index = len(self.header) - (normalize_text(self.header[-1]) == END_OF_LINE)
+        index = len(self.header) - (normalize_text(self.header[-1]) == END_OF_LINE_COLUMN)
         self.header.insert(index, name)
         for row in self.rows:
             row.insert(index, "")
@@ -145,7 +145,7 @@ class _Gradebook:
     def set_points_possible(self, column: int, points: int) -> None:
         """Enter a lesson's maximum points, if the roster has Canvas's row for them."""
         for row in self.rows:
-            if row[0].strip().casefold() == POINTS_POSSIBLE:
+            if row[0].strip().casefold() == POINTS_POSSIBLE_LABEL:
                 row[column] = row[column] or str(points)
 
     def enter_points(self, column: int, grade: FinalGrade, *, overwrite: bool) -> str:
@@ -204,5 +204,5 @@ def _read_entered_points(path: Path) -> dict[str, dict[str, list[str]]]:
     return entered
 
 
-def write_csv(path: Path, lines: Iterable[Sequence[str]], dialect: CsvDialect = DEFAULT_DIALECT) -> None:
-    path.write_bytes(dialect.encode(lines))
+def write_csv(path: Path, rows: Iterable[Sequence[str]], dialect: CsvDialect = DEFAULT_DIALECT) -> None:
+    path.write_bytes(dialect.encode(rows))

@@ -58,8 +58,11 @@ def match_lesson_columns(
         result.matched[lesson] = matches[0]
     for score_column in (_score_by_title, _score_by_number):
         for lesson in sorted(set(lessons) - {*result.matched, *result.ambiguous}):
-            free = [number for number in header if number not in result.matched.values()]
-            scores = {number: score_column(header[number], lesson, titles.get(lesson, "")) for number in free}
+            unmatched_columns = [number for number in header if number not in result.matched.values()]
+            scores = {
+                number: score_column(header[number], lesson, titles.get(lesson, ""))
+                for number in unmatched_columns
+            }
             best = max(scores.values(), default=0)
             columns = [number for number, score in scores.items() if score == best > 0]
             if len(columns) == 1:

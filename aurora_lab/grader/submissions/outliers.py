@@ -25,8 +25,8 @@ class LessonOutlier:
 
     def teacher_message(self) -> str:
         return (
-            f"{self.learner} handed in lesson {self.lesson}, and the class lesson {self.assigned_lesson}: the wrong "
-            "file?"
+            f"{self.learner} handed in lesson {self.lesson}, but the class handed in lesson "
+            f"{self.assigned_lesson}. Is it the wrong file?"
         )
 
     def learner_message(self) -> str:
@@ -37,8 +37,9 @@ class LessonOutlier:
 
 
 def find_rare_lessons(lessons: Iterable[str]) -> set[str]:
-    """Return the lessons that only one learner, or one in ten, submitted. `lessons` has an entry per learner and
-    lesson.
+    """Return the lessons that only one learner, or at most one in ten, submitted.
+
+    `lessons` has an entry for each learner and lesson.
     """
     counts = Counter(lessons)
     max_count = max(counts.values(), default=0)

@@ -31,7 +31,7 @@ class TeacherMessages:
     """Problems that someone has to correct."""
 
 
-def write_results(
+def write_class_results(
     folder: Path,
     submissions: Sequence[Submission],
     roster: Roster | None = None,

@@ -72,7 +72,7 @@ class Submitter:
     id: str = ""
     """The id on the learning platform."""
     feedback_path: str = ""
-    """Where the platform expects feedback on this file, such as `moodle/…`: its name, then a path in a zip."""
+    """The destination of the feedback page, such as `moodle/…`: the platform's name, then a path in its zip."""
 
 
 class Roster:
@@ -99,25 +99,23 @@ class Roster:
             _add_to_index(self._by_id, self._row_id_variants(number), first)
             _add_to_index(self._by_name, names, first)
 
-    def matching_rows(self, person: Submitter) -> set[int]:
-        """Return the first row of everyone who matches `person`. There is exactly one unless the match is ambiguous
-        or fails.
-        """
-        by_id = {row for key in _id_variants(person.id) for row in self._by_id.get(key, ())}
-        by_name = {row for key in name_variants(person.name) for row in self._by_name.get(key, ())}
+    def matching_rows(self, submitter: Submitter) -> set[int]:
+        """Return the first row of everyone who matches `submitter`. Several rows mean that the match is ambiguous."""
+        by_id = {row for key in _id_variants(submitter.id) for row in self._by_id.get(key, ())}
+        by_name = {row for key in name_variants(submitter.name) for row in self._by_name.get(key, ())}
         # An id may come from a different numbering, so a unique name takes priority.
         if by_id and len(by_name) != 1:
             return by_id & by_name or by_id
-        return by_name or {row for key in _id_variants(person.name) for row in self._by_id.get(key, ())}
+        return by_name or {row for key in _id_variants(submitter.name) for row in self._by_id.get(key, ())}
 
-    def find_row(self, person: Submitter) -> int | None:
+    def find_row(self, submitter: Submitter) -> int | None:
         """Return the person's row, or None if no row or several rows match."""
-        rows = self.matching_rows(person)
+        rows = self.matching_rows(submitter)
         return next(iter(rows)) if len(rows) == 1 else None
 
-    def rows_of_same_person(self, number: int) -> list[int]:
-        """Return all rows of the person whose first row is `number`. Platforms export one per section or group."""
-        return self._rows_by_first_row[number]
+    def rows_of_same_person(self, row: int) -> list[int]:
+        """Return all rows of the person whose first row is `row`. Platforms export one per section or group."""
+        return self._rows_by_first_row[row]
 
     @property
     def is_moodle_worksheet(self) -> bool:
@@ -132,27 +130,25 @@ class Roster:
         ]
         return rows_with_id or list(self._rows_by_first_row)
 
-    def display_name(self, number: int) -> str:
+    def display_name(self, row: int) -> str:
         first, last, full = (
-            " ".join(self._cells_with_role(number, role)[:1])
+            " ".join(self._cells_with_role(row, role)[:1])
             for role in (ColumnRole.FIRST, ColumnRole.LAST, ColumnRole.WHOLE)
         )
         if not (full or first or last):
-            return next(iter(self._cells_with_role(number, ColumnRole.ID)), self.rows[number][0])
+            return next(iter(self._cells_with_role(row, ColumnRole.ID)), self.rows[row][0])
         return f"{first} {last}".strip() if first and last else full or first or last
 
-    def stable_id(self, number: int) -> str:
+    def stable_id(self, row: int) -> str:
         """Return an id that distinguishes the person in a row from all others, also in later exports."""
-        return _normalize_id(
-            next(iter(self._cells_with_role(number, ColumnRole.ID)), self.display_name(number))
-        )
+        return _normalize_id(next(iter(self._cells_with_role(row, ColumnRole.ID)), self.display_name(row)))
 
-    def variant_key(self, number: int, seed: str) -> str:
+    def variant_key(self, row: int, seed: str) -> str:
         """Return the key that selects the personalized course of the person in a row."""
-        return derive_learner_key(seed, variant_identity(self.header, self.rows[number]))
+        return derive_learner_key(seed, variant_identity(self.header, self.rows[row]))
 
-    def _cells_with_role(self, number: int, role: ColumnRole) -> list[str]:
-        cells = zip(self.roles, self.rows[number], strict=False)
+    def _cells_with_role(self, row: int, role: ColumnRole) -> list[str]:
+        cells = zip(self.roles, self.rows[row], strict=False)
         return [cell.strip() for column_role, cell in cells if column_role is role and cell.strip()]
 
     def _have_same_ids(self, first: int, second: int) -> bool:
@@ -165,9 +161,9 @@ class Roster:
         ]
         return bool(comparisons) and all(comparisons)
 
-    def _row_id_variants(self, number: int) -> set[str]:
+    def _row_id_variants(self, row: int) -> set[str]:
         return {
-            variant for cell in self._cells_with_role(number, ColumnRole.ID) for variant in _id_variants(cell)
+            variant for cell in self._cells_with_role(row, ColumnRole.ID) for variant in _id_variants(cell)
         }
 
 
@@ -227,9 +223,9 @@ def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole |
     return roles
 
 
-def _add_to_index(index: dict[str, set[int]], keys: Iterable[str], number: int) -> None:
+def _add_to_index(index: dict[str, set[int]], keys: Iterable[str], row: int) -> None:
     for key in keys:
-        index.setdefault(key, set()).add(number)
+        index.setdefault(key, set()).add(row)
 
 
 def _id_variants(cell: str) -> set[str]:

@@ -22,7 +22,7 @@ from aurora_lab.grader.distributed import grade_on_dask
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.sandbox.factory import create_sandbox
-from aurora_lab.grader.submissions.attribution import identify_submitters, is_late
+from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
 from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
 from aurora_lab.grader.submissions.folder_layout import CATEGORY_FOLDER_PATTERN
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
@@ -64,14 +64,12 @@ def grade_submissions(
 ) -> GradingSummary:
     """Grade every submission in the given files, folders and zips.
 
-    With `scheduler_address`, the workers of that Dask scheduler do the grading. `roster` and `seed` must be those
-    passed
-    to `handout` if the learners got personalized lessons. `on_result` is called with each submission and whether its
-    grades
-    were reused. After Ctrl-C, `store` has the results so far.
+    With `scheduler_address`, the workers of that Dask scheduler do the grading. If the learners got personalized
+    lessons, `roster` and `seed` must be the ones that were passed to `handout`. `on_result` is called with each
+    submission and whether its grades were reused. After Ctrl-C, `store` has the results so far.
 
-    Raise TooManyFilesError, SandboxError or DistributedGradingError. BrokenChecksError is raised before anything is
-    graded or stored.
+    Raise TooManyFilesError, SandboxError or DistributedGradingError. If a lesson's checks are broken, raise
+    CheckLoadError before anything is graded or stored.
     """
     clean_up_orphans()
     with tempfile.TemporaryDirectory(
@@ -86,14 +84,14 @@ def grade_submissions(
         def store_result(graded: Submission, is_cached: bool) -> None:
             stored = store.add(graded)
             if graded.trouble and stored.results:
-                graded = replace(graded, trouble=f"{graded.trouble} The grades of before stay.")
+                graded = replace(graded, trouble=f"{graded.trouble} The previous grades are kept.")
             submissions[graded.name] = graded
             on_result(graded, is_cached)
 
         def on_graded(graded: Submission) -> None:
             submission = to_grade[graded.name]
             results = (
-                variants.flag_classmate_names(people[submission.name], graded.results)
+                variants.flag_classmate_names(submitters[submission.name], graded.results)
                 if variants
                 else graded.results
             )
@@ -102,7 +100,7 @@ def grade_submissions(
             )
 
         variants = ClassVariants(find_places(), roster, seed) if roster and seed else None
-        people: dict[str, Submitter] = {}
+        submitters: dict[str, Submitter] = {}
         prepared = []
         for stored in store.all_submissions():
             max_points_by_exercise(
@@ -119,7 +117,7 @@ def grade_submissions(
             person = (
                 Submitter(previous.student, previous.student_id, previous.feedback) if previous else submitter
             )
-            people[file.name] = person
+            submitters[file.name] = person
             copy_folder = scratch / str(number)
             prepared.append(
                 _prepare_submission(
@@ -148,9 +146,7 @@ def grade_submissions(
 
             def on_retry(paths: Sequence[Path]) -> None:
                 names = ", ".join(to_grade[str(path)].name for path in paths)
-                notify(
-                    f"These ran out of time, and are tried again, each alone and with more of it: {names}."
-                )
+                notify(f"These timed out, and are retried one at a time with longer timeouts: {names}.")
 
             grade_notebooks([Path(path) for path in to_grade], options, jobs, on_graded, on_retry)
         failed = [submission.name for submission in to_grade.values() if submissions[submission.name].trouble]
@@ -159,7 +155,7 @@ def grade_submissions(
 
 def _prepare_submission(
     file: SubmittedFile,
-    person: Submitter,
+    submitter: Submitter,
     store: GradeStore,
     copy_folder: Path,
     *,
@@ -169,14 +165,14 @@ def _prepare_submission(
 ) -> tuple[bool, Submission, Path | None]:
     """Return whether the file's grades are cached, its submission so far, and a copy if it needs grading.
 
-    Add the file's entry to `fingerprints`. Raise BrokenChecksError.
+    Add the file's entry to `fingerprints`. Raise CheckLoadError.
     """
     submission = Submission(
         file.name,
-        student=person.name,
-        student_id=person.id,
-        late=is_late(file),
-        feedback=person.feedback_path,
+        student=submitter.name,
+        student_id=submitter.id,
+        late=is_marked_late(file),
+        feedback=submitter.feedback_path,
     )
     try:
         stat = file.path.stat()
@@ -186,8 +182,8 @@ def _prepare_submission(
     handed_in = datetime.fromtimestamp(stat.st_mtime).astimezone().isoformat(timespec="seconds")
     submission = replace(submission, handed_in=handed_in, content=content_hash(content))
     fingerprints[submission.content] = extract_fingerprints(content)
-    problem = number = key = ""
-    cached = store.find_unchanged(file.name, content, person)
+    read_error = lesson_number = key = ""
+    cached = store.find_unchanged(file.name, content, submitter)
     if (
         cached is None
         or lesson not in ("", cached.lesson)
@@ -195,28 +191,28 @@ def _prepare_submission(
     ):
         try:
             notebook = _read_notebook(file.path)
-            number = lesson or detect_lesson(notebook, file.name)
-            if (actual_lesson := detect_lesson(notebook)) not in ("", number):
+            lesson_number = lesson or detect_lesson(notebook, file.name)
+            if (actual_lesson := detect_lesson(notebook)) not in ("", lesson_number):
                 submission = replace(submission, contains=actual_lesson)
-            key = _variant_key(notebook, number, person, variants)
-            cached = store.find_unchanged(file.name, content + key.encode(), person)
+            key = _variant_key(notebook, lesson_number, submitter, variants)
+            cached = store.find_unchanged(file.name, content + key.encode(), submitter)
         except NotebookError as error:
-            problem = _describe_read_error(file, content, error)
+            read_error = _describe_read_error(file, content, error)
         except CourseError:
-            problem = "It does not say of which lesson it is. Name the lesson with --lesson."
+            read_error = "Its lesson can't be detected. Specify the lesson with --lesson."
     if cached is not None and lesson in ("", cached.lesson):
         cached = replace(
             cached, student=submission.student, student_id=submission.student_id, feedback=submission.feedback
         )
         return True, replace(cached, late=submission.late, content=submission.content), None
-    if problem:
-        return False, replace(submission, trouble=problem), None
-    max_points_by_exercise(number)  # report broken checks now, not after other files have been graded
+    if read_error:
+        return False, replace(submission, trouble=read_error), None
+    max_points_by_exercise(lesson_number)  # report broken checks now, not after other files have been graded
     # The name tells the grader which lesson it is.
     copy_folder.mkdir()
-    copy = copy_folder / submission_file_name(number, key)
+    copy = copy_folder / submission_file_name(lesson_number, key)
     copy.write_bytes(notebooks.dumps(notebook).encode() if _is_text_lesson(file.path) else content)
-    return False, replace(submission, digest=grading_digest(content + key.encode(), number)), copy
+    return False, replace(submission, digest=grading_digest(content + key.encode(), lesson_number)), copy
 
 
 def _describe_read_error(file: SubmittedFile, content: bytes, error: NotebookError) -> str:
@@ -226,27 +222,28 @@ def _describe_read_error(file: SubmittedFile, content: bytes, error: NotebookErr
     if not _is_text_lesson(file.path) and (marker := CONFLICT_MARKER_PATTERN.search(text)):
         line = text.count("\n", 0, marker.start()) + 1
         return (
-            f"{original_name} has merge marks from git, the first in line {line}. In a text editor, keep one "
-            "side of each "
-            "conflict, remove the marks, and hand it in again."
+            f"{original_name} has merge marks from git, the first in line {line}. In a text editor, keep one side "
+            "of each conflict, remove the marks, and hand it in again."
         )
     return str(error).replace(str(file.path), file.name).replace(file.path.name, original_name)
 
 
-def _variant_key(notebook: Notebook, lesson: str, person: Submitter, variants: ClassVariants | None) -> str:
+def _variant_key(
+    notebook: Notebook, lesson: str, submitter: Submitter, variants: ClassVariants | None
+) -> str:
     """Return the key of the notebook's personalized variant, or "" for the original.
 
     Raise NotebookError or CourseError if it can't be graded.
     """
     if (shift_seed := read_shift_seed(notebook)) is not None:
         if variants is not None:
-            variants.validate_shift_owner(person, shift_seed, notebook)
+            variants.validate_shift_owner(submitter, shift_seed, notebook)
         return ""
     find_places().notebook_path(lesson)
     if not notebook.cells:
         raise NotebookError("It is empty.")
     if variants is not None:
-        return variants.resolve_key(person, lesson, notebook)
+        return variants.resolve_key(submitter, lesson, notebook)
     if notebook.metadata.get(VARIANT_METADATA_KEY):
         raise NotebookError(NO_SEED_MESSAGE)
     return ""

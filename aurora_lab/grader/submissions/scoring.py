@@ -66,7 +66,7 @@ def compute_final_grades(
     `get_max_points` returns a lesson's exercises with their current points, which also apply to earlier attempts.
     """
     adjustments = adjustments or Adjustments()
-    people = {learner.key: learner for learner in learners.with_submissions()}
+    learners_by_key = {learner.key: learner for learner in learners.with_submissions()}
     attempts_by_key: defaultdict[tuple[tuple[str, ...], str], list[Attempt]] = defaultdict(list)
     for submission in learners.submissions:
         for attempt in (*submission.earlier, *([submission.as_attempt()] if submission.results else [])):
@@ -75,7 +75,7 @@ def compute_final_grades(
         if (
             adjustment.learner is not None and adjustment.points is not None
         ):  # these points apply even without a submission
-            people.setdefault(adjustment.learner.key, adjustment.learner)
+            learners_by_key.setdefault(adjustment.learner.key, adjustment.learner)
             attempts_by_key[adjustment.learner.key, adjustment.lesson] += []
     grades = []
     for (key, lesson), attempts in attempts_by_key.items():
@@ -83,8 +83,8 @@ def compute_final_grades(
             _apply_current_points(attempt, get_max_points(lesson)) for attempt in _distinct_attempts(attempts)
         ]
         empty_attempt = Attempt(lesson, "", sum(get_max_points(lesson).values()), {})
-        applicable = adjustments.applying_to(people[key], lesson)
-        grades.append(_select_grade(people[key], rescored or [empty_attempt], applicable, policy))
+        applicable = adjustments.applying_to(learners_by_key[key], lesson)
+        grades.append(_select_grade(learners_by_key[key], rescored or [empty_attempt], applicable, policy))
     return sorted(grades, key=lambda grade: (grade.student, grade.attempt.lesson))
 
 
@@ -141,13 +141,13 @@ def _compute_changes(attempt: Attempt, adjustments: Sequence[Adjustment]) -> lis
         )
     for_lesson = [adjustment for adjustment in adjustments if not adjustment.exercise]
     total = attempt.points + sum(change.points for change in changes)
-    late = [
+    for_late_work = [
         adjustment
         for adjustment in for_lesson
         if adjustment.is_for_late or (adjustment.points is None and adjustment.fraction is None)
     ]
-    other = [adjustment for adjustment in for_lesson if adjustment not in late]
-    for group in (late if attempt.late else [], other):
+    unconditional = [adjustment for adjustment in for_lesson if adjustment not in for_late_work]
+    for group in (for_late_work if attempt.late else [], unconditional):
         if group:
             adjusted = _adjusted_points(group[-1], total)
             changes.append(PointsChange(attempt.lesson, adjusted - total, group[-1].reason))
@@ -165,7 +165,7 @@ def _adjusted_points(adjustment: Adjustment, earned: float) -> float:
 def max_points_by_exercise(lesson: str) -> Mapping[str, int]:
     """Return the maximum points of each exercise from the lesson's checks, or {} for an unknown lesson.
 
-    Raise BrokenChecksError if the checks can't be loaded.
+    Raise CheckLoadError if the checks can't be loaded.
     """
     try:
         file = find_places().checks_path(lesson)

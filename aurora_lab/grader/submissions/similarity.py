@@ -26,7 +26,7 @@ from aurora_lab.grader.report import Submission
 MIN_RARITY_LIMIT, MAX_RARITY_LIMIT = 5, 10
 """A feature is rare if at most a quarter of the class has it. That count is clamped to these limits."""
 MIN_SHARED_TRIGRAMS, MIN_SHARED_EXERCISES = 24, 3
-"""Two people may well have the same idea, even twice."""
+"""The least that two submissions must share. Two people may well have the same idea, even in two exercises."""
 MIN_SHARED_FRACTION = 0.6
 """Relative to the submission that has more trigrams."""
 MIN_SHARED_FINGERPRINTS = 2
@@ -67,7 +67,7 @@ def find_similar_submissions(
                 (result.exercise, trigram) for trigram in _extract_trigrams(result.answer) - course_trigrams
             }
     shared_fingerprints = _count_shared_features(
-        {owner: owned.fingerprints for owner, owned in features.items()}
+        {owner: owner_features.fingerprints for owner, owner_features in features.items()}
     )
     findings = [
         f"{_join_names(group)} began as one file: they share ids of cells, or times to the microsecond."
@@ -75,7 +75,9 @@ def find_similar_submissions(
             pair for pair, count in shared_fingerprints.items() if count >= MIN_SHARED_FINGERPRINTS
         )
     ]
-    shared_trigrams = _count_shared_features({owner: owned.trigrams for owner, owned in features.items()})
+    shared_trigrams = _count_shared_features(
+        {owner: owner_features.trigrams for owner, owner_features in features.items()}
+    )
     exercises = {
         pair: _shared_exercises(features[pair[0]], features[pair[1]])
         for pair in shared_trigrams
@@ -95,18 +97,18 @@ def find_similar_submissions(
         findings.append(
             f"{_join_names(group)} have much the same words, and not the course's, in {', '.join(shared_exercises)}."
         )
-    return [f"Alike in lesson {lesson}: the hand-ins of {sentence}" for sentence in findings]
+    return [f"Alike in lesson {lesson}: the hand-ins of {finding}" for finding in findings]
 
 
 def _course_features(lesson: str) -> tuple[set[str], set[bytes]]:
     """Return the trigrams and fingerprints of the course itself, which anyone may have. Raise CourseError."""
-    places = find_places()
-    files: list[Path] = [places.notebook_path(lesson)]
+    course = find_places()
+    files: list[Path] = [course.notebook_path(lesson)]
     with suppress(CourseError):  # a course for learners has no solutions
-        files += filter(Path.exists, [places.source_path(lesson).with_suffix(".ipynb")])
+        files += filter(Path.exists, [course.source_path(lesson).with_suffix(".ipynb")])
     texts = [cell.source for path in files for cell in notebooks.read(path).cells]
     texts += [re.sub(r"### \w+ SOLUTION", "", text) for text in texts]
-    texts += [path.read_text(encoding="utf-8") for path in places.check_files(lesson)]
+    texts += [path.read_text(encoding="utf-8") for path in course.check_files(lesson)]
     return set().union(*map(_extract_trigrams, texts)), set().union(
         *(extract_fingerprints(path.read_bytes()) for path in files)
     )

@@ -118,8 +118,8 @@ class Teams:
 
     def _build_indexes(self) -> None:
         teams = [(lesson, *team) for lesson, members in self._members.items() for team in members.items()]
-        everybody = sorted({tuple(member) for _, _, members in teams for member in members})
-        self._member_roster = self._roster or Roster(["name", "id"], everybody)
+        all_members = sorted({tuple(member) for _, _, members in teams for member in members})
+        self._member_roster = self._roster or Roster(["name", "id"], all_members)
         self._by_name = {(lesson, normalize_text(team)): team for lesson, team, _ in teams}
         self._by_row = {
             (lesson, self._find_row(*member)): team for lesson, team, members in teams for member in members

@@ -1,9 +1,8 @@
 """Packs a class's personalized courses into one zip, from which a learning platform gives each learner theirs.
 
-Moodle, Canvas and ILIAS accept such a zip of feedback files, and a course can be one of them. A file's name
-identifies
-its learner. The platform chooses these names, so they are read from Moodle's grading worksheet or an assignment's
-zip.
+Moodle, Canvas and ILIAS accept such a zip of feedback files, and a course can be one of them. The name of each file
+identifies its learner. The platform chooses these names, so they are read from Moodle's grading worksheet or from an
+assignment's zip.
 """
 
 from __future__ import annotations
@@ -39,8 +38,7 @@ def read_upload_paths(export_file: Path, roster: Roster) -> dict[int, str]:
     if not upload_paths:
         raise RosterError(
             f"{export_file} names nobody of the class. It has to be Moodle's grading worksheet, or the zip of "
-            "what was handed "
-            "in for an assignment."
+            "an assignment's submissions."
         )
     return upload_paths
 
@@ -62,13 +60,13 @@ def _paths_from_zip(path: Path, roster: Roster) -> dict[int, str]:
             names = [f"{name}x" if name.endswith("/") else name for name in archive.namelist()]
     except BadZipFile as error:
         raise RosterError(f"{path} cannot be read ({error}).") from error
-    people = identify_submitters(
+    submitters = identify_submitters(
         [SubmittedFile(name, Path(name), name, path.absolute()) for name in names], roster
     )
     return {
-        row: person.feedback_path
-        for person in people
-        if person.feedback_path and (row := roster.find_row(person)) is not None
+        row: submitter.feedback_path
+        for submitter in submitters
+        if submitter.feedback_path and (row := roster.find_row(submitter)) is not None
     }
 
 

@@ -45,38 +45,38 @@ SAMPLE_CELLS = 12
 class RosterLike(Protocol):
     """The methods of a roster that `ClassVariants` uses."""
 
-    def find_row(self, person: Any) -> int | None:
+    def find_row(self, submitter: Any) -> int | None:
         """Return the person's row, or None if they aren't in the roster."""
 
     def person_rows(self) -> list[int]:
         """Return the first row of each person."""
 
-    def display_name(self, number: int) -> str:
+    def display_name(self, row: int) -> str:
         """Return the name of the person in a row."""
 
-    def variant_key(self, number: int, seed: str) -> str:
+    def variant_key(self, row: int, seed: str) -> str:
         """Return the key that selects a learner's variant, without its numeric suffix."""
 
 
 class ClassVariants:
     """The personalized lesson variants of all learners in a class."""
 
-    def __init__(self, places: CoursePaths, roster: RosterLike, seed: str) -> None:
-        self._places = places
+    def __init__(self, course: CoursePaths, roster: RosterLike, seed: str) -> None:
+        self._course = course
         self._roster = roster
         self._base_keys = {row: roster.variant_key(row, seed) for row in roster.person_rows()}
 
     @cached_property
     def keys_by_row(self) -> dict[int, str]:
         """Each learner's key. Adding learners rarely changes the keys of others."""
-        name_count = len(load_word_table(self._places.checks / WORD_TABLE_FILE).names)
+        name_count = len(load_word_table(self._course.checks / WORD_TABLE_FILE).names)
         taken: set[int] = set()
         keys = {}
         for row, base_key in sorted(self._base_keys.items(), key=lambda item: item[1]):
             first = int(base_key, 16) % name_count
             candidates = (
-                turn * name_count + (first + step) % name_count
-                for turn in count()
+                cycle * name_count + (first + step) % name_count
+                for cycle in count()
                 for step in range(name_count)
             )
             number = next(candidate for candidate in candidates if candidate not in taken)
@@ -86,9 +86,9 @@ class ClassVariants:
 
     def is_personalized(self, lesson: str) -> bool:
         """Return whether each learner has a different variant of the lesson."""
-        return lesson in lessons_with_variants(self._places.checks)
+        return lesson in lessons_with_variants(self._course.checks)
 
-    def resolve_key(self, person: Any, lesson: str, notebook: Notebook) -> str:
+    def resolve_key(self, submitter: Any, lesson: str, notebook: Notebook) -> str:
         """Return the key for grading a learner's notebook, or "" if the lesson isn't personalized.
 
         Raise NotebookError if the learner isn't in the roster or submitted someone else's variant.
@@ -96,7 +96,7 @@ class ClassVariants:
         if not self.is_personalized(lesson):
             return ""
         keys = self._owners_by_metadata(notebook) or self._owners_by_text(lesson, notebook)
-        row = self._roster.find_row(person)
+        row = self._roster.find_row(submitter)
         if row is None or row not in self._base_keys:
             if not keys or ORIGINAL_ROW in keys:
                 raise NotebookError(NOT_IN_ROSTER_MESSAGE)
@@ -109,15 +109,15 @@ class ClassVariants:
             )
         return keys.get(row, self.keys_by_row[row])
 
-    def validate_shift_owner(self, person: Any, seed: int, notebook: Notebook) -> None:
+    def validate_shift_owner(self, submitter: Any, seed: int, notebook: Notebook) -> None:
         """Raise NotebookError unless the shift is the one assigned to this learner."""
-        row, keys = self._roster.find_row(person), self._owners_by_metadata(notebook)
+        row, keys = self._roster.find_row(submitter), self._owners_by_metadata(notebook)
         if row is None or row not in keys or derive_shift_seed(keys[row]) != seed:
             raise NotebookError(OTHER_SHIFT_MESSAGE)
 
-    def flag_classmate_names(self, person: Any, results: Sequence[Result]) -> list[Result]:
+    def flag_classmate_names(self, submitter: Any, results: Sequence[Result]) -> list[Result]:
         """Return the results, noting in each failed one if the answer uses a name from a classmate's variant."""
-        row = self._roster.find_row(person)
+        row = self._roster.find_row(submitter)
         return [
             replace(result, explanation=f"{note} {result.explanation}".rstrip())
             if not result.passed and (note := self._classmate_name_note(row, result))
@@ -130,7 +130,7 @@ class ClassVariants:
             return ""
         words = {word.removesuffix("s") for word in re.findall(r"[a-z]+", result.answer.lower())}
         names = {
-            other_row: variant_name(self._places.checks, result.lesson, int(key.partition("_")[2]))
+            other_row: variant_name(self._course.checks, result.lesson, int(key.partition("_")[2]))
             for other_row, key in self.keys_by_row.items()
         }
         others = [other_row for other_row, name in names.items() if name in words and name != names[row]]
@@ -143,29 +143,29 @@ class ClassVariants:
 
         Raise NotebookError if the key belongs to another class.
         """
-        mark = notebook.metadata.get(VARIANT_METADATA_KEY)
-        if not isinstance(mark, str):
+        key = notebook.metadata.get(VARIANT_METADATA_KEY)
+        if not isinstance(key, str):
             return {}
-        match = re.fullmatch(r"[0-9a-f]{32}_([0-9]{1,6})", mark)
+        match = re.fullmatch(r"[0-9a-f]{32}_([0-9]{1,6})", key)
         owners = [
             row
             for row, base_key in self._base_keys.items()
-            if match and derive_numbered_key(base_key, int(match[1])) == mark
+            if match and derive_numbered_key(base_key, int(match[1])) == key
         ]
         if not owners:
             raise NotebookError(OTHER_CLASS_MESSAGE)
-        return dict.fromkeys(owners, mark)
+        return dict.fromkeys(owners, key)
 
     def _owners_by_text(self, lesson: str, notebook: Notebook) -> dict[int, str]:
         """Return the rows and keys of the variants that best match the notebook's text.
 
         The row is ORIGINAL_ROW for the original lesson. The result is empty if the lesson's text was removed.
         """
-        lines = load_word_table(self._places.checks / WORD_TABLE_FILE).lessons[lesson]
+        lines = load_word_table(self._course.checks / WORD_TABLE_FILE).lessons[lesson]
         words = [re.compile(rf"\b{re.escape(original_words[0])}\b") for original_words, *_ in lines]
         given_cells = [
             cell.source
-            for cell in notebooks.read(self._places.notebook_path(lesson)).cells
+            for cell in notebooks.read(self._course.notebook_path(lesson)).cells
             if notebooks.cell_mark(cell).get("role") not in LEARNER_ROLES
         ]
         sample = sorted(given_cells, key=lambda text: -sum(bool(word.search(text)) for word in words))[
@@ -177,7 +177,7 @@ class ClassVariants:
             return sum("".join(personalize(text).split()) in submitted_cells for text in sample)
 
         scores = {
-            (row, key): count_matching_cells(build_word_substitution(self._places.checks, lesson, key))
+            (row, key): count_matching_cells(build_word_substitution(self._course.checks, lesson, key))
             for row, base_key in self._base_keys.items()
             for key in (base_key, self.keys_by_row[row])
         }

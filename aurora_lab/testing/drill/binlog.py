@@ -150,6 +150,8 @@ def parse_column_value(printed: str, *, unsigned: bool = False) -> Any:
 
 
 class BinlogRecorder(Recorder):
+    """Reads the program's writes from the writer's binlog with `mysqlbinlog`."""
+
     def __init__(self, cluster: MySqlCluster) -> None:
         self._cluster = cluster
         self._password = secrets.token_hex(12)
@@ -312,7 +314,7 @@ class BinlogRecorder(Recorder):
             for qualified_name, table_columns in self._fetch_columns().items()
             if qualified_name[1].lower() == table.lower()
         }
-        seen, events, last_ddl_time = set[str](), self._read_events(), self._last_ddl_time
+        stored_keys, events, last_ddl_time = set[str](), self._read_events(), self._last_ddl_time
         for event in events:
             if event.table.lower() == table.lower():
                 names = [table_column.name for table_column in tables.get((event.schema, event.table), [])]
@@ -322,11 +324,11 @@ class BinlogRecorder(Recorder):
                         len(values) == len(names) and column in names and event.committed_at > last_ddl_time
                     )
                     for value in [values[names.index(column)]] if columns_match else values:
-                        seen |= {
+                        stored_keys |= {
                             str(parse_column_value(value)),
                             str(parse_column_value(value, unsigned=True)),
                         }
-        missing = [key for key in keys if key not in seen]
+        missing = [key for key in keys if key not in stored_keys]
         for qualified_name, table_columns in tables.items():  # rows from before the drill have no events
             if missing and column in (table_column.name for table_column in table_columns):
                 column_sql, table_sql = (
@@ -334,8 +336,8 @@ class BinlogRecorder(Recorder):
                     ".".join(map(_quote_identifier, qualified_name)),
                 )
                 query = f"SELECT CAST({column_sql} AS CHAR) FROM {table_sql} WHERE CAST({column_sql} AS CHAR) IN %s"
-                seen |= {key for (key,) in self._query_writer(query, missing)}
-        return seen & set(keys)
+                stored_keys |= {key for (key,) in self._query_writer(query, missing)}
+        return stored_keys & set(keys)
 
     def start_refusal_counter(self) -> RefusalCounter:
         def fetch_error_counts() -> dict[tuple[str, int], int]:
@@ -372,7 +374,7 @@ class BinlogRecorder(Recorder):
 
         A waiting commit is already in the binlog, so a new writer completes it.
         """
-        cluster, writer, began = self._cluster, self._cluster.writer_and_readers()[0], time.time()
+        cluster, writer, started_at = self._cluster, self._cluster.writer_and_readers()[0], time.time()
         cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, MAX_SYNC_DELAY_MICROSECONDS)
         try:
             query = (SESSIONS_SQL, cluster.login.user, "waiting for handler commit")
@@ -381,7 +383,7 @@ class BinlogRecorder(Recorder):
         finally:
             with suppress(RegionError):  # the setting was lost with the server
                 cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, 0)
-        last_by_session = {event.session: event.transaction for event in self._events_between(began)}
+        last_by_session = {event.session: event.transaction for event in self._events_between(started_at)}
         unacknowledged.update(last_by_session.values())
 
     def interrupt_transaction(self) -> bool:

@@ -121,7 +121,10 @@ def example_fix_lines(mistake: str, driver: str, engine: str = POSTGRESQL) -> li
     """Return the lines to print below the advice, or an empty list if there is no example for this driver."""
     if mistake == LONG_BACKOFF:
         return [
-            "A longer --gap SECONDS tells a pause from a stop, and allows for a pause that you can live with."
+            (
+                "A longer --gap SECONDS shows whether it has paused or stopped, and allows a pause that you can "
+                "accept."
+            )
         ]
     by_driver = (MYSQL_EXAMPLES if engine == MYSQL else POSTGRESQL_EXAMPLES).get(mistake, {})
     name = driver if driver in by_driver else ANY_DRIVER

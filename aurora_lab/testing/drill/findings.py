@@ -172,8 +172,8 @@ class Outcome:
             text += " Nothing that it confirmed is missing."
         if self.alike:
             text += (
-                " Not checked: whether it stored a transaction twice. One that got no answer looks like a later one, "
-                "but so do others."
+                " Not checked: whether it stored a transaction twice. Its transactions are too similar to "
+                "recognize a retry."
             )
         elif self.unanswered and not self.twice:
             text += " There's no sign that it stored a transaction twice."
@@ -186,9 +186,7 @@ class Outcome:
         elif self.is_stuck_on_reader:
             text += f" {_advice_for_workers(self, '')}"
         if self.waiting:
-            text += (
-                f" But {_describe_waiting(self)} Was anything still waiting for it? If so, limit that wait."
-            )
+            text += f" But {_describe_hung_requests(self)} Was anything still waiting for it? If so, limit that wait."
         elif self.woke and not self.last_line:
             text += (
                 " But it printed its first error only when the drill closed the silent connections. Was something "
@@ -196,7 +194,7 @@ class Outcome:
             )
         if self.unchecked:
             text += (
-                f" Not checked: whether all the rows are there that it confirmed in {', '.join(self.unchecked)}. No "
+                f" Not checked: whether the rows that it confirmed in {', '.join(self.unchecked)} were stored. No "
                 "column with a unique index has the keys that it printed."
             )
         return f"{text} {self.note}".rstrip()
@@ -277,8 +275,8 @@ def _describe_program_exit(outcome: Outcome) -> str:
 
 def _describe_stale_credentials(outcome: Outcome) -> str:
     return (
-        f"{_pluralize(outcome.refused_logins, 'login')} of it failed: its password or token was no longer valid.\n"
-        "For each new connection, read the password from Secrets Manager, or make a new token."
+        f"{_pluralize(outcome.refused_logins, 'login')} failed: its password or token was no longer valid.\nFor "
+        "each new connection, read the password from Secrets Manager, or make a new token."
     )
 
 
@@ -297,8 +295,8 @@ def _describe_writes_to_reader(outcome: Outcome) -> str:
     )
 
 
-def _advice_for_workers(outcome: Outcome, default: str) -> str:
-    """Return advice for a program that has only partly recovered. `default` asks whether workers have exited."""
+def _advice_for_workers(outcome: Outcome, question: str) -> str:
+    """Return advice for a program that has only partly recovered. `question` asks whether workers have exited."""
     if outcome.is_stuck_on_reader:
         return (
             f"Some of its connections stayed with a reader, which refused {_format_refused_writes(outcome)}. "
@@ -306,10 +304,10 @@ def _advice_for_workers(outcome: Outcome, default: str) -> str:
         )
     if outcome.refused_writes:  # A worker may have exited at the refusal, or be waiting to retry.
         return (
-            f"{default} A reader had refused {_format_refused_writes(outcome)}. "
+            f"{question} A reader had refused {_format_refused_writes(outcome)}. "
             f"{ENGINE_ADVICE[outcome.engine].detect_reader}"
         )
-    return default
+    return question
 
 
 def _example_key_for_workers(outcome: Outcome) -> str:
@@ -318,8 +316,7 @@ def _example_key_for_workers(outcome: Outcome) -> str:
 
 def _likely_hang_causes(outcome: Outcome) -> list[str]:
     """Return the causes that fit the outcome, most likely first, as the keys that `examples` defines."""
-    # A timeout helps only if the server is unresponsive. One part of a program may wait for it while another prints
-    # errors.
+    # A timeout helps only if the server is unresponsive. One worker may wait for it while another prints errors.
     timeout_causes = [examples.NO_TIMEOUT] if outcome.mute else []
     if outcome.errors_go_on:
         return [*timeout_causes, examples.KEEPS_BAD_CONNECTION]
@@ -368,7 +365,7 @@ def _describe_hang(outcome: Outcome) -> str:
     return f"{observation}\n{' '.join(advice[reason] for reason in _likely_hang_causes(outcome))}"
 
 
-def _describe_waiting(outcome: Outcome) -> str:
+def _describe_hung_requests(outcome: Outcome) -> str:
     return (
         f"it kept {_pluralize(outcome.waiting, 'connection')} to the old writer open, with a request that had no "
         "answer."
@@ -377,7 +374,7 @@ def _describe_waiting(outcome: Outcome) -> str:
 
 def _describe_partial_hang(outcome: Outcome) -> str:
     return (
-        f"It wrote on over new connections, but {_describe_waiting(outcome)} When the drill broke that off, it "
+        f"It wrote on over new connections, but {_describe_hung_requests(outcome)} When the drill ended that wait, it "
         "printed an error.\nLimit how long each request waits for an answer, or have TCP keepalives find a dead "
         "connection."
     )
@@ -387,7 +384,8 @@ def _describe_stopped_writes(outcome: Outcome) -> str:
     quote = _quote_last_line(outcome)
     question = "Did a thread or a worker end at its first error? Each one has to catch it, and open a new connection."
     return (
-        f"It went on, but wrote nothing more to {', '.join(outcome.silent)}, as it had all the time before.{quote}\n"
+        f"It went on, but wrote nothing more to {', '.join(outcome.silent)}, which it had written steadily "
+        f"before.{quote}\n"
         f"{_advice_for_workers(outcome, question)}"
     )
 
@@ -407,7 +405,8 @@ def _describe_lost_workers(outcome: Outcome) -> str:
 def _describe_stopped_reads(outcome: Outcome) -> str:
     quote = _quote_last_line(outcome)
     return (
-        f"It wrote on, but read nothing more from {', '.join(outcome.unread)}, as it had all the time before.{quote}\n"
+        f"It wrote on, but read nothing more from {', '.join(outcome.unread)}, which it had read steadily "
+        f"before.{quote}\n"
         "Does it show errors now, or old data? Connections for reading have to be replaced after an error, too, and "
         "need a limit for how long they wait."
     )
@@ -434,7 +433,10 @@ def _has_recovered_in_time(outcome: Outcome, limits: Limits) -> bool:
 
 
 def _keeps_writing_to_reader(outcome: Outcome) -> bool:
-    """Ignore early refusals, after which the program may have closed the connection and be waiting to retry."""
+    """Return whether a reader still refuses the program's writes.
+
+    Early refusals don't count: the program may have closed the connection since, and be waiting to retry.
+    """
     return (outcome.refused_writes > 0 and outcome.still_refused) or outcome.is_stuck_on_reader
 
 
@@ -471,8 +473,7 @@ MISTAKES = {
         _describe_stopped_reads,
         lambda outcome: examples.NO_TIMEOUT if outcome.mute else examples.KEEPS_BAD_CONNECTION,
     ),
-    # Both symptoms are required, because each has a harmless cause: a connection that closes slowly, or one that was
-    # idle.
+    # Both symptoms are required, because each has a harmless cause: a slowly closing connection, or an idle one.
     "waits in part": MistakeRule(
         lambda outcome, limits: (
             outcome.waiting > 0 and outcome.woke and _has_recovered_in_time(outcome, limits)

@@ -18,7 +18,7 @@ FAULT_HOLD_SECONDS = 3.0
 KEEPALIVE_SECONDS = 3.0
 """A connection that sends keepalives more often than this would detect a vanished server."""
 UPGRADE_TIMEOUT_SECONDS = 180.0
-LAG_MS = 5000
+REPLICA_LAG_MS = 5000
 UNSUPPORTED_INCIDENTS = {
     MYSQL: {
         "lag": "the lab can't slow down the readers of Aurora MySQL",
@@ -174,7 +174,7 @@ def _delay_readers(context: IncidentContext) -> Iterator[None]:
             "Where that matters, read from the writer."
         )
     try:
-        client.call_lab_api(home, "replica-lag", {"milliseconds": LAG_MS})
+        client.call_lab_api(home, "replica-lag", {"milliseconds": REPLICA_LAG_MS})
         time.sleep(FAULT_HOLD_SECONDS)
         yield
     finally:

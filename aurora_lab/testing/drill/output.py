@@ -45,7 +45,7 @@ def find_exit_message(lines: Sequence[str]) -> str:
     The last line with the word "error" won't do. The program may have caught that error, and many errors have other
     names.
     """
-    uncaught = _node_error(lines) or _other_runtime_error(lines) or _python_error(lines)
+    uncaught = _find_node_error(lines) or _find_other_uncaught_error(lines) or _find_python_error(lines)
     return uncaught or next(reversed(_message_lines(lines)), "")
 
 
@@ -57,7 +57,7 @@ def _message_lines(lines: Sequence[str]) -> list[str]:
     ]
 
 
-def _node_error(lines: Sequence[str]) -> str:
+def _find_node_error(lines: Sequence[str]) -> str:
     """Return Node.js's uncaught error, which it prints between a caret under the source line and its version."""
     end = max((index for index, line in enumerate(lines) if NODE_VERSION.match(line)), default=None)
     if end is None:
@@ -67,7 +67,8 @@ def _node_error(lines: Sequence[str]) -> str:
     return last_error_line(report) or next(iter(_message_lines(report)), "")
 
 
-def _other_runtime_error(lines: Sequence[str]) -> str:
+def _find_other_uncaught_error(lines: Sequence[str]) -> str:
+    """Return the last uncaught error of Go, Java, .NET, PHP or Rust, or an empty string."""
     for index in reversed(range(len(lines))):
         if UNCAUGHT_ERROR_PATTERN.match(lines[index]):
             return lines[index].strip()
@@ -76,14 +77,14 @@ def _other_runtime_error(lines: Sequence[str]) -> str:
     return ""
 
 
-def _python_error(lines: Sequence[str]) -> str:
+def _find_python_error(lines: Sequence[str]) -> str:
     """Return the exception of the last uncaught traceback. Other threads and exit handlers may print after it."""
     starts = [index for index, line in enumerate(lines[:-1]) if line.endswith(TRACEBACK)]
     for start in reversed(starts):
         first_frame = lines[start + 1]
         exception, *later = _message_lines(lines[start + 1 :]) or [""]
-        # A traceback starts at the frame that caught the exception. If two start at the same frame, that frame
-        # handles errors.
+        # A traceback starts at the frame that caught the exception. If two tracebacks start at the same frame, that
+        # frame has an error handler.
         was_caught = any(lines[other + 1] == first_frame for other in starts if other != start)
         if not later or (OUTERMOST_FRAME.search(first_frame) and not was_caught):
             return exception

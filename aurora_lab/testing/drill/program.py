@@ -58,7 +58,7 @@ class ProgramUnderTest:
     def start(self) -> None:
         """Start the program. Raise OSError if it can't be executed."""
         self._lines.clear()
-        self._process = ownership.popen(
+        self._process = ownership.popen_owned(
             self._command,
             env={**self._environment, **ownership.owner_environment()},
             stdin=subprocess.DEVNULL,

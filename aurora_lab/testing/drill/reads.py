@@ -38,10 +38,12 @@ def tables_in_select(statement: str) -> set[str]:
 
 
 class ReadMonitor:
+    """Samples the servers' statement counts to find out which tables the program reads."""
+
     def __init__(self, cluster: ProgramCluster, recorder: Recorder) -> None:
         self._cluster, self._recorder = cluster, recorder
 
-    def steadily_read_tables(self) -> set[str]:
+    def find_steadily_read_tables(self) -> set[str]:
         """Watch the program briefly and return the tables that it reads continuously."""
         before = self._fetch_read_counts()
         if not any(before.values()):

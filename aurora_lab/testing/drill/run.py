@@ -174,13 +174,13 @@ class Drill:
     def _start_program(self, probe: DrillProbe) -> None:
         """Start the program and wait for its first write. May raise DrillError."""
         self._progress("waiting for the program's first write")
-        began, timeout = time.time(), StallTimeout(self._first_write_timeout)
-        self._started_at = began
+        started_at, timeout = time.time(), StallTimeout(self._first_write_timeout)
+        self._started_at = started_at
         try:
             self._program.start()
         except OSError as error:
             raise DrillError(f"The program can't be started: {error}.") from error
-        while probe.last_program_write < began:
+        while probe.last_program_write < started_at:
             if self._program.exit_code is not None:
                 raise DrillError(
                     f"The program {describe_exit(self._program.exit_code)} before it had written anything. "
@@ -190,8 +190,7 @@ class Drill:
                 raise DrillError(
                     f"The program wrote nothing to the cluster in {self._first_write_timeout:.0f} s. It has to "
                     "connect with $DATABASE_URL, or the other variables that `aurora-lab drill --help` lists, and to "
-                    "keep writing. "
-                    f"{self._describe_output()}"
+                    f"keep writing. {self._describe_output()}"
                 )
             time.sleep(POLL_SECONDS)
 
@@ -232,7 +231,7 @@ class Drill:
         cluster, program, recorder = self._cluster, self._program, self._recorder
         baseline_start, write_interval = self._ensure_steady_writes(probe)
         recorder.prepare_for_fault()
-        read_tables = self._read_monitor.steadily_read_tables() if self._read_monitor else set()
+        read_tables = self._read_monitor.find_steadily_read_tables() if self._read_monitor else set()
         driver = detect_driver(program.loaded_files, cluster.engine)
         outcome = Outcome(
             incident.name,
@@ -303,7 +302,7 @@ class Drill:
             outcome.unread = (
                 []
                 if outcome.exit_code is not None
-                else self._tables_read_without_faults(outcome.unread, probe)
+                else self._find_tables_read_without_faults(outcome.unread, probe)
             )
         record_mistakes(outcome, self._limits)
         return outcome
@@ -389,12 +388,12 @@ class Drill:
         while previous_write < deadline:
             latest_write = probe.last_program_write
             write_interval, previous_write = max(write_interval, latest_write - previous_write), latest_write
-            if not self._check_or_restart_program() or timeout.expired(previous_write):
+            if not self._keep_program_running() or timeout.expired(previous_write):
                 return None
             time.sleep(POLL_SECONDS)
         return write_interval
 
-    def _check_or_restart_program(self) -> bool:
+    def _keep_program_running(self) -> bool:
         """Return whether the program is running, after restarting it if it has exited and restarts are enabled."""
         if self._program.exit_code is not None and self._restart_on_exit:
             self._program.stop()
@@ -420,7 +419,7 @@ class Drill:
                 steady_since = now
             if now - steady_since > STEADY_SECONDS and probe.last_program_write > steady_since:
                 return steady_since
-            if not self._check_or_restart_program():
+            if not self._keep_program_running():
                 break
             time.sleep(POLL_SECONDS)
         return None
@@ -447,7 +446,7 @@ class Drill:
         wait_until(all_closed, self._limits.gap, POLL_SECONDS)
         return len(waiting)
 
-    def _tables_read_without_faults(self, tables: list[str], probe: DrillProbe) -> list[str]:
+    def _find_tables_read_without_faults(self, tables: list[str], probe: DrillProbe) -> list[str]:
         """Restart the program without faults and return the `tables` that it still reads at the same age.
 
         It may only have been filling a cache, and have finished just as the incident began.

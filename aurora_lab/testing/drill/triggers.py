@@ -61,7 +61,7 @@ DROP ROLE IF EXISTS {RECORDER_USER}"""
 NODES_TO_PAUSE = ("a1", "b1", "c1")
 """One storage node in each AZ. Without these three, no commit reaches its quorum."""
 SESSION_SEARCH_SECONDS = 0.5
-"""The time for which the database searches for a session to terminate before it lets the others continue."""
+"""How long the database looks for a session to terminate before it lets the other sessions continue."""
 ADMIN_DATABASE = "rdsadmin"
 """Programs can't connect to this database, and its pg_stat_statements view covers all databases."""
 
@@ -248,8 +248,8 @@ class TriggerRecorder(Recorder):
     def prepare_for_fault(self) -> None:
         """Make the readers write new unlogged sequences to disk.
 
-        In PostgreSQL 17.10, a standby that is promoted before that has zeros in their place and reports "bad magic
-        number in sequence". Aurora's readers aren't standbys, so they don't have this bug.
+        In PostgreSQL 17.10, if a standby is promoted before it has written them, their files contain zeros and it
+        reports "bad magic number in sequence". Aurora's readers aren't standbys, so they don't have this bug.
         """
         cluster = self._cluster
         new_sequences = (
@@ -315,7 +315,7 @@ class TriggerRecorder(Recorder):
         return stored_keys
 
     def start_refusal_counter(self) -> RefusalCounter:
-        return _ServerLogCounter(self._local_cluster).count_refusals
+        return _LoggedRefusalCounter(self._local_cluster).count_refusals
 
     def table_names(self) -> set[str]:
         return {name for (name,) in self._query_writer(TABLE_NAMES_SQL)}
@@ -368,7 +368,7 @@ class TriggerRecorder(Recorder):
         self._query_writer(statement, self._cluster.login.user)
 
 
-class _ServerLogCounter:
+class _LoggedRefusalCounter:
     """Counts the program's errors that the servers have logged since this object was created."""
 
     READ_ONLY_ERROR = re.compile(rb":ERROR:  cannot execute .* in a read-only transaction")

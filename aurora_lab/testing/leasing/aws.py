@@ -41,7 +41,7 @@ def parse_endpoint_host(url: str) -> names.HostName:
     """Parse the host name in a URL. Raise ValueError if it isn't an RDS endpoint."""
     name = urlsplit(url).hostname or ""
     if (host := names.parse_host_name(name.removesuffix(CHINA_SUFFIX))) is None:
-        raise ValueError(f"{name} is no endpoint of a cluster.")
+        raise ValueError(f"{name} is not a cluster's endpoint.")
     return host
 
 
@@ -112,10 +112,10 @@ class AwsLease(Lease):
         self._wait_for(self._accepts_writes, "the writer is back")
 
     def lag(self, milliseconds: int) -> NoReturn:  # noqa: ARG002
-        _raise_unsupported("nobody can choose the lag of readers on AWS")
+        _raise_unsupported("the readers' lag can't be set")
 
     def keep_old_names(self) -> NoReturn:
-        _raise_unsupported("nobody can stop the DNS of AWS")
+        _raise_unsupported("its DNS updates can't be paused")
 
     def expire_tokens(self) -> NoReturn:
         _raise_unsupported("a token expires after 15 minutes on AWS, and not before")
@@ -201,7 +201,9 @@ class AwsLeaseProvider:
             with self._lock:
                 self._execute(sql.SQL("CREATE DATABASE {}").format(sql.Identifier(name)))
         except psycopg.Error as error:
-            raise LookupError(f"The cluster of --aurora-url gives the test no database. {error}") from error
+            raise LookupError(
+                f"The test's database can't be created in the cluster of --aurora-url. {error}"
+            ) from error
         try:
             yield name
         finally:

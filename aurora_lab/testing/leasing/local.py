@@ -167,7 +167,7 @@ class LocalLeaseProvider:
         """Create the cluster. May raise `client.RegionError` or TimeoutError."""
         self._engine = engine
         self._replacement_regions = ExitStack()
-        self._numbers = count(1)
+        self._database_numbers = count(1)
         self._create_cluster(home)
 
     def close(self) -> None:
@@ -189,10 +189,10 @@ class LocalLeaseProvider:
         except CONNECTION_ERRORS:
             self._create_cluster(self._replacement_regions.enter_context(temporary_region(CLUSTER_NAME)))
             name = self._create_database()
-        self._in_use.add(name)
+        self._databases_in_use.add(name)
         yield name
-        if name in self._in_use:
-            self._in_use.remove(name)
+        if name in self._databases_in_use:
+            self._databases_in_use.remove(name)
             self._pending_drops.append(name)
 
     @contextmanager
@@ -201,10 +201,10 @@ class LocalLeaseProvider:
 
         Raise LookupError if the database was lost with a broken cluster.
         """
-        if database not in self._in_use:
+        if database not in self._databases_in_use:
             raise LookupError(
-                "An earlier test has left the cluster broken for good, and the database that the tests share is gone "
-                "with it. Run that test apart from the others."
+                "An earlier test has broken the cluster beyond repair, and the database that the tests share is gone "
+                "with it. Run that test separately."
             )
         cluster, cleanup = copy(self._cluster), ExitStack()
         cluster.login = replace(cluster.login, database=database)
@@ -212,12 +212,12 @@ class LocalLeaseProvider:
         yield lease
         try:
             cleanup.close()
-            if lease.may_be_broken and database in self._in_use:
+            if lease.may_be_broken and database in self._databases_in_use:
                 lease.require_healthy()
         except Exception:
             # The cluster can't be repaired, whatever the cause, so discard its region.
-            if database in self._in_use:
-                self._in_use.clear()
+            if database in self._databases_in_use:
+                self._databases_in_use.clear()
             with suppress(client.RegionError):
                 client.stop_region(cluster.home)
 
@@ -234,12 +234,12 @@ class LocalLeaseProvider:
         self._addresses = endpoint_socket_addresses(home)
         # Fill the cached description once, for all copies of the cluster object.
         _ = self._cluster.endpoint
-        self._in_use: set[str] = set()
+        self._databases_in_use: set[str] = set()
         self._pending_drops: list[str] = []
 
     def _create_database(self) -> str:
         """Drop the released databases and create a new one. May raise one of `CONNECTION_ERRORS`."""
-        name = f"test_{next(self._numbers)}"
+        name = f"test_{next(self._database_numbers)}"
         with closing(self._cluster.connect()) as admin_connection, admin_connection.cursor() as cursor:
             while self._pending_drops:
                 self._drop_database(cursor, self._pending_drops.pop())

@@ -34,12 +34,12 @@ class LeaseServer:
 
     def __init__(self, stack: ExitStack) -> None:
         self._stack = stack
-        self._clusters: dict[str, LocalLeaseProvider | AwsLeaseProvider] = {}
+        self._providers: dict[str, LocalLeaseProvider | AwsLeaseProvider] = {}
         self._open_contexts: dict[int, tuple[Any, ExitStack]] = {}
         self._handles = count(1)
         self._step = "starting a region"
         self._isolation = stack.enter_context(ExitStack())
-        self._on_aws = False
+        self._is_on_aws = False
 
     def current_step(self) -> str:
         """Return the step that `start_cluster` is working on."""
@@ -51,11 +51,11 @@ class LeaseServer:
             from aurora_lab.testing.leasing.aws import AwsLeaseProvider  # noqa: PLC0415
 
             # A real account needs the user's own profile and credential helper.
-            self._on_aws = True
+            self._is_on_aws = True
             self._isolation.close()
-            self._clusters[engine] = AwsLeaseProvider(url)
+            self._providers[engine] = AwsLeaseProvider(url)
             return
-        if not self._on_aws:
+        if not self._is_on_aws:
             self._isolation.enter_context(isolated_environment())
         wait_for_region = self._stack.enter_context(
             start_region_in_background("aurora", lambda step: setattr(self, "_step", step))
@@ -64,11 +64,11 @@ class LeaseServer:
         from aurora_lab.testing.leasing.local import LocalLeaseProvider  # noqa: PLC0415
 
         home, self._step = wait_for_region(), "making a cluster"
-        self._clusters[engine] = self._stack.enter_context(closing(LocalLeaseProvider(home, engine)))
+        self._providers[engine] = self._stack.enter_context(closing(LocalLeaseProvider(home, engine)))
 
     def acquire(self, engine: str, database: str | None, for_test: bool) -> dict[str, Any]:
         """Lease `database`, which must already be in use, or a fresh database if it is None."""
-        provider = self._clusters[engine]
+        provider = self._providers[engine]
 
         @contextmanager
         def lease_context() -> Iterator[Any]:
@@ -101,7 +101,7 @@ class LeaseServer:
     def resolve_host(self, name: str) -> str | None:
         """Return the address of an endpoint in a local region, or None for any other host name."""
         return next(
-            filter(None, (provider.endpoint_addresses().get(name) for provider in self._clusters.values())),
+            filter(None, (provider.endpoint_addresses().get(name) for provider in self._providers.values())),
             None,
         )
 

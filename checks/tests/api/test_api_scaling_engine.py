@@ -12,9 +12,9 @@ import pytest
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.autoscaling.activities import scale_out_cooldowns
 from aurora_lab.emulator.controlplane.autoscaling.alarms import (
-    cloudwatch_alarms,
+    build_policy_reading,
     collect_datapoints,
-    policy_reading,
+    list_scaling_alarms,
 )
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from support.api.stub_server import boto_client, serve_providers
@@ -121,7 +121,7 @@ def test_without_a_reader_nothing_happens(region: FakeScalingRegion) -> None:
     for _ in range(20):
         region.reader_scaling.reconcile()
     assert region.readers("shop") == [] and activities(region, IncludeNotScaledActivities=True) == []
-    assert {alarm.state for alarm in cloudwatch_alarms(region)} == {"INSUFFICIENT_DATA"}  # type: ignore[arg-type]
+    assert {alarm.state for alarm in list_scaling_alarms(region)} == {"INSUFFICIENT_DATA"}  # type: ignore[arg-type]
 
 
 def test_minutes_without_a_report_end_in_insufficient_data(region: FakeScalingRegion) -> None:
@@ -137,7 +137,7 @@ def test_minutes_without_a_report_end_in_insufficient_data(region: FakeScalingRe
         now += timedelta(minutes=1)
         assert collect_datapoints(region, policy, now)  # type: ignore[arg-type]
         states.append(policy["_lab"]["alarms"]["High"]["state"])
-        assert policy_reading(policy).metric is None
+        assert build_policy_reading(policy).metric is None
     assert states == ["ALARM"] * 4 + ["INSUFFICIENT_DATA"]
 
 
@@ -161,7 +161,7 @@ def test_only_values_in_the_unit_that_is_asked_for_count(
         TargetTrackingScalingPolicyConfiguration={"TargetValue": 10, "CustomizedMetricSpecification": custom},
     )
     region.simulate_minutes("shop", total=25, count=3)
-    (high, _) = cloudwatch_alarms(region)  # type: ignore[arg-type]
+    (high, _) = list_scaling_alarms(region)  # type: ignore[arg-type]
     assert (high.definition["unit"], high.state) == (unit, state)
 
 
@@ -304,7 +304,7 @@ def test_cloudwatch_shows_the_alarms_as_they_are(region: FakeScalingRegion) -> N
     put(region, 50)
 
     def alarms() -> list[Any]:
-        return cloudwatch_alarms(region)  # type: ignore[arg-type]
+        return list_scaling_alarms(region)  # type: ignore[arg-type]
 
     with serve_providers({}, fallback=MotoMount(region.metrics, alarms=alarms)) as server:
         cloudwatch = boto_client(server, "cloudwatch")

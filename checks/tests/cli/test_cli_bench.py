@@ -44,8 +44,8 @@ def test_what_fails_is_named_and_the_others_stand(capsys: pytest.CaptureFixture[
     assert command.run_benchmarks() == 1
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
     assert lines == [
-        "what figure baseline ratio promise",
-        "a start 1.5 s 0.5 s (by hand) 3.00 at most 4 x kept",
+        "benchmark result baseline ratio target",
+        "a start 1.5 s 0.5 s (by hand) 3.00 at most 4 x met",
         "second failed: RuntimeError: the disk [red] is full",
         "a stop 250 ms",
     ]

@@ -112,11 +112,11 @@ def test_another_price_book(run_cli: RunCli, plan: Path, tmp_path: Path) -> None
         (["--config", "plan.toml", "--last", "1"], "--since and --last are for a CLUSTER"),
         (["shop", "--last", "1", "--since", "2026-12-01"], "Give --since or --last, not both."),
         (["shop", "--last", "0"], "Invalid value for '--last'"),
-        (["--config", "nowhere.toml"], "There is no file nowhere.toml. Name one that is there."),
+        (["--config", "nowhere.toml"], "There is no file nowhere.toml. Check the path."),
         (["--config", "."], ". is a folder. Name a TOML file."),
         (["--example", "--plot", "bill.png"], "--plot draws SVG: name a file that ends in .svg."),
         (["shop"], "The region is not running. Start it with `aurora-lab start`."),
-        (["shop", "--since", "noon"], "'noon' is no time: write --since as 2026-12-01T10:00:00Z."),
+        (["shop", "--since", "noon"], "'noon' is not a valid time: write --since as 2026-12-01T10:00:00Z."),
     ],
 )
 def test_each_mistake_is_one_sentence(run_cli: RunCli, arguments: list[str], sentence: str) -> None:
@@ -159,7 +159,7 @@ def test_a_cluster_that_there_is_not(run_cli: RunCli, region: StubLabApi) -> Non
     }
     result = run_cli("bill", "nope")
     assert result.exit_code == 1
-    assert "There is, and was, no cluster nope in the region. There are: shop." in one_sentence(result.stderr)
+    assert "The region has never had a cluster nope. Known clusters: shop." in one_sentence(result.stderr)
 
 
 def one_sentence(stderr: str) -> str:

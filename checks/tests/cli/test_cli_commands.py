@@ -105,7 +105,7 @@ def test_start_of_a_running_region_changes_its_scale_only_when_asked(
 ) -> None:
     again = run_cli("start")
     assert again.exit_code == 0
-    assert again.stderr.startswith("This region runs already: ")
+    assert again.stderr.startswith("This region is already running: ")
     assert region.calls == []
     result = run_cli("start", "--scale", "50", "--runtime", "containers")
     assert region.calls == [("scale", {"scale": 50.0})]
@@ -118,7 +118,7 @@ def test_a_region_of_a_later_release_stays_and_how_to_end_it_is_said(
     region.releases = [region_code_digest(), "ffffffffff"]
     result = run_cli("start")
     assert result.exit_code == 0
-    assert "came after this one" in result.stderr
+    assert "runs a later release" in result.stderr
     assert "`aurora-lab stop`" in result.stderr
     assert region.calls == []
 
@@ -176,7 +176,7 @@ def test_psql_goes_to_the_right_name(
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
-        (["psql", "store"], "There is no cluster 'store'. Those there are: shop."),
+        (["psql", "store"], "There is no cluster 'store'. The clusters are: shop."),
         (
             ["psql", "shop", "shop-9"],
             "has no instance or endpoint 'shop-9'. There are: writer, reader, shop-1",

@@ -90,7 +90,7 @@ def test_psql_reaches_an_instance_by_its_one_name(run_cli: RunCli, monkeypatch: 
     [
         (["sales", "reader"], "sales is an RDS DB instance and has one endpoint: leave 'reader' out."),
         (["young"], "young has no endpoint yet: it is creating."),
-        (["nosuch"], "There is no cluster 'nosuch'. Those there are: shop, sales, copy, young."),
+        (["nosuch"], "There is no cluster 'nosuch'. The clusters are: shop, sales, copy, young."),
     ],
 )
 @pytest.mark.usefixtures("sales")

@@ -20,14 +20,14 @@ from aurora_lab.emulator.client.environment import (
     user_environment,
 )
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
-from aurora_lab.emulator.runtime.environment import AWS_REDIRECTS, Audience
+from aurora_lab.emulator.runtime.environment import AWS_REDIRECT_VARIABLES, Audience
 
 HOME = Home(Path("/somewhere/home"))
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 TOOLS = Path("/somewhere/postgresql/bin")
 
 NAMES = [
-    *AWS_REDIRECTS[:4],
+    *AWS_REDIRECT_VARIABLES[:4],
     "PGHOST",
     "PGPORT",
     "PGPASSWORD",

@@ -22,7 +22,7 @@ from aurora_lab.cli.learning.jupyter import (
     JupyterSession,
     can_open_browser,
     reserve_port,
-    standalone_arguments,
+    standalone_server_arguments,
 )
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
 from support.aws_cli import write_fake_aws_cli
@@ -143,12 +143,12 @@ def test_ctrl_c_ends_it_with_one_sentence_and_a_second_start_is_found_at_the_sam
             timeout=TIMEOUT_SECONDS,
             check=True,
         )
-        assert "JupyterLab runs already" in again.stderr
+        assert "JupyterLab is already running" in again.stderr
         assert again.stdout.strip() == first.url.replace("05_hands_on_psql", "07_auto_scaling")
         said = first.shut_down()
         assert first.process.returncode == 0
     assert said.splitlines()[-1] == (
-        "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."
+        "JupyterLab has stopped. The region keeps running; stop it with `aurora-lab stop`."
     )
     assert "Traceback" not in said
     assert region.calls == []
@@ -180,9 +180,9 @@ def test_root_is_allowed_only_where_it_is_root(tmp_path: Path, monkeypatch: pyte
     session = JupyterSession(tmp_path / "jupyter", tmp_path)
     session.write_config()
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    assert "--ServerApp.allow_root=False" in standalone_arguments(session, None, 8888, False)
+    assert "--ServerApp.allow_root=False" in standalone_server_arguments(session, None, 8888, False)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    assert "--ServerApp.allow_root=True" in standalone_arguments(session, None, 8888, False)
+    assert "--ServerApp.allow_root=True" in standalone_server_arguments(session, None, 8888, False)
 
 
 def test_two_that_start_at_once_get_ports_of_their_own() -> None:
@@ -199,8 +199,8 @@ def test_two_that_start_at_once_get_ports_of_their_own() -> None:
 def test_the_token_is_kept_and_only_ones_own(tmp_path: Path) -> None:
     session = JupyterSession(tmp_path / "jupyter", tmp_path)
     session.write_config()
-    token = session.token()
-    assert session.token() == token
+    token = session.get_or_create_token()
+    assert session.get_or_create_token() == token
     assert len(token) == 48
     assert (session.folder / "token").stat().st_mode & 0o077 == 0
     assert session.folder.stat().st_mode & 0o077 == 0

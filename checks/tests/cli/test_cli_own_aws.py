@@ -83,5 +83,5 @@ def test_the_doctor_accuses_no_aws_that_is_only_slow(tmp_path: Path, monkeypatch
     monkeypatch.setattr(launchers, "VERSION_TIMEOUT_SECONDS", 0.1)
     monkeypatch.setattr(doctor, "program_folders", lambda _: [])
     found = doctor.check_aws_cli({"PATH": f"{tmp_path}:/bin"})
-    assert found.found == f"{slow} did not say its version"
+    assert found.found == f"{slow} did not report its version"
     assert "real AWS" not in found.advice

@@ -72,7 +72,7 @@ def test_a_region_that_jupyterlab_started_stops_from_another_process(tmp_path: P
             bash("aurora-lab stop", home)
             assert time.monotonic() - begun < 30
             bash("aurora-lab start --runtime embedded", home)
-            assert "The region goes on" in lab.shut_down()
+            assert "The region keeps running" in lab.shut_down()
         assert client.find_running_region(home) is not None
     finally:
         client.stop_region(home)
@@ -153,7 +153,7 @@ def test_logs_of_the_region_and_of_a_server(real: LocalRegion) -> None:
     assert "ready:" in bash("aurora-lab logs -n 500", real.home).stdout
     assert "database system is ready" in bash(f"aurora-lab logs {name}-1 -n 500", real.home).stdout
     unknown = bash("aurora-lab logs nobody", real.home, check=False)
-    assert f"Those there are: {name}-1." in unknown.stderr
+    assert f"The instances are: {name}-1." in unknown.stderr
 
 
 @pytest.mark.ci("long scenes")

@@ -24,6 +24,8 @@ SECONDS = 60.0
 
 pytestmark = marks.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shift.py")
 
+WELL = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
+
 
 @pytest.mark.parametrize(
     ("number", "code"),
@@ -62,9 +64,6 @@ def test_a_night_that_is_cut_short_leaves_what_there_is(
     assert text in said.read_text(encoding="utf-8")
     assert again.stdout == text, again.stderr
     assert read_shift_seed(read(page.with_suffix(".ipynb"))) == 7
-
-
-WELL = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
 
 
 @pytest.mark.ci("long scenes", unless="aurora_lab/course/shift/")
@@ -111,7 +110,7 @@ def test_who_has_missed_nothing_is_told_so_and_no_region_starts(
         return done.output
 
     monkeypatch.setenv("AURORA_LAB_HOME", str(tmp_path))
-    assert "There's no shift to remember" in refused()
+    assert "There's no shift to show" in refused()
     save_shift(Home(tmp_path), ShiftRecord(7, 45, "2027-01-02", 1, [WELL]))
     assert "You missed nothing" in refused()
     assert "Choose one" in refused("--last")

@@ -76,7 +76,7 @@ def test_commands_say_what_to_do(run_cli: RunCli, silent: Silent, command: str) 
     failed = run_cli(command)
     assert failed.exit_code == 1
     assert f"The region runs (process {silent.process.pid}) and does not answer." in failed.stderr
-    assert "`aurora-lab stop` ends it" in failed.stderr
+    assert "`aurora-lab stop` still stops it" in failed.stderr
 
 
 @pytest.mark.parametrize("ends", ["when told", "never"])

@@ -302,4 +302,4 @@ def test_findings_about_what_is_low() -> None:
     assert doctor.check_memory(100 * 2**20).level is Level.NOTE
     assert doctor.check_python((3, 10)).level is Level.MISSING
     assert doctor.check_python((3, 15)).level is Level.GOOD
-    assert doctor.check_environment({"AWS_PROFILE": "work"}).found.endswith("AWS_PROFILE may lead elsewhere")
+    assert doctor.check_environment({"AWS_PROFILE": "work"}).found.endswith("AWS_PROFILE may point elsewhere")

@@ -273,11 +273,11 @@ def test_a_clock_that_was_ahead_leaves_no_moment_to_come(
     archive.initialize(base)
     with monkeypatch.context() as ahead:
         ahead.setattr("aurora_lab.emulator.dataplane.wal_archive.time", lambda: now + week)
-        archive.record_archived(now + week, {})
+        archive.record_archived_until(now + week, {})
         assert archive.restore_window() == (now - 60, now + week)
     again = kind(embedded_cluster_factory.runtime, tmp_path / "backup")
     for each in (archive, again):
-        each.record_archived(now + 0.001, {})
+        each.record_archived_until(now + 0.001, {})
         found = each.restore_window()
         assert found is not None
         assert found[0] == now - 60
@@ -495,8 +495,8 @@ def test_an_idle_backup_is_written_until_it_covers_the_last_commit(
     embedded_cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:
     archive = BackupArchive(embedded_cluster_factory.runtime, tmp_path / "backup")
-    archive.record_archived(100.0, {})
-    archive.record_archived(101.0, {})
+    archive.record_archived_until(100.0, {})
+    archive.record_archived_until(101.0, {})
     kept = []
     for moment in (102.0, 120.0, 500.0):
         archive.extend_restore_window(moment)

@@ -171,6 +171,9 @@ def test_the_slot_follows_the_archive_and_goes_with_it(instance: Instance) -> No
     ((slot, restart),) = sessions.query(
         server, "SELECT slot_name, restart_lsn - '0/0' FROM pg_replication_slots"
     )
-    assert (slot, restart) == (rds_backup.BACKUP_SLOT, instance.backup.archive.manifest().end_lsn >> 20 << 20)
+    assert (slot, restart) == (
+        rds_backup.BACKUP_SLOT_NAME,
+        instance.backup.archive.manifest().end_lsn >> 20 << 20,
+    )
     instance.backup.delete([server])
     assert sessions.query(server, SLOTS) == []

@@ -178,7 +178,8 @@ def test_a_quiet_server_is_asked_only_after_something_has_happened(cluster: Data
     wait_until(lambda: rests() or unasked(), "it is measured without a session")
     before = plane.last_wal_sample()
     wait_until(
-        lambda: rests() or (unasked() and plane.last_wal_sample().at > before.at), "the backup's time goes on"
+        lambda: rests() or (unasked() and plane.last_wal_sample().measured_at > before.measured_at),
+        "the backup's time goes on",
     )
     with cluster.connect(cluster.one):
         assert plane.measure_idle(writer).connections == 1

@@ -259,7 +259,7 @@ def test_the_six_nodes_take_little_memory(shared_cluster: DataPlaneCluster) -> N
     assert len(nodes) == 6
     # macOS does not tell what processes share: there it counts for each.
     most = 25 if sys.platform == "linux" else 100
-    assert 0 < sum(node.memory for node in nodes) <= most * 2**20
+    assert 0 < sum(node.memory_bytes for node in nodes) <= most * 2**20
 
 
 def test_what_the_positions_say(cluster: DataPlaneCluster) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
+from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate, system_objects_version
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, RestoreSource
@@ -61,7 +61,7 @@ def test_one_that_an_update_has_left_half_way_is_finished(older: DataPlaneCluste
     assert birth is not None
     layout.set_bootstrap_record(replace(birth, master=None, database=None, replication_password=None))
     cluster = updated(older)
-    with pytest.raises(NotReachableError, match=WRONG_PASSWORD):
+    with pytest.raises(NotReachableError, match=WRONG_PASSWORD_ERROR):
         cluster.plane.start_writer(cluster.one)
     reset_bootstrap_record(cluster.plane.servers, MASTER, DATABASE)
     cluster.plane.start_writer(cluster.one)
@@ -163,7 +163,7 @@ def test_data_of_another_postgresql_say_which_one_they_need(cluster: DataPlaneCl
     version = cluster.plane.layout.data_dir(cluster.one.name) / "PG_VERSION"
     made = version.read_text()
     version.write_text("14\n")
-    with pytest.raises(ClusterError, match=r"The data are of PostgreSQL 14, .*AURORA_LAB_PG_BIN"):
+    with pytest.raises(ClusterError, match=r"The data directory is from PostgreSQL 14, .*AURORA_LAB_PG_BIN"):
         cluster.plane.start_writer(cluster.one)
     version.write_text(made)
     cluster.plane.start_writer(cluster.one)

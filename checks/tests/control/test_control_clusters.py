@@ -107,7 +107,9 @@ def test_a_reader_that_no_longer_follows_its_writer_serves_nobody_until_it_does(
         ]
     ]
     assert [
-        line for line in told if line.startswith("shop-2 no longer follows its writer: it receives no log.")
+        line
+        for line in told
+        if line.startswith("shop-2 no longer replicates from its writer: it receives no log.")
     ]
 
 

@@ -109,7 +109,7 @@ REFUSED: dict[str, tuple[dict[str, Any], list[tuple[dict[str, Any], str]]]] = {
             ({"SnapshotIdentifier": OF_RDS}, "DBSnapshotNotFound"),
             ({"Engine": "mysql"}, VALUE),
             ({"Engine": "aurora-mysql"}, f"{COMBINATION}A snapshot of"),
-            ({"EngineVersion": "18"}, f"{COMBINATION}.*or a later 17"),
+            ({"EngineVersion": "18"}, f"{COMBINATION}.*or a later minor version of 17"),
         ],
     ),
     "RestoreDBClusterToPointInTime": (

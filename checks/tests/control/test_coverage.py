@@ -57,7 +57,7 @@ def test_an_action_is_found_however_it_is_written(written: str) -> None:
 
 def test_parameters_that_no_server_obeys_are_named() -> None:
     output = CliRunner().invoke(main, ["api", "modify-db-parameter-group"]).output
-    named = set(re.findall(r"[\w.]+", output.split("no server here obeys:")[1]))
+    named = set(re.findall(r"[\w.]+", output.split("have no effect here:")[1]))
     assert {"rds.adaptive_autovacuum", "wal_buffers"} <= named
     assert not {"rds.force_ssl", "log_destination", "server_audit_events", "work_mem"} & named
 

@@ -193,7 +193,7 @@ def test_a_snapshot_is_restored_with_its_own_engine(fake_region: FakeRegion) -> 
             VALUE,
         )
     other = {**asked, **MYSQL, "EngineVersion": OLDER}
-    assert "when it is restored" in fake_region.rds.expect_error("RestoreDBClusterFromSnapshot", **other)[1]
+    assert "after the restore" in fake_region.rds.expect_error("RestoreDBClusterFromSnapshot", **other)[1]
     found = fake_region.rds("RestoreDBClusterFromSnapshot", **asked, **MYSQL, BacktrackWindow=60)["DBCluster"]
     assert (found["Engine"], found["EngineVersion"], found["Port"]) == ("aurora-mysql", DEFAULT_VERSION, port)
     assert found["BacktrackWindow"] == 60

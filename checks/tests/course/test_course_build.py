@@ -33,6 +33,8 @@ from support.course.lesson_sources import copy_course, load_source
 
 NUMBERS = find_places().lesson_numbers()
 
+Spoil = Callable[[LessonSource], LessonSource]
+
 
 @pytest.fixture(scope="module")
 def places() -> CoursePaths:
@@ -146,9 +148,6 @@ def test_every_lesson_has_what_it_must(authored: tuple[LessonSource, Lesson]) ->
     assert lint_lesson(*authored) == []
 
 
-Spoil = Callable[[LessonSource], LessonSource]
-
-
 def _with(lesson: LessonSource, kind: str, text: str) -> LessonSource:
     """The lesson with another text in its first cell of this kind."""
     cells = list(lesson.cells)
@@ -222,9 +221,9 @@ def _uncited(source: LessonSource) -> LessonSource:
         (_prose("$0.26 and $0.52 an hour, in 2026-03 [8.16]."), "are shown as a formula"),
         (_prose("This is so [3.1, 3.2]."), "is not a citation; write each as [3.11]"),
         (_prose("This is so (FACTS 3.1)."), "is not a citation"),
-        (_on_aws("make()"), "begins with %%real_aws, or it would run unasked"),
+        (_on_aws("make()"), "must begin with %%real_aws, or it would always run"),
         (_on_aws("%%real_aws\nmake()"), "does not say what it makes"),
-        (_on_aws("%%real_aws 05 | a cluster\nmake()"), "'a cluster' is no part of a plan"),
+        (_on_aws("%%real_aws 05 | a cluster\nmake()"), "'a cluster' is not a valid plan item"),
         (_on_aws("%%real_aws 03 | 1 Aurora db.t4g.medium"), "a plan of lesson 03 in lesson 05"),
         (_front(minutes=600), "600 minutes"),
         (_front(objectives=(" ",)), "names no objective"),
@@ -283,11 +282,14 @@ def _whole_solution(source: LessonSource) -> str:
     ("changed", "why"),
     [
         ({"hints": ["a", "b"]}, "2 hints, at least 3."),
-        ({"hints": ["a", "b", "a"]}, "a hint is empty, or there twice."),
-        ({"hints": ["a", "b", _whole_solution]}, "a hint is the whole solution; the last one is nearly it."),
+        ({"hints": ["a", "b", "a"]}, "a hint is empty or repeated."),
+        (
+            {"hints": ["a", "b", _whole_solution]},
+            "a hint is the whole solution; even the last must leave something to do.",
+        ),
         ({"wrong": {}}, "0 wrong answers, at least 3."),
         ({"wrong": {name: Wrong("x", " ") for name in "abc"}}, "the wrong answer 'b' is not explained."),
-        ({"prediction": Prediction("abc", "d", "Why.")}, "the right prediction is none of its letters."),
+        ({"prediction": Prediction("abc", "d", "Why.")}, "the right prediction is not one of its choices."),
     ],
 )
 def test_an_exercise_that_lacks_something_is_named(

@@ -96,7 +96,7 @@ def test_a_process_that_ended_is_started_again(home: Home) -> None:
 
 
 def test_a_check_that_hangs_is_given_up(home: Home) -> None:
-    checker = CheckerClient(home, seconds=5.0)
+    checker = CheckerClient(home, timeout_seconds=5.0)
     try:
         checker.request(op="about", lesson="99")
         checker.timeout_seconds = 0.2

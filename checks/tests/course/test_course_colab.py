@@ -136,7 +136,7 @@ def test_a_new_address_needs_no_new_execution(tmp_path: Path) -> None:
         return [cell.get("outputs") for cell in notebooks.read(solved).cells if cell.id != COLAB_INSTALL_ID]
 
     before = [found for found in outputs() if found]
-    assert build_lesson_files(places, "05", check=False, keep=True) == []
+    assert build_lesson_files(places, "05", check=False, keep_outputs=True) == []
     assert [found for found in outputs() if found] == before
     assert build_lesson_files(places, "05", check=True) == []
     changed = notebooks.read(solved)

@@ -169,7 +169,7 @@ def test_what_was_looked_up_long_ago_is_listed_oldest_first() -> None:
     assert days == sorted(old)
     assert days
     assert last.startswith(
-        f"{len(rows)} of {len(load_facts().search('quorum'))} were last looked up before 2026-01-01"
+        f"{len(rows)} of {len(load_facts().search('quorum'))} were last verified before 2026-01-01"
     )
     assert load_facts().get("5.5").last_checked == "2026-09-30"
     assert load_facts().get("1.4").last_checked == "2018-01-01"

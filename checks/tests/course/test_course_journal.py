@@ -21,7 +21,7 @@ def test_every_connection_is_noted_with_the_name_that_it_asked_for() -> None:
 
 
 def test_only_the_newest_are_kept() -> None:
-    journal = ConnectionLog(kept=2)
+    journal = ConnectionLog(max_entries=2)
     for number in range(5):
         journal.record(WRITER, str(number))
     assert [item["instance"] for item in journal.connections(WRITER)] == ["3", "4"]

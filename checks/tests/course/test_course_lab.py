@@ -236,7 +236,7 @@ def test_the_clock_is_set_and_a_graders_clock_is_not(
     info = RegionInfo(1, 2, "127.0.0.1", 5432, "token", "us-west-2", "embedded")
     monkeypatch.setattr(Home, "info", lambda _home: info)
     monkeypatch.setattr(client, "call_lab_api", lambda _home, _name, body: asked.append(body) or body)
-    monkeypatch.setattr(client, "clock_scale", lambda _home: 100.0)
+    monkeypatch.setattr(client, "fetch_clock_scale", lambda _home: 100.0)
     assert repr(notebook.lab.clock(60)) == "• The lab clock runs 60 times as fast as AWS's."
     assert asked == [{"scale": 60}]
     info = replace(info, token="")

@@ -190,7 +190,7 @@ def test_a_terminal_follows_a_failover_until_q(region: LocalRegion, cluster: str
     region.rds.failover_db_cluster(DBClusterIdentifier=cluster)
     shown.expect_exact(f"{following} is the writer now")
     shown.send("q")
-    shown.expect_exact("The region goes on as it is.")
+    shown.expect_exact("The region keeps running.")
     shown.expect(pexpect.EOF)
     shown.close()
     assert shown.exitstatus == 0
@@ -198,7 +198,7 @@ def test_a_terminal_follows_a_failover_until_q(region: LocalRegion, cluster: str
     interrupted = terminal(region)
     interrupted.expect_exact("[q] quit")
     interrupted.sendintr()
-    interrupted.expect_exact("The region goes on as it is.")
+    interrupted.expect_exact("The region keeps running.")
     interrupted.expect(pexpect.EOF)
     interrupted.close()
     assert interrupted.exitstatus == 0

@@ -194,7 +194,7 @@ def test_a_region_that_is_named_is_the_only_one_looked_at(
         (exceptions.LoginRefreshRequired(), CredentialsError, "expired.*version 2 of the AWS CLI"),
         (exceptions.MissingDependencyException(msg="crt"), CredentialsError, r"install.*'botocore\[crt\]'"),
         (exceptions.RefreshWithMFAUnsupportedError(), CredentialsError, "new code of your MFA device"),
-        (exceptions.ParamValidationError(report="no"), RealAwsError, "wrong on this side: .*no"),
+        (exceptions.ParamValidationError(report="no"), RealAwsError, "a local error: .*no"),
         (exceptions.ReadTimeoutError(endpoint_url="https://x"), RealAwsError, "look at your network"),
         (
             exceptions.PartialCredentialsError(provider="env", cred_var="secret"),

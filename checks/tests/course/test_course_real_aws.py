@@ -42,6 +42,8 @@ pytestmark = pytest.mark.usefixtures("no_network")
 PLAN = "05 | 1 Aurora db.t4g.medium"
 PLACES = find_places()
 
+LESSONS = real_aws_lessons()
+
 
 def account(**settings: Any) -> RealAws:
     """An account that nothing is sent to: whose it is, and its plan, are known."""
@@ -56,9 +58,6 @@ def optional_cells(lesson: str) -> list[SourceCell]:
     """The lesson's cells on a real account; the call that allows them is a comment, and not among them."""
     cells = [cell for cell in load_source(lesson).cells if cell.role == REAL_AWS]
     return [cell for cell in cells if not cell.source.startswith("# lab.use_real_aws(")]
-
-
-LESSONS = real_aws_lessons()
 
 
 def test_cells_do_nothing_until_they_are_asked_for() -> None:
@@ -190,9 +189,9 @@ def test_elsewhere_prices_are_said_to_be_others() -> None:
 @pytest.mark.parametrize(
     ("line", "says"),
     [
-        ("0.073 | db.t4g.medium", "is no plan: write it as"),
-        ("05", "is no plan"),
-        ("05 | a cluster", "is no part of a plan: write it as"),
+        ("0.073 | db.t4g.medium", "is not a valid plan: write it as"),
+        ("05", "is not a valid plan"),
+        ("05 | a cluster", "is not a valid plan item: write it as"),
         ("05 | 1 Aurora db.z9.huge", "know no price of Aurora db.z9.huge: they know db.t4g.medium"),
         ("05 | 1 RDS db.r5.large", "know no price of RDS db.r5.large"),
     ],
@@ -243,7 +242,7 @@ def test_versions_are_looked_up() -> None:
 
 
 def test_what_cannot_be_looked_at_is_not_called_empty() -> None:
-    aws = account(regions=(), say=lambda _sentence: pytest.fail("it said that nothing is left"))
+    aws = account(regions=(), print_line=lambda _sentence: pytest.fail("it said that nothing is left"))
     with Stubber(aws.rds) as stub:
         stub.add_client_error("describe_db_cluster_endpoints", "ExpiredToken")
         with pytest.raises(CredentialsError, match="have expired"):

@@ -74,11 +74,11 @@ def default_account() -> FakeAccount:
 
 @pytest.fixture
 def command(account: FakeAccount, default_account: FakeAccount, monkeypatch: pytest.MonkeyPatch) -> Command:
-    def open_account(session: boto3.Session, say: Callable[[str], None], **settings: Any) -> RealAws:
+    def open_account(session: boto3.Session, print_line: Callable[[str], None], **settings: Any) -> RealAws:
         chosen = account if session.profile_name == PROFILE else default_account
         settings.pop("regions")
         aws = chosen.open(session=session, **settings)
-        aws._print = say
+        aws._print = print_line
         return aws
 
     monkeypatch.setattr(commands, "RealAws", open_account)

@@ -51,7 +51,7 @@ def said() -> list[str]:
 @pytest.fixture
 def aws(region: LocalRegion, said: list[str]) -> RealAws:
     """The region as an account, with nothing of another test in it."""
-    account = emulated_account(region.info, say=said.append)
+    account = emulated_account(region.info, print_line=said.append)
     account.remove_everything(seconds=120, yes=True)
     said.clear()
     return account
@@ -151,7 +151,7 @@ def test_all_of_a_lesson_is_removed_also_when_it_is_cut_short_again_and_again(
     while not rounds or not rounds[-1][-1].startswith("Looked again"):
         rounds.append([])
         # Another program each time, which knows nothing of the earlier ones.
-        again = emulated_account(region.info, say=cut_short_at(2, rounds[-1]))
+        again = emulated_account(region.info, print_line=cut_short_at(2, rounds[-1]))
         with suppress(CutShortError):
             again.remove_everything("02", seconds=120, yes=True)
     assert len(rounds) > 3
@@ -168,7 +168,7 @@ def test_all_of_a_lesson_is_removed_also_when_it_is_cut_short_again_and_again(
 
 def test_a_global_database_goes_from_both_of_its_regions(region: LocalRegion, said: list[str]) -> None:
     both = (region.info.region, "eu-west-1")
-    aws = begun(emulated_account(region.info, say=said.append, regions=both), "10")
+    aws = begun(emulated_account(region.info, print_line=said.append, regions=both), "10")
     there = boto3.client("rds", both[1], endpoint_url=region.info.url, **DUMMY)
     name = unique_name("world")
     make_cluster(aws, name, 1)
@@ -252,7 +252,7 @@ def test_the_cells_of_a_lesson_make_what_they_say_tag_it_and_remove_it(
     monkeypatch.setattr(time, "sleep", lambda seconds: pause(min(seconds, 0.1)))  # AWS takes minutes
     monkeypatch.setattr(socket, "gethostbyname", answers_of_dns(region))
     names: dict[str, Any] = {"lab": SimpleNamespace(aws=aws), "time": time}
-    cells = RealAwsMagic(run=lambda source: exec(source, names), say=said.append)
+    cells = RealAwsMagic(run=lambda source: exec(source, names), print_line=said.append)
     cells.enable_account(aws)
     asking, *sources = [cell.source for cell in load_source(lesson).cells if cell.role == REAL_AWS]
     assert asking.startswith("# lab.use_real_aws(")

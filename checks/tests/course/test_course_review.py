@@ -67,21 +67,21 @@ def test_they_come_back_after_days_then_weeks_then_months(home: Home) -> None:
         assert reviews.due_exercises(at) == ["08.1"]
         gaps.append((at - now).days)
         now = at
-        reviews.record_answer("08.1", known=True, now=now)
+        reviews.record_answer("08.1", is_correct=True, now=now)
     assert 1 < gaps[0] < 7 < gaps[1] < 31 < gaps[2] < 92 < gaps[3]
 
 
 def test_after_a_slip_it_comes_back_soon_and_the_exercise_stays_solved(home: Home) -> None:
     reviews = solved(home, "08.1")
     later = BEGIN + timedelta(weeks=6)
-    assert reviews.record_answer("08.1", known=False, now=later) <= 2
+    assert reviews.record_answer("08.1", is_correct=False, now=later) <= 2
     assert ProgressLog(home).solved_exercises() == {"08.1": "2026-03-04T05:06:07.000Z"}
 
 
 def test_a_question_for_tomorrow_is_due_in_the_morning(home: Home) -> None:
     reviews = solved(home, "08.1")
     evening = datetime(2026, 4, 15, 21).astimezone()
-    assert reviews.record_answer("08.1", known=False, now=evening) == 1
+    assert reviews.record_answer("08.1", is_correct=False, now=evening) == 1
     assert reviews.due_exercises(evening + timedelta(hours=2)) == []
     assert reviews.due_exercises(evening + timedelta(hours=11)) == ["08.1"]
 
@@ -89,9 +89,9 @@ def test_a_question_for_tomorrow_is_due_in_the_morning(home: Home) -> None:
 def test_a_question_that_two_notebooks_ask_counts_once(home: Home) -> None:
     reviews = solved(home, "08.1")
     later = BEGIN + timedelta(weeks=6)
-    days = reviews.record_answer("08.1", known=True, now=later)
+    days = reviews.record_answer("08.1", is_correct=True, now=later)
     noted = ProgressLog(home).path.read_text()
-    assert reviews.record_answer("08.1", known=False, now=later + timedelta(minutes=1)) == days
+    assert reviews.record_answer("08.1", is_correct=False, now=later + timedelta(minutes=1)) == days
     assert ProgressLog(home).path.read_text() == noted
 
 

@@ -162,7 +162,7 @@ def test_what_was_missed_comes_again_with_other_programs(seed: int) -> None:
 def test_what_a_second_night_never_got_to_is_still_missed(tmp_path: Path) -> None:
     shop: Any = NeverReady(tmp_path)
     planned = plan_replay(ShiftRecord(7, 45, "2027-01-02", 5, [replace(DONE, fixed=False), *LOST]), 1)
-    ShiftRunner(shop, 1, 0.001, print, list).run(planned, again=True)
+    ShiftRunner(shop, 1, 0.001, print, list).run(planned, is_replay=True)
     kept = load_recent_shift(Home(tmp_path))
     assert kept is not None
     assert sorted(replace(kept, outcomes=[DONE]).missed_incidents()) == ["read only", "report"]

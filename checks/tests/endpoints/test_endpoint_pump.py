@@ -21,7 +21,7 @@ import pytest
 from aurora_lab.emulator.endpoints.forwarder import BUFFER_BYTES, ForwarderThread
 from aurora_lab.emulator.endpoints.forwarder_process import ForwarderProcess
 from aurora_lab.emulator.endpoints.poller import EpollPoller, SelectorPoller
-from aurora_lab.emulator.endpoints.router import raise_file_limit
+from aurora_lab.emulator.endpoints.router import increase_open_files_limit
 from aurora_lab.emulator.runtime import relay
 from support.waiting import eventually
 
@@ -263,13 +263,13 @@ def test_a_mac_grants_fewer_files_than_it_says(monkeypatch: pytest.MonkeyPatch) 
 
     monkeypatch.setattr(resource, "getrlimit", lambda _: (256, resource.RLIM_INFINITY))
     monkeypatch.setattr(resource, "setrlimit", limit)
-    raise_file_limit()
+    increase_open_files_limit()
     assert granted == [10240]
 
 
 @pytest.mark.parametrize("name", PUMPS)
 def test_a_thousand_idle_connections(name: str) -> None:
-    raise_file_limit()
+    increase_open_files_limit()
     allowed = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     if allowed < 5000:
         pytest.skip(f"this user may open only {allowed} files")

@@ -80,7 +80,7 @@ def test_changes_count(taught: GradedClass, lines: str, points: list[str]) -> No
         ("Ann Smith,00,five,x", "“five” is neither a number"),
         ("Ann Smith,00,+1,x", "“+1” is neither a number"),
         ("Ann Smith,,5,x", "names no exercise or lesson"),
-        ("late,00.1,50%,x", "a lesson is late in whole. Write 00"),
+        ("late,00.1,50%,x", "only a whole lesson can be late. Write 00"),
         ("Ann Smith,9.1,1,x", "may be 09.1 or 09.10"),
     ],
 )

@@ -113,7 +113,7 @@ def test_a_file_that_cannot_be_graded_leaves_the_grade(taught: GradedClass) -> N
         assert done is not None
         assert done.exit_code == 1
         assert "not graded." in done.output
-        assert "The grades of before stay." in done.output
+        assert "The previous grades are kept." in done.output
     page = (taught.folder / "grades" / "feedback" / "Ann_Smith.html").read_text()
     assert "A newer file could not be graded: It is empty." in page
 

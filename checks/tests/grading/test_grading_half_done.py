@@ -15,7 +15,7 @@ import pytest
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import COURSE_ENV_VAR, find_places
-from aurora_lab.course.solution_fallback import build_handover_cell, load_solution_blocks
+from aurora_lab.course.solution_fallback import build_namespace_restore_cell, load_solution_blocks
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT
@@ -113,7 +113,10 @@ def test_answers_that_the_rest_of_a_lesson_does_without_are_forgotten() -> None:
         handed_out = notebooks.read(PLACES.notebook_path(number[:2]))
         solved = load_solution_blocks(PLACES, number[:2], handed_out, str)
         count = [block.exercise for block in solved].index(number)
-        assert f"'{number[:2]}', {secret!r}, " in build_handover_cell(lesson, solved, count, solved).source
+        assert (
+            f"'{number[:2]}', {secret!r}, "
+            in build_namespace_restore_cell(lesson, solved, count, solved).source
+        )
 
 
 def test_without_solutions_it_says_from_what_a_mistake_follows(

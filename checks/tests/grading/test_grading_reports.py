@@ -30,6 +30,8 @@ from support.waiting import eventually
 
 HOSTILE = "<img src=x> ![p](http://h/x) | \u202e `"
 
+WORKFLOW = Path(__file__).resolve().parents[3] / "docker" / "grading" / "grade.yml"
+
 
 def result(exercise: str, points: int, seen: str = "seen") -> Result:
     name = "" if points else "a-mistake"
@@ -79,7 +81,7 @@ def test_the_command_grades_what_cannot_be_read(tmp_path: Path) -> None:
         "05_one.ipynb": "05_one.ipynb is not ",
         "two.ipynb": "two.ipynb is not a n",
         "05_empty.ipynb": "It is empty.",
-        "essay.ipynb": "It does not say of w",
+        "essay.ipynb": "Its lesson can't be ",
     }
     assert [item["exercises"] for item in found] == [[]] * 4
 
@@ -134,9 +136,6 @@ def test_half_a_grading_is_no_grade(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     ]
     with pytest.raises(GradeError, match="was not graded to its end"):
         grade_module.grade_notebook(paths[1], GradeOptions(sandbox="limits", runtime="embedded"))
-
-
-WORKFLOW = Path(__file__).resolve().parents[3] / "docker" / "grading" / "grade.yml"
 
 
 def test_the_workflow_is_valid_and_asks_for_no_rights() -> None:

@@ -12,6 +12,8 @@ from support.grader.graded_class import GradedClass
 NAMES = ("ann", "bo", "cy", "di")
 ROSTER = "Name,Email\n" + "".join(f"{name},{name}@example.org\n" for name in NAMES)
 
+MERGED = '{\n "cells": [\n<<<<<<< HEAD\n  1\n=======\n  2\n>>>>>>> main\n ]\n}\n'
+
 
 @pytest.fixture
 def taught(tmp_path: Path) -> GradedClass:
@@ -25,7 +27,7 @@ def taught(tmp_path: Path) -> GradedClass:
 
 def test_the_wrong_lesson_is_named_to_teacher_and_learner_and_gets_no_column(taught: GradedClass) -> None:
     book, said = taught.grade_with_roster(ROSTER)
-    assert "di handed in lesson 00, and the class lesson 05" in said
+    assert "di handed in lesson 00, but the class handed in lesson 05" in said
     assert [name[:2] for name in book[0][2:]] == ["05"]
     assert book[-1] == ["di", "di@example.org", ""]
     pages = taught.folder / "grades" / "feedback"
@@ -61,9 +63,6 @@ def test_two_lessons_of_a_class_are_both_asked_for(taught: GradedClass) -> None:
     book, said = taught.grade_with_roster(ROSTER)
     assert "wrong file" not in said
     assert [name[:2] for name in book[0][2:]] == ["00", "05"]
-
-
-MERGED = '{\n "cells": [\n<<<<<<< HEAD\n  1\n=======\n  2\n>>>>>>> main\n ]\n}\n'
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from aurora_lab.grader.submissions.attribution import identify_submitters, is_late
+from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
 from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
 from aurora_lab.grader.submissions.roster import Roster
 
@@ -200,4 +200,4 @@ def test_moodle_puts_groups_before_names(tmp_path: Path) -> None:
 
 def test_what_came_late_is_known(tmp_path: Path) -> None:
     names = ["leebo_4712_816_05.ipynb", "smithann_LATE_4711_815_05.ipynb"]
-    assert [is_late(file) for file in files(tmp_path, names)] == [False, True]
+    assert [is_marked_late(file) for file in files(tmp_path, names)] == [False, True]

@@ -95,7 +95,7 @@ def test_two_r6g_2xlarge_and_150_gb_break_even_at_2_36_billion() -> None:
     assert round_dollars(found.io_spend) == Decimal("472.81")
     assert round(float(found.ios / 10**9), 3) == 2.364
     assert round(float(found.ios_per_second), -1) == 900
-    assert found.driver == "provisioned compute"
+    assert found.largest_term == "provisioned compute"
 
 
 def test_extended_support_of_16_vcpu_is_14016_dollars_a_year_and_doubles() -> None:
@@ -160,7 +160,7 @@ def test_each_secondary_has_its_writes_replicated_also_on_io_optimized() -> None
     found = month(usage)
     assert found.section("global") == 730 * 2 * Fraction("0.20")
     assert found.section(IO) == 0
-    assert {line.of for line in found.lines} == {"shop", "eu", "ap"}
+    assert {line.resource for line in found.lines} == {"shop", "eu", "ap"}
 
 
 def test_a_change_of_the_storage_type_changes_the_prices_from_then_on() -> None:
@@ -276,7 +276,7 @@ def test_a_bill_is_the_sum_of_the_bills_of_its_parts(usage: ClusterUsage, hours:
 
 
 def quantities(found: Bill) -> dict[tuple[str, ...], Fraction]:
-    return {(line.of, line.section, line.what, line.price.item): line.quantity for line in found.lines}
+    return {(line.resource, line.section, line.what, line.price.item): line.quantity for line in found.lines}
 
 
 @settings(deadline=None)
@@ -315,7 +315,7 @@ def test_nothing_costs_nothing(usage: ClusterUsage, hour: Fraction) -> None:
     assert bill(BOOK, usage, hour, hour).total == 0
     nothing = bill(BOOK, ClusterUsage("shop"), 0, hour)
     assert (nothing.total, nothing.lines, nothing.not_measured) == (0, (), ())
-    assert compute_break_even(BOOK, ClusterUsage("shop"), 0, hour).driver == ""
+    assert compute_break_even(BOOK, ClusterUsage("shop"), 0, hour).largest_term == ""
 
 
 @settings(deadline=None)

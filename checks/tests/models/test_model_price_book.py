@@ -77,7 +77,7 @@ def test_another_book_is_read() -> None:
     ("text", "sentence"),
     [
         ("prices = [", "mine.toml is not valid TOML"),
-        (book(ROW, head=""), "does not say for which Region"),
+        (book(ROW, head=""), "names no Region"),
         (book(ROW, head='region = "x"\ncurrency = "EUR"'), "only USD"),
         (book(ROW, head='region = "x"\nprice = 1'), "'price', which is not one of"),
         (book(), "has no rows"),
@@ -86,7 +86,7 @@ def test_another_book_is_read() -> None:
         (book(ROW, ROW), "prices io.standard twice"),
         (book(ROW.replace(', date = "2026-07-28"', "")), "Row 1 of mine.toml has no date"),
         (book(ROW.replace("io.standard", "io.standart")), "Did you mean io.standard"),
-        (book(ROW.replace('"io.standard"', "7")), "prices 7, which nothing is billed by"),
+        (book(ROW.replace('"io.standard"', "7")), "has the unknown item 7"),
         (book(ROW.replace("million I/Os", "I/O")), "is priced by the million I/Os, not by the I/O"),
         (book(ROW.replace("0.20", "-0.20")), "must be a number of at least 0, and is"),
         (book(ROW.replace("0.20", "nan")), "must be a number of at least 0"),
@@ -94,7 +94,7 @@ def test_another_book_is_read() -> None:
         (book(ROW.replace("0.20", "true")), "must be a number of at least 0"),
         (book(ROW.replace("date =", "vcpu = 1.5, date =")), "must be a whole number"),
         (book(ROW.replace("date =", "note = 5, date =")), "note must be a text in quotes"),
-        (book(ROW.replace("date =", "cost = 5, date =")), "'cost', which no row has"),
+        (book(ROW.replace("date =", "cost = 5, date =")), "unknown field 'cost'"),
     ],
 )
 def test_a_mistake_in_a_book_gets_one_sentence(text: str, sentence: str) -> None:

@@ -25,8 +25,8 @@ AURORAS_RATE = PAPER_TRANSACTIONS["Aurora"] / PAPER_SECONDS
 
 def test_the_papers_own_arithmetic() -> None:
     paper = Comparison(PAPER_IOS["mirrored MySQL"], PAPER_IOS["Aurora"])
-    assert paper.at_the_database == pytest.approx(7.79, abs=0.01)
-    assert int(paper.at_a_storage_node) == 46
+    assert paper.database_io_ratio == pytest.approx(7.79, abs=0.01)
+    assert int(paper.storage_node_io_ratio) == 46
     assert round(PAPER_TRANSACTIONS["Aurora"] / PAPER_TRANSACTIONS["mirrored MySQL"]) == 35
 
 
@@ -34,8 +34,8 @@ def test_the_model_comes_to_the_papers_figures() -> None:
     model = Comparison(PageWrites().ios().total, LogOnly().ios(AURORAS_RATE).total)
     assert model.page_ios == pytest.approx(PAPER_IOS["mirrored MySQL"], rel=0.03)
     assert model.log_ios == pytest.approx(PAPER_IOS["Aurora"], rel=0.03)
-    assert model.at_the_database == pytest.approx(7.79, rel=0.05)
-    assert model.at_a_storage_node == pytest.approx(46.7, rel=0.05)
+    assert model.database_io_ratio == pytest.approx(7.79, rel=0.05)
+    assert model.storage_node_io_ratio == pytest.approx(46.7, rel=0.05)
 
 
 def page_ios(seed: int, scale: int = 50) -> float:

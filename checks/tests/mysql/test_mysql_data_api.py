@@ -226,7 +226,7 @@ def test_a_write_that_takes_too_long_is_ended(region: LocalRegion, login: dict[s
 
 def test_the_managed_password_is_rotated(region: LocalRegion, login: dict[str, str], ask: Ask) -> None:
     with closing(session(region, login)) as before:
-        old = before.login.password
+        old = before.connection_params.password
     region.rds.modify_db_cluster(
         DBClusterIdentifier="shop", RotateMasterUserPassword=True, ApplyImmediately=True
     )

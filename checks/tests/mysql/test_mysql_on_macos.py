@@ -78,7 +78,7 @@ def test_server_that_refuses_its_options_fails_for_good_with_its_reason() -> Non
         make_mysql_cluster_factory() as ground,
         ground.cluster() as cluster,
         pytest.raises(
-            PermanentStartError, match=r"refuses to make a data directory: .*lower_case_table_names"
+            PermanentStartError, match=r"refuses to create a data directory: .*lower_case_table_names"
         ),
     ):
         cluster.plane.create_volume(MASTER, DATABASE)

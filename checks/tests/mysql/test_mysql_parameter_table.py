@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from aurora_lab.emulator.controlplane.parameters.formulas import SAMPLE_HOST
-from aurora_lab.emulator.controlplane.parameters.mysql.effects import server_options
-from aurora_lab.emulator.controlplane.parameters.mysql.table import load_table
+from aurora_lab.emulator.controlplane.parameters.mysql.effects import mysql_server_options
+from aurora_lab.emulator.controlplane.parameters.mysql.table import load_parameter_table
 from aurora_lab.emulator.controlplane.parameters.parameter import Parameter
 from support import marks
 from support.live.mysql_cluster import MySqlCluster
@@ -23,9 +23,12 @@ def outermost(parameter: Parameter) -> tuple[str, str]:
 
 def changed() -> Iterator[tuple[Parameter, tuple[str, str]]]:
     """The parameters that a server is told, with their outermost values."""
-    for name, parameter in load_table().parameters.items():
+    for name, parameter in load_parameter_table().parameters.items():
         # The case of names is settled with the volume.
-        if parameter.modifiable and name not in (*load_table().never_applied, "lower_case_table_names"):
+        if parameter.modifiable and name not in (
+            *load_parameter_table().never_applied,
+            "lower_case_table_names",
+        ):
             yield parameter, outermost(parameter)
 
 
@@ -34,7 +37,7 @@ def test_a_running_server_takes_the_dynamic_ones(mysql_cluster: MySqlCluster) ->
     mysql_cluster.start()
     for parameter, values in changed():
         for value in values:
-            options = server_options({parameter.name: value}, SAMPLE_HOST)
+            options = mysql_server_options({parameter.name: value}, SAMPLE_HOST)
             if parameter.static:
                 continue
             waiting = mysql_cluster.plane.apply_parameters(replace(mysql_cluster.one, parameters=options))
@@ -45,7 +48,7 @@ def test_a_running_server_takes_the_dynamic_ones(mysql_cluster: MySqlCluster) ->
 def test_a_server_starts_with_all_of_them(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     for end in (0, 1):
-        options = server_options(
+        options = mysql_server_options(
             {parameter.name: values[end] for parameter, values in changed()}, SAMPLE_HOST
         )
         assert len(options) > 70

@@ -124,7 +124,7 @@ def test_each_test_has_an_empty_database(run: PluginState) -> None:
     aurora = run.fixture_values["aurora"]
     with ExitStack() as left_open:
         for _ in range(2):
-            with run.lease_managers["aurora"].test(()):
+            with run.lease_managers["aurora"].test_scope(()):
                 connection = left_open.enter_context(psycopg.connect(aurora.url, autocommit=True))
                 connection.execute("CREATE TABLE note (id int)")
                 there = connection.execute("SELECT datname FROM pg_database WHERE datname LIKE 'test%'")
@@ -254,13 +254,13 @@ def test_after_a_test_that_broke_the_cluster_the_next_one_has_a_whole_one(
     run: PluginState,
 ) -> None:
     aurora = run.fixture_values["aurora"]
-    with run.lease_managers["aurora"].test(()):
+    with run.lease_managers["aurora"].test_scope(()):
         old = aurora.endpoint
         (cluster,) = aurora.rds.describe_db_clusters()["DBClusters"]
         for member in cluster["DBClusterMembers"]:
             if not member["IsClusterWriter"]:
                 aurora.rds.delete_db_instance(DBInstanceIdentifier=member["DBInstanceIdentifier"])
-    with run.lease_managers["aurora"].test(()):
+    with run.lease_managers["aurora"].test_scope(()):
         assert by_psycopg(aurora.reader_url)
         assert aurora.endpoint != old
 

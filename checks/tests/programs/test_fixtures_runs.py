@@ -178,7 +178,7 @@ def test_a_plugin_that_comes_too_late_for_that_says_so(tmp_path: Path) -> None:
 
 
 def test_a_placeholder_with_a_typo_is_refused(tmp_path: Path) -> None:
-    assert "{aurora.uri} stands for nothing" in run(tmp_path, UNUSED, "--dburi={aurora.uri}")
+    assert "{aurora.uri} is not a known placeholder" in run(tmp_path, UNUSED, "--dburi={aurora.uri}")
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL], ids=["Ctrl-C", "killed"])
@@ -226,7 +226,7 @@ def test_the_same_tests_run_on_a_cluster_by_its_url(tmp_path: Path, on_aws: Prog
     with resolvable_endpoints(on_aws.endpoint_addresses(), os.environ) as way:
         said = run(tmp_path, ON_AWS, "--aurora-url", url, within=way.command_prefix, **aws, **way.variables)
     assert "3 passed, 2 skipped" in said, said
-    assert "nobody can stop the DNS of AWS" in said
+    assert "its DNS updates can't be paused" in said
     left = "SELECT datname FROM pg_database UNION SELECT rolname FROM pg_roles"
     with on_aws.connect() as connection:
         assert not [name for (name,) in connection.execute(left) if name.startswith("aurora_lab_")]

@@ -8,7 +8,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
-from aurora_lab.emulator.controlplane.parameters.mysql.table import load_table
+from aurora_lab.emulator.controlplane.parameters.mysql.table import load_parameter_table
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.fakes.bare_region import (
     BareRegion,
@@ -68,7 +68,7 @@ def test_a_cluster_group_has_all_and_an_instances_group_some(call_rds: BareRegio
 
 
 def test_every_default_is_a_possible_value() -> None:
-    for parameter in load_table().parameters.values():
+    for parameter in load_parameter_table().parameters.values():
         if parameter.value is not None and parameter.name != "port":
             parameter.validate_value(parameter.value)
 

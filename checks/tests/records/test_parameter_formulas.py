@@ -8,13 +8,13 @@ from hypothesis import strategies as st
 
 from aurora_lab.emulator.controlplane.parameters.formulas import (
     FormulaError,
-    Host,
+    HostSpec,
     evaluate_formula,
     is_formula,
 )
 
 GIB = 1 << 30
-LARGE = Host(memory=16 * GIB, vcpus=2)
+LARGE = HostSpec(memory_bytes=16 * GIB, vcpus=2)
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_what_a_formula_gives(formula: str, value: int) -> None:
 
 
 def test_the_largest_class_reaches_the_ceiling() -> None:
-    assert evaluate_formula("LEAST({DBInstanceClassMemory/9531392},5000)", Host(1024 * GIB, 128)) == 5000
+    assert evaluate_formula("LEAST({DBInstanceClassMemory/9531392},5000)", HostSpec(1024 * GIB, 128)) == 5000
 
 
 @pytest.mark.parametrize(

@@ -130,4 +130,4 @@ def test_a_cluster_may_be_restored_with_a_later_minor_version(region: FakeRdsReg
     code, message = region.rds.expect_error(
         "RestoreDBClusterFromSnapshot", DBClusterIdentifier="next", EngineVersion="18", **asked
     )
-    assert (code, "upgrade it afterwards" in message) == ("InvalidParameterCombination", True)
+    assert (code, "upgrade it after the restore" in message) == ("InvalidParameterCombination", True)

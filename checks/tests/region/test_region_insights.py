@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.insights.db_load import (
     SessionSample,
-    compute_load,
+    compute_db_load,
     filter_sessions,
     normalize_sql,
     session_dimensions,
@@ -45,12 +45,12 @@ def test_the_load_is_an_average() -> None:
         SessionSample(2, ()),
         SessionSample(3, (busy,)),
     ]
-    assert compute_load(samples, ()) == {(): 1.0}
-    assert compute_load(samples, ("db.wait_event.name",)) == {("CPU",): 0.5, ("transactionid",): 0.5}
-    assert compute_load(samples, ("db.sql_tokenized.statement",)) == {("select ?",): 1.0}
-    assert compute_load(filter_sessions(samples, {"db.wait_event.name": "CPU"}), ()) == {(): 0.5}
-    assert [compute_load(samples, (), how)[()] for how in ("min", "max", "sum")] == [0, 2, 4]
-    assert compute_load(samples, ("db.wait_event.name",), "max") == {("CPU",): 1, ("transactionid",): 1}
+    assert compute_db_load(samples, ()) == {(): 1.0}
+    assert compute_db_load(samples, ("db.wait_event.name",)) == {("CPU",): 0.5, ("transactionid",): 0.5}
+    assert compute_db_load(samples, ("db.sql_tokenized.statement",)) == {("select ?",): 1.0}
+    assert compute_db_load(filter_sessions(samples, {"db.wait_event.name": "CPU"}), ()) == {(): 0.5}
+    assert [compute_db_load(samples, (), how)[()] for how in ("min", "max", "sum")] == [0, 2, 4]
+    assert compute_db_load(samples, ("db.wait_event.name",), "max") == {("CPU",): 1, ("transactionid",): 1}
 
 
 def test_a_lock_is_what_the_load_consists_of(region: LocalRegion) -> None:

@@ -249,7 +249,7 @@ def test_a_stopped_serverless_instance_has_no_capacity() -> None:
     assert serverless.capacity.integral(0, 10) == 1 * 2 + 5 * 4
     assert found.assumptions == (
         "ServerlessDatabaseCapacity of shop-1 was first seen 60 lab minutes after the start, "
-        "and is taken to have been the same before.",
+        "and is assumed to have been the same before.",
     )
 
 
@@ -257,7 +257,7 @@ def test_a_volume_that_was_not_published_yet_has_the_size_of_now() -> None:
     found = measure_cluster_usage(ledger(), Given(), "shop", bytes_now=3 * GB)
     assert found.usage.volume is not None
     assert found.usage.volume.integral(0, 10) == 30
-    assert "taken to be what it is now" in found.assumptions[0]
+    assert "its current size is assumed" in found.assumptions[0]
 
 
 def test_a_snapshot_is_billed_in_full_once_the_retention_period_has_passed() -> None:
@@ -304,5 +304,5 @@ def test_extended_support_is_that_of_the_version_today() -> None:
 
 
 def test_a_cluster_that_never_was_is_said_to_be_none() -> None:
-    with pytest.raises(UnknownClusterError, match="There is, and was, no cluster store in the region"):
+    with pytest.raises(UnknownClusterError, match="The region has never had a cluster store"):
         measure_cluster_usage(ledger(), Given(), "store")

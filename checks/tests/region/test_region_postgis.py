@@ -42,7 +42,7 @@ def _fetched() -> None:
     if rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None:
         pytest.skip("there is no rdsutils for this system")
     try:
-        for major in postgis.VERSIONS:
+        for major in postgis.POSTGIS_VERSIONS:
             postgis.ensure_postgis(major)
     except postgis.PostgisUnavailableError as error:
         pytest.skip(f"{error} ({error.detail})")
@@ -127,7 +127,7 @@ def test_it_is_there_on_readers_and_after_a_failover_copies_and_upgrades(region:
         assert answers(region, host) == ANSWERS
     region.query(host, "SELECT postgis_extensions_upgrade()")
     versions = region.query(host, "SELECT DISTINCT extversion FROM pg_extension WHERE extname ~ 'postgis'")
-    assert versions == [(postgis.VERSIONS[18],)]
+    assert versions == [(postgis.POSTGIS_VERSIONS[18],)]
     assert answers(region, host) == ANSWERS
     assert region.query(host, "SELECT length(ST_AsMVT(place)) > 0 FROM place") == [(True,)]
     region.query(host, "DROP EXTENSION fuzzystrmatch CASCADE")  # any extension keeps its owner

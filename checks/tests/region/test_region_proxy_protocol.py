@@ -10,7 +10,7 @@ import psycopg
 import pytest
 from psycopg import pq
 
-from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in
+from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in_to_server
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel
 from support import marks
 from support.live.proxies import backend_pid
@@ -134,7 +134,7 @@ def test_who_speaks_no_protocol_is_hung_up_on(region: LocalRegion, proxied: tupl
             assert plain.recv(1) == b"S"
             context = ssl.create_default_context(cafile=region.home.ca_file)
             with context.wrap_socket(plain, server_hostname=host) as client:
-                log_in(Channel(client), {"user": MASTER_USERNAME, "database": "postgres"}, PASSWORD)
+                log_in_to_server(Channel(client), {"user": MASTER_USERNAME, "database": "postgres"}, PASSWORD)
                 client.sendall(nonsense)
                 while client.recv(4096):
                     pass

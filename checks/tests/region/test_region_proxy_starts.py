@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in
+from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in_to_server
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, parse_error_fields
 from aurora_lab.emulator.endpoints.addresses import hash_to_loopback_address
 from support import marks
@@ -47,7 +47,9 @@ def begin(region: LocalRegion, host: str, *, direct: bool = False, **said: str) 
     """Log in by the protocol alone; the settings that the server tells of, or what it refuses."""
     with secured(region, host, direct=direct) as client:
         try:
-            answer = log_in(client, {"user": MASTER_USERNAME, "database": "postgres", **said}, PASSWORD)
+            answer = log_in_to_server(
+                client, {"user": MASTER_USERNAME, "database": "postgres", **said}, PASSWORD
+            )
         except RefusedError as refused:
             return {refused.sqlstate: refused.message}
     return dict(each.decode().split("\0")[:2] for each in answer[b"S"])

@@ -140,13 +140,13 @@ def test_a_folder_without_binaries_is_named(monkeypatch: pytest.MonkeyPatch, tmp
 def test_a_package_without_tls_is_refused_before_it_is_copied(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(binaries, "copies_folder", lambda: tmp_path / "shared" / "postgresql")
+    monkeypatch.setattr(binaries, "patched_copies_folder", lambda: tmp_path / "shared" / "postgresql")
     source = Binaries(pretend(tmp_path / "bin", "exit 0"), "18.6", "a test", {})
     with pytest.raises(RuntimeUnavailableError, match="built without TLS"):
         binaries._ensure_accessible(
             source, binaries.BinariesCandidate(tmp_path / "bin", "a test", {}, is_downloaded=True)
         )
-    assert not binaries.copies_folder().exists()
+    assert not binaries.patched_copies_folder().exists()
 
 
 def test_the_copy_for_the_servers_user_is_made_once_and_whole(
@@ -159,7 +159,7 @@ def test_the_copy_for_the_servers_user_is_made_once_and_whole(
     (tree / "lib" / "libpq.so.5").write_text("library")
     (tree / "lib" / "libpq.so.5").chmod(0o600)
     (tree / "lib" / "libpq.so").symlink_to("libpq.so.5")
-    monkeypatch.setattr(binaries, "copies_folder", lambda: tmp_path / "shared" / "postgresql")
+    monkeypatch.setattr(binaries, "patched_copies_folder", lambda: tmp_path / "shared" / "postgresql")
     needs = {"LD_LIBRARY_PATH": str(tree / "lib")}
     source = Binaries(tree / "bin", "17.10", "a test", needs)
     package = binaries.BinariesCandidate(tree / "bin", "a test", needs, is_downloaded=True)

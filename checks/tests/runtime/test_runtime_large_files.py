@@ -41,7 +41,7 @@ def volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     if sys.platform != "linux":
         pytest.skip("only Linux copies in pieces")
     monkeypatch.setattr(files, "LARGE_FILE_BYTES", 400)
-    monkeypatch.setattr(files, "CHUNK_BYTES", 100)
+    monkeypatch.setattr(files, "COPY_CHUNK_BYTES", 100)
     monkeypatch.setattr(files, "supports_reflinks", lambda _: False)
     (folder := tmp_path / "volume" / "base").mkdir(parents=True)
     (folder / "small").write_text("17")

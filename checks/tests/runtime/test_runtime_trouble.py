@@ -196,7 +196,7 @@ def test_an_engine_that_stops_answering_is_an_error_and_not_a_hang(
             f"containers cannot run here: {container_skip_reason or 'the engine is not at its usual socket'}"
         )
     relay.hangs.clear()
-    runtime = ContainerRuntime(server_folder, answer_seconds=1.0)
+    runtime = ContainerRuntime(server_folder, call_timeout_seconds=1.0)
     root = server_folder / "cluster"
     runtime.make_folder(root)
     lab = ServerFactory(runtime, root, template_data_dir)
@@ -268,10 +268,10 @@ class BusyEngine:
 def test_a_busy_engine_is_asked_again_to_pause_a_server(tmp_path: Path) -> None:
     spec = ServerSpec(name="one", root=tmp_path, data=tmp_path / "data", port=5432)
     busy = BusyEngine(refusals=2)
-    ContainerServer(busy, spec, "id", in_sight=False).freeze()
+    ContainerServer(busy, spec, "id", processes_visible=False).freeze()
     assert busy.paused
     with pytest.raises(RuntimeUnavailableError, match="unable to freeze"):
-        ContainerServer(BusyEngine(refusals=100), spec, "id", in_sight=False).freeze()
+        ContainerServer(BusyEngine(refusals=100), spec, "id", processes_visible=False).freeze()
 
 
 @pytest.mark.root

@@ -45,7 +45,7 @@ def have(monkeypatch: pytest.MonkeyPatch) -> Have:
             raise RuntimeUnavailableError(f"PostgreSQL {version} could not be fetched")
 
         monkeypatch.setattr(versions, "_local_binaries", lambda: [of(version) for version in here])
-        monkeypatch.setattr(versions, "downloaded_binaries", packaged)
+        monkeypatch.setattr(versions, "ensure_downloaded_binaries", packaged)
 
     return machine
 
@@ -96,5 +96,5 @@ def test_what_root_has_fetched_does_for_everybody(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path)
     monkeypatch.setattr(package_cache, "SHARED_CACHE", own.folder.parents[2])
     monkeypatch.setattr(package_cache, "_download_postgres", None)
-    assert binaries.downloaded_binaries(own.version) == own
+    assert binaries.ensure_downloaded_binaries(own.version) == own
     assert list(tmp_path.rglob("bin")) == []

@@ -67,7 +67,7 @@ def test_two_writers_at_once_are_seen(clock: Clock) -> None:
     write(history, "one")
     clock.now += 1
     write(history, "two")
-    assert history.find_violations([1, 2]) == [f"in timeline {ONE} one, two acknowledged"]
+    assert history.find_violations([1, 2]) == [f"several writers acknowledged in timeline {ONE}: one, two"]
 
 
 def test_an_old_writer_that_acknowledges_late_is_seen(clock: Clock) -> None:

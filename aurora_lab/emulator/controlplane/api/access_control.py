@@ -49,19 +49,19 @@ class AccessControl:
     def authorize(self, request: HttpRequest, unauthorized_uid: int | None) -> None:
         """Raise AwsError if the request is denied. `unauthorized_uid` is set if a disallowed user sent it."""
         if (
-            reason := self._user_denial(unauthorized_uid)
-            or self._host_denial(request)
-            or self._browser_denial(request)
+            reason := self._user_denial_reason(unauthorized_uid)
+            or self._host_denial_reason(request)
+            or self._browser_denial_reason(request)
         ):
             raise AwsError("AccessDenied", reason, 403)
 
-    def _user_denial(self, uid: int | None) -> str:
+    def _user_denial_reason(self, uid: int | None) -> str:
         if uid is None:
             return ""
         message, hint = access_denied_message(uid)
         return f"{message[0].upper()}{message[1:]}. {hint}"
 
-    def _host_denial(self, request: HttpRequest) -> str:
+    def _host_denial_reason(self, request: HttpRequest) -> str:
         header = request.header("host").strip().lower()
         if not header:  # every browser sends one
             return ""
@@ -74,12 +74,12 @@ class AccessControl:
         if host and _is_in_domains(host, tuple(_loopback_host_names())):
             return ""
         return (
-            f"The local Aurora region does not answer to the name {header}: a web page could have led it here. Ask "
+            f"The local Aurora region does not answer to the name {header}: a web page could have pointed it here. Use "
             f"127.0.0.1 or localhost. If the name is yours, add the line `host {host or 'NAME'}` to the file `guests` "
             "in the region's folder."
         )
 
-    def _browser_denial(self, request: HttpRequest) -> str:
+    def _browser_denial_reason(self, request: HttpRequest) -> str:
         origin, referer = request.header("origin"), request.header("referer")
         site = request.header("sec-fetch-site")
         if not (origin or referer or site or request.header("user-agent").startswith("Mozilla/")):
@@ -182,7 +182,10 @@ class GuestList:
         for fields in lines:
             if fields and (len(fields) != 2 or fields[0] not in GUEST_KINDS):
                 log.warning(
-                    "%s: %r is not one of %s and a name", self._file, " ".join(fields), ", ".join(GUEST_KINDS)
+                    "%s: ignoring the line %r: expected one of %s, followed by a name",
+                    self._file,
+                    " ".join(fields),
+                    ", ".join(GUEST_KINDS),
                 )
         entries = {fields[1].rstrip("/") for fields in lines if len(fields) == 2 and fields[0] == kind}
         return entries if kind == "user" else {name.lower() for name in entries}

@@ -181,18 +181,20 @@ class ApiApplication:
             return self._error_serializer(BOTOCORE_NAMES.get(service, service), protocol, request_id)(error)
         return build_error_response(error, protocol, request_id)
 
-    def _error_serializer(self, service: str, guessed: WireProtocol, request_id: str) -> ErrorSerializer:
+    def _error_serializer(
+        self, service: str, guessed_protocol: WireProtocol, request_id: str
+    ) -> ErrorSerializer:
         """Return a function that serializes errors for a service's clients."""
         if service in self._providers:
-            codec = select_codec(service, guessed)
+            codec = select_codec(service, guessed_protocol)
             return lambda error: codec.serialize_error(error, request_id)
         # Headers don't distinguish the query protocols from REST XML, so consult the model in that case.
-        modelled = service_protocol(service) if guessed is WireProtocol.QUERY else None
-        protocol = WireProtocol(modelled) if modelled in set(WireProtocol) else guessed
+        modelled = service_protocol(service) if guessed_protocol is WireProtocol.QUERY else None
+        protocol = WireProtocol(modelled) if modelled in set(WireProtocol) else guessed_protocol
         return lambda error: build_error_response(error, protocol, request_id)
 
     def _application_for_region(self, region: str) -> ApiApplication:
-        """Raise AwsError if the lab can't have that Region."""
+        """Return another Region's application. Raise AwsError if the lab can't have that Region."""
         application = self._find_region(region)
         if application is None:
             raise AwsError(

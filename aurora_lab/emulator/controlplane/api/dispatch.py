@@ -46,32 +46,29 @@ def dispatch_request(
     if method is None:
         raise not_implemented_error(f"The operation {operation.name}")
     try:
-        parameters = codec.parse_params(request, operation)
-        validate_params(parameters, operation.input_shape)
+        params = codec.parse_params(request, operation)
+        validate_params(params, operation.input_shape)
         paginator = _paginator_for_method(operation, method)
-        start, size = paginator.requested_range(parameters) if paginator else (0, 0)
+        start, size = paginator.requested_range(params) if paginator else (0, 0)
     except InvalidInputError as error:
-        raise codec.validation_error(error.problems, operation) from error
-    _refuse_newer_params(codec, operation, request, parameters)
+        raise codec.validation_error(error.violations, operation) from error
+    _refuse_newer_params(codec, operation, request, params)
     if paginator:
-        parameters = {
-            k: v for k, v in parameters.items() if k not in (paginator.marker_param, paginator.limit_param)
-        }
-    refuse_unsupported_params(method, operation, parameters)
-    output = method(**parameters) or {}
+        params = {k: v for k, v in params.items() if k not in (paginator.marker_param, paginator.limit_param)}
+    refuse_unsupported_params(method, operation, params)
+    output = method(**params) or {}
     if paginator:
         output = paginator.slice_output(output, start, size)
     return codec.serialize_result(output, operation, request_id)
 
 
 def _refuse_newer_params(
-    codec: Codec, operation: OperationModel, request: HttpRequest, parameters: Mapping[str, Any]
+    codec: Codec, operation: OperationModel, request: HttpRequest, params: Mapping[str, Any]
 ) -> None:
     """Refuse parameters that the actions predate. They come from a newer botocore here, or a newer client SDK."""
     service = operation.service_model.service_name
-    newer = _new_parameters(service, operation.name, operation.input_shape, parameters)
-    # AWS ignores unknown fields. But an SDK sends only real ones, so a field that our model lacks is a new AWS
-    # feature.
+    newer = _find_newer_params(service, operation.name, operation.input_shape, params)
+    # AWS ignores unknown fields. But an SDK sends only real ones, so one that our model lacks is a new feature.
     if request.header(SDK_HEADER):
         newer += codec.unmodelled_params(request, operation)
     if newer:
@@ -80,7 +77,10 @@ def _refuse_newer_params(
 
 @cache
 def known_parameters(service: str, operation: str) -> frozenset[str] | None:
-    """Return an operation's parameters, nested ones as `Tags.EventKey`, or None if the file doesn't list it."""
+    """Return an operation's parameter names, or None if the file doesn't list the operation.
+
+    Nested parameters have dotted names, such as `Tags.Key`.
+    """
     # Only the operations in use are kept in memory.
     with KNOWN_PARAMETERS_FILE.open(encoding="ascii") as file:
         for line in file:
@@ -89,12 +89,12 @@ def known_parameters(service: str, operation: str) -> frozenset[str] | None:
     return None
 
 
-def _new_parameters(service: str, operation: str, shape: Any, parameters: Mapping[str, Any]) -> list[str]:
+def _find_newer_params(service: str, operation: str, shape: Any, params: Mapping[str, Any]) -> list[str]:
     """Return the request's parameters that the pinned botocore doesn't have."""
     known = known_parameters(service, operation)
     if known is None or shape is None:
         return []
-    return [path for path in _used_parameter_paths(shape, parameters, "", ()) if path not in known]
+    return [path for path in _used_parameter_paths(shape, params, "", ()) if path not in known]
 
 
 def _used_parameter_paths(shape: Any, value: Any, prefix: str, ancestors: tuple[str, ...]) -> Iterator[str]:
@@ -122,13 +122,13 @@ def _paginator_for_method(operation: OperationModel, method: ProviderMethod) -> 
 
 
 def refuse_unsupported_params(
-    method: ProviderMethod, operation: OperationModel, parameters: Mapping[str, Any]
+    method: ProviderMethod, operation: OperationModel, params: Mapping[str, Any]
 ) -> None:
     """Refuse parameters that AWS knows and the provider's method does not, rather than ignore them."""
     names, accepts_any = _accepted_keywords(method)
-    unknown = [] if accepts_any else [name for name in parameters if name not in names]
-    if unknown:
-        raise not_implemented_error(f"The parameter {unknown[0]} of {operation.name}")
+    unsupported = [] if accepts_any else [name for name in params if name not in names]
+    if unsupported:
+        raise not_implemented_error(f"The parameter {unsupported[0]} of {operation.name}")
 
 
 def _accepted_keywords(method: ProviderMethod) -> tuple[frozenset[str], bool]:
@@ -138,9 +138,9 @@ def _accepted_keywords(method: ProviderMethod) -> tuple[frozenset[str], bool]:
 @lru_cache(maxsize=512)
 def _inspect_keywords(function: ProviderMethod) -> tuple[frozenset[str], bool]:
     """Return the names of the keyword parameters, and whether the function takes `**kwargs`."""
-    parameters = inspect.signature(function).parameters.values()
-    names = frozenset(p.name for p in parameters if p.kind in (p.KEYWORD_ONLY, p.POSITIONAL_OR_KEYWORD))
-    return names, any(p.kind is p.VAR_KEYWORD for p in parameters)
+    signature_params = inspect.signature(function).parameters.values()
+    names = frozenset(p.name for p in signature_params if p.kind in (p.KEYWORD_ONLY, p.POSITIONAL_OR_KEYWORD))
+    return names, any(p.kind is p.VAR_KEYWORD for p in signature_params)
 
 
 def find_provider_mismatches(service: str, provider: type) -> list[str]:

@@ -85,7 +85,7 @@ def disk_full_error(subject: str) -> AwsError:
     return AwsError(
         "DiskFull",
         f"The local Aurora region could not carry out {subject}, because the disk of this machine is full. Free some "
-        "space, and try again: its servers come back by themselves.",
+        "space, and try again. Its servers restart automatically.",
         507,
         sender=False,
     )
@@ -97,7 +97,7 @@ def internal_failure_error(subject: str, error: BaseException | None = None) -> 
         return disk_full_error(subject)
     return AwsError(
         "InternalFailure",
-        f"The local Aurora region failed while it answered {subject}. Its log says why.",
+        f"The local Aurora region had an internal error in {subject}. See the region's log.",
         500,
         sender=False,
     )

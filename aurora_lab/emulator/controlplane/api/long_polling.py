@@ -78,8 +78,8 @@ def is_waiter(user_agent: str) -> bool:
 def long_poll(is_done: Callable[[], bool], changed: threading.Condition, seconds: float = 20.0) -> bool:
     """If a waiter sent the request, block until `is_done()`, for at most `seconds` of real time.
 
-    Return `is_done()`. Other clients aren't held. Neither is a waiter if all slots are taken; it polls again, as on
-    AWS.
+    Return `is_done()`. Other clients aren't held. If all slots are taken, a waiter isn't held either, and polls again
+    as it would on AWS.
 
     Code that changes what `is_done` reads must notify `changed`. Neither the caller nor `is_done` may hold `changed`.
     The default timeout is below the clients' read timeout of 60 s.

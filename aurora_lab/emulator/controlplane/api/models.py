@@ -16,7 +16,7 @@ from aurora_lab.emulator.runtime.lazy_imports import botocore_exceptions, botoco
 if TYPE_CHECKING:
     from botocore.model import ServiceModel, Shape
 
-KEEP_DOCUMENTATION = frozenset({"Filters", "MaxRecords", "MaxResults"})
+PARAMS_WITH_DOCUMENTED_LIMITS = frozenset({"Filters", "MaxRecords", "MaxResults"})
 """The parameters whose limits AWS states only in their documentation."""
 
 
@@ -39,7 +39,7 @@ def _compact_object(references: dict[str, dict[str, Any]], items: dict[str, Any]
     for name, item in items.items():
         if type(item) is not dict:
             continue
-        if name not in KEEP_DOCUMENTATION and type(item.get("documentation")) is str:
+        if name not in PARAMS_WITH_DOCUMENTED_LIMITS and type(item.get("documentation")) is str:
             del item["documentation"]
         if len(item) == 1 and type(shape := item.get("shape")) is str:
             items[name] = references.setdefault(shape, item)

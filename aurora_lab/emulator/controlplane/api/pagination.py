@@ -43,16 +43,16 @@ class Paginator:
     max_size: int
     default_size: int
 
-    def requested_range(self, parameters: Mapping[str, Any]) -> tuple[int, int]:
+    def requested_range(self, params: Mapping[str, Any]) -> tuple[int, int]:
         """Return the index of the first requested item, and the page size. Raise InvalidInputError."""
-        size = parameters.get(self.limit_param, self.default_size)
+        size = params.get(self.limit_param, self.default_size)
         if not self.min_size <= size <= self.max_size:
             raise InvalidInputError(
                 ParamViolation(
                     (self.limit_param,), "range", size, minimum=self.min_size, maximum=self.max_size
                 )
             )
-        marker = parameters.get(self.marker_param)
+        marker = params.get(self.marker_param)
         if marker is None:
             return 0, size
         start = self._decode_marker(marker)
@@ -99,11 +99,20 @@ def find_paginator(service: str, operation: str) -> Paginator | None:
         config = _infer_paginator_config(model) if config is None else None
     if config is None:
         return None
-    marker, items = _first(config["input_token"]), _first(config["result_key"])
-    limit = config.get("limit_key", "")
-    low, high, default = _page_sizes(service, model, limit)
+    marker_param, items_key = _first(config["input_token"]), _first(config["result_key"])
+    limit_param = config.get("limit_key", "")
+    low, high, default = _page_sizes(service, model, limit_param)
     next_marker_path = tuple(_first(config["output_token"]).split("."))
-    return Paginator(operation, marker, limit, next_marker_path, tuple(items.split(".")), low, high, default)
+    return Paginator(
+        operation,
+        marker_param,
+        limit_param,
+        next_marker_path,
+        tuple(items_key.split(".")),
+        low,
+        high,
+        default,
+    )
 
 
 def _infer_paginator_config(model: OperationModel) -> dict[str, Any] | None:
@@ -121,20 +130,24 @@ def _infer_paginator_config(model: OperationModel) -> dict[str, Any] | None:
     return None
 
 
-def _page_sizes(service: str, model: OperationModel, limit: str) -> tuple[int, int, int]:
+def _page_sizes(service: str, model: OperationModel, limit_param: str) -> tuple[int, int, int]:
     members: Any = model.input_shape.members if model.input_shape else {}
-    if limit not in members:
+    if limit_param not in members:
         return 1, 1 << 30, DEFAULT_PAGE_SIZE
-    shape = members[limit]
+    shape = members[limit_param]
     # RDS and Application Auto Scaling state the range in their documentation only.
     text = HTML_TAG_PATTERN.sub("", shape.documentation)
     if service != "rds":
         maximum = (
-            int(between[1]) if (between := RANGE_PATTERN.search(text)) else shape.metadata.get("max", 1 << 30)
+            int(range_match[1])
+            if (range_match := RANGE_PATTERN.search(text))
+            else shape.metadata.get("max", 1 << 30)
         )
         return 1, maximum, min(DEFAULT_PAGE_SIZE, maximum)
     matches = [expression.search(text) for expression in (MINIMUM_PATTERN, MAXIMUM_PATTERN, DEFAULT_PATTERN)]
-    low, high, default = (int(f[1]) if f else d for f, d in zip(matches, RDS_PAGE_SIZES, strict=True))
+    low, high, default = (
+        int(match[1]) if match else fallback for match, fallback in zip(matches, RDS_PAGE_SIZES, strict=True)
+    )
     return low, high, default
 
 

@@ -50,10 +50,13 @@ class RequestRules:
         members = {name for name in known_parameters(self.service, self.operation) or () if "." not in name}
         listed = [*self.applied, *self.recorded, *self.refused]
         return [
-            *(f"{name}: nobody has decided what becomes of it" for name in sorted(members - set(listed))),
+            *(
+                f"{name}: not listed as applied, recorded or refused"
+                for name in sorted(members - set(listed))
+            ),
             *(f"{name}: the operation has no such member" for name in sorted(set(listed) - members)),
             *(
-                f"{name}: decided twice"
+                f"{name}: listed twice"
                 for name in sorted({name for name in listed if listed.count(name) > 1})
             ),
         ]

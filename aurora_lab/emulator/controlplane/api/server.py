@@ -47,7 +47,7 @@ ERRORS_BY_STATUS = {
     431: ("RequestHeaderSectionTooLarge", "The request's headers are too large."),
     500: (
         "InternalFailure",
-        "The local Aurora region failed while it answered the request. Its log says why.",
+        "The local Aurora region had an internal error in the request. See the region's log.",
     ),
     507: (UPLOAD_DISK_FULL.code, UPLOAD_DISK_FULL.message),
 }
@@ -80,16 +80,18 @@ class _ErrorTask(ErrorTask):  # type: ignore[misc]
     """Responds to a request that the parser rejected, in a format that AWS clients can read."""
 
     def execute(self) -> None:
-        problem = self.request.error
-        status = 400 if problem.code == 501 else problem.code
+        parser_error = self.request.error
+        status = 400 if parser_error.code == 501 else parser_error.code
         code, message = ERRORS_BY_STATUS.get(
-            status, ("BadRequest", f"The HTTP request is not valid: {problem.body}.")
+            status, ("BadRequest", f"The HTTP request is not valid: {parser_error.body}.")
         )
         headers = {name.lower().replace("_", "-"): value for name, value in self.request.headers.items()}
         error = AwsError(code, message, status, sender=status < 500)
         protocol = guess_protocol(HttpRequest("", "/", "", headers))
         response = build_error_response(error, protocol, str(uuid.uuid4()))
-        self.status = f"{response.status} {problem.reason if status == problem.code else 'Bad Request'}"
+        self.status = (
+            f"{response.status} {parser_error.reason if status == parser_error.code else 'Bad Request'}"
+        )
         self.response_headers.extend(response.headers.items())
         self.set_close_on_finish()
         self.content_length = len(response.body)
@@ -136,12 +138,12 @@ class HttpServer:
         self._app = app
         # Bound here and not by waitress, which would leave its threads behind if that failed.
         listener = _bind_socket(host, port)
-        self._map: dict[int, Any] = {}
+        self._socket_map: dict[int, Any] = {}
         self._closed = False
         self._pool_lock = threading.Lock()
         self._server = create_server(
             app,
-            map=self._map,
+            map=self._socket_map,
             sockets=[listener],
             threads=1,
             connection_limit=MAX_CONNECTIONS,
@@ -190,13 +192,13 @@ class HttpServer:
         self._call_in_loop(self._stop_listening)
         dispatcher.shutdown(timeout=CLOSE_TIMEOUT_SECONDS)
         wait_until(lambda: not self._has_unsent_data(), 1.0, 0.01)
-        self._call_in_loop(lambda: close_all(self._map, ignore_all=True))
+        self._call_in_loop(lambda: close_all(self._socket_map, ignore_all=True))
         self._thread.join(CLOSE_TIMEOUT_SECONDS)
 
     def _stop_listening(self) -> None:
         self._server.accepting = False
         self._server.socket.close()
-        self._map.pop(self._server._fileno, None)
+        self._socket_map.pop(self._server._fileno, None)
 
     def _has_unsent_data(self) -> bool:
         return any(channel.total_outbufs_len for channel in list(self._server.active_channels.values()))

@@ -33,10 +33,10 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
     is_autoscaled_reader,
     list_activities,
     list_readers,
-    parse_tracking_rule,
+    parse_tracking_policy,
     store_activity,
 )
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
@@ -48,7 +48,11 @@ if TYPE_CHECKING:
 
 AUTOSCALED_PROMOTION_TIER = 15
 """Readers that auto scaling creates have the lowest failover priority (FACTS 6.7)."""
-NOT_SCALED_REASONS = (NotScaledReason.AT_MAXIMUM, NotScaledReason.AT_MINIMUM, NotScaledReason.AT_DESIRED)
+RECORDED_NOT_SCALED_REASONS = (
+    NotScaledReason.AT_MAXIMUM,
+    NotScaledReason.AT_MINIMUM,
+    NotScaledReason.AT_DESIRED,
+)
 """Reasons not to scale for which AWS records an activity."""
 
 
@@ -125,14 +129,14 @@ def apply_scaling_decision(
             decision.desired,
             cause,
             direction="out" if decision.desired > readers else "in",
-            cooldown=parse_tracking_rule(policy["TargetTrackingScalingPolicyConfiguration"]).out_cooldown,
+            cooldown=parse_tracking_policy(policy["TargetTrackingScalingPolicyConfiguration"]).out_cooldown,
         )
-    elif decision.not_scaled_reason in NOT_SCALED_REASONS:
+    elif decision.not_scaled_reason in RECORDED_NOT_SCALED_REASONS:
         _record_not_scaled(region, resource_id, decision.not_scaled_reason, cause, readers)
 
 
 def scale_out_cooldowns(region: RegionState, resource_id: str) -> dict[str, float]:
-    """Return the ScaleOutCooldown, in seconds, that each policy scale-out started with, by activity id."""
+    """Map the id of each scale-out by a policy to the ScaleOutCooldown, in seconds, that it started with."""
     return {
         item["ActivityId"]: seconds
         for item in list_activities(region, resource_id)
@@ -151,7 +155,7 @@ def count_autoscaled_readers(region: RegionState, resource_id: str, cluster: Clu
     return sum(is_autoscaled_reader(region, resource_id, item) for item in list_readers(region, cluster))
 
 
-def last_scaling(region: RegionState, target: Target) -> ScalingHistory:
+def read_scaling_history(region: RegionState, target: Target) -> ScalingHistory:
     """Return the last scaling by the target's policies, with ages in lab seconds."""
     past, now = target["_lab"]["past"], datetime.now(UTC).timestamp()
 
@@ -208,7 +212,8 @@ def _create_and_delete_readers(
 def _finish_if_fulfilled(region: RegionState, cluster: Cluster, activity: Activity) -> None:
     private = activity["_lab"]
     statuses = {
-        item["DBInstanceIdentifier"]: item["DBInstanceStatus"] for item in load_instances(region, cluster)
+        item["DBInstanceIdentifier"]: item["DBInstanceStatus"]
+        for item in load_cluster_instances(region, cluster)
     }
     added = [statuses[name] for name in private["add"] if name in statuses]
     if private["add"] and not added:
@@ -241,11 +246,11 @@ def _finish_activity(region: RegionState, activity: Activity, failure: str | Non
 
 
 def _record_not_scaled(
-    region: RegionState, resource_id: str, hold: NotScaledReason, cause: str, readers: int
+    region: RegionState, resource_id: str, not_scaled_reason: NotScaledReason, cause: str, readers: int
 ) -> None:
     """Record why an alarm did not cause scaling. Skip repeats, because the alarm stays in its state."""
     newest = next(iter(list_activities(region, resource_id)), None)
-    code = hold.value
+    code = not_scaled_reason.value
     if newest and [reason["Code"] for reason in newest.get("NotScaledReasons", [])] == [code]:
         return
     target = region.store.get(TARGET, resource_id)
@@ -254,11 +259,11 @@ def _record_not_scaled(
         NotScaledReason.AT_MINIMUM: ("MinCapacity",),
     }
     details: Any = (
-        pick_fields(target or {}, capacity_fields[hold])
-        if hold in capacity_fields
+        pick_fields(target or {}, capacity_fields[not_scaled_reason])
+        if not_scaled_reason in capacity_fields
         else {"CurrentCapacity": readers}
     )
-    status = "Successful" if hold is NotScaledReason.AT_DESIRED else "Failed"
+    status = "Successful" if not_scaled_reason is NotScaledReason.AT_DESIRED else "Failed"
     activity = build_activity(
         region, resource_id, "Attempting to scale due to alarm triggered", cause, status
     )

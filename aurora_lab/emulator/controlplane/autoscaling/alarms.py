@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
     Policy,
     alarm_name,
     parse_cluster_name,
-    parse_tracking_rule,
+    parse_tracking_policy,
     tracked_metric,
 )
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
@@ -84,17 +84,17 @@ def collect_datapoints(region: RegionState, policy: Policy, now: datetime) -> bo
     private["points"] = points[-LOW_ALARM_POINTS - EXTRA_EVALUATION_POINTS :]
     private["seen"] = datapoints[-1][0].isoformat()
     private["reporters"] = datapoints[-1][2]
-    _evaluate_alarms(region, policy, parse_tracking_rule(configuration))
+    _evaluate_alarms(region, policy, parse_tracking_policy(configuration))
     return True
 
 
-def policy_reading(policy: Policy) -> PolicyReading:
+def build_policy_reading(policy: Policy) -> PolicyReading:
     """Return a policy's alarm states and newest datapoint, as input for the scaling model."""
     private = policy["_lab"]
     high, low = (AlarmState(private["alarms"][side]["state"]) for side in ALARM_SIDES)
     points = private["points"]
     return PolicyReading(
-        parse_tracking_rule(policy["TargetTrackingScalingPolicyConfiguration"]),
+        parse_tracking_policy(policy["TargetTrackingScalingPolicyConfiguration"]),
         points[-1] if points else None,
         high,
         low,
@@ -102,7 +102,7 @@ def policy_reading(policy: Policy) -> PolicyReading:
     )
 
 
-def cloudwatch_alarms(region: RegionState) -> list[ScalingAlarm]:
+def list_scaling_alarms(region: RegionState) -> list[ScalingAlarm]:
     return [
         _build_cloudwatch_alarm(policy, side) for policy in region.store.all(POLICY) for side in ALARM_SIDES
     ]
@@ -120,19 +120,21 @@ def _aggregate_samples(
     return [(at, statistic(readings), len(readings)) for at, readings in values.items()]
 
 
-def _evaluate_alarms(region: RegionState, policy: Policy, rule: TrackingPolicy) -> None:
+def _evaluate_alarms(region: RegionState, policy: Policy, tracking_policy: TrackingPolicy) -> None:
     points: list[DataPoint] = policy["_lab"]["points"]
     for side, evaluate in zip(ALARM_SIDES, (evaluate_high_alarm, evaluate_low_alarm), strict=True):
         alarm = policy["_lab"]["alarms"][side]
-        state = evaluate(points, rule, AlarmState(alarm["state"]))
+        state = evaluate(points, tracking_policy, AlarmState(alarm["state"]))
         if state.value != alarm["state"]:
             alarm.update(
-                state=state.value, reason=_format_state_reason(side, state, points, rule), since=region.now()
+                state=state.value,
+                reason=_format_state_reason(side, state, points, tracking_policy),
+                since=region.now(),
             )
 
 
 def _format_state_reason(
-    side: str, state: AlarmState, points: Sequence[DataPoint], rule: TrackingPolicy
+    side: str, state: AlarmState, points: Sequence[DataPoint], tracking_policy: TrackingPolicy
 ) -> str:
     count = HIGH_ALARM_POINTS if side == "High" else LOW_ALARM_POINTS
     datapoints = [
@@ -140,7 +142,7 @@ def _format_state_reason(
     ][-count:]
     if state is AlarmState.INSUFFICIENT_DATA:
         return f"Insufficient Data: {count} datapoints were unknown."
-    threshold = rule.target if side == "High" else rule.low_threshold
+    threshold = tracking_policy.target if side == "High" else tracking_policy.low_threshold
     crossed = f"{'greater' if side == 'High' else 'less'} than the threshold ({threshold})"
     verb = "were" if state is AlarmState.ALARM else "were not all"
     return f"Threshold Crossed: {len(datapoints)} datapoints [{', '.join(datapoints)}] {verb} {crossed}."
@@ -148,7 +150,10 @@ def _format_state_reason(
 
 def _build_cloudwatch_alarm(policy: Policy, side: str) -> ScalingAlarm:
     configuration = policy["TargetTrackingScalingPolicyConfiguration"]
-    rule, (metric, statistic, unit) = parse_tracking_rule(configuration), tracked_metric(configuration)
+    tracking_policy, (metric, statistic, unit) = (
+        parse_tracking_policy(configuration),
+        tracked_metric(configuration),
+    )
     private = policy["_lab"]["alarms"][side]
     high, name = side == "High", alarm_name(policy, side)
     dimensions = {"DBClusterIdentifier": parse_cluster_name(policy["ResourceId"]), "Role": "READER"}
@@ -159,7 +164,7 @@ def _build_cloudwatch_alarm(policy: Policy, side: str) -> ScalingAlarm:
         "comparison_operator": "GreaterThanThreshold" if high else "LessThanThreshold",
         "evaluation_periods": HIGH_ALARM_POINTS if high else LOW_ALARM_POINTS,
         "period": PERIOD_SECONDS,
-        "threshold": rule.target if high else rule.low_threshold,
+        "threshold": tracking_policy.target if high else tracking_policy.low_threshold,
         "statistic": statistic,
         "description": f"DO NOT EDIT OR DELETE. For TargetTrackingScaling policy {policy['PolicyARN']}.",
         "dimensions": [{"Name": key, "Value": value} for key, value in dimensions.items()],

@@ -19,9 +19,9 @@ from aurora_lab.emulator.controlplane.autoscaling.activities import (
     apply_scaling_decision,
     count_autoscaled_readers,
     find_unfinished_activity,
-    last_scaling,
+    read_scaling_history,
 )
-from aurora_lab.emulator.controlplane.autoscaling.alarms import collect_datapoints, policy_reading
+from aurora_lab.emulator.controlplane.autoscaling.alarms import build_policy_reading, collect_datapoints
 from aurora_lab.emulator.controlplane.autoscaling.documents import (
     ACTIVITY,
     TARGET,
@@ -88,8 +88,8 @@ class AutoScalingController(ReconcilingComponent):
         if changed and find_unfinished_activity(region, resource_id) is None:
             decision = decide_scaling(
                 self._fleet_state(target, cluster),
-                [policy_reading(policy) for policy in policies],
-                last_scaling(region, target),
+                [build_policy_reading(policy) for policy in policies],
+                read_scaling_history(region, target),
             )
             apply_scaling_decision(region, cluster, policies, decision)
 

@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypedDict
 
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags, tags_to_dict
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster, Instance
 from aurora_lab.emulator.controlplane.resources.shapes import ScalableTarget, ScalingActivity, ScalingPolicy
@@ -19,15 +19,15 @@ from aurora_lab.models.target_tracking import DEFAULT_COOLDOWN_SECONDS, AlarmSta
 
 SERVICE_NAMESPACE = "rds"
 SCALABLE_DIMENSION = "rds:cluster:ReadReplicaCount"
-"""FACTS 6.1."""
+"""The only scalable dimension of RDS (FACTS 6.1)."""
 READER_NAME_PREFIX = "application-autoscaling-"
 RESOURCE_TAG = "application-autoscaling:resourceId"
-"""FACTS 6.7."""
+"""With READER_NAME_PREFIX, this tag marks the readers that auto scaling created (FACTS 6.7)."""
 SERVICE_LINKED_ROLE = (
     "aws-service-role/rds.application-autoscaling.amazonaws.com/"
     "AWSServiceRoleForApplicationAutoScaling_RDSCluster"
 )
-"""FACTS 6.13."""
+"""The IAM role with which auto scaling manages Aurora readers (FACTS 6.13)."""
 ALARM_SIDES = ("High", "Low")
 UNFINISHED_STATUSES = ("Pending", "InProgress")
 MAX_ACTIVITIES_PER_TARGET = 200
@@ -98,7 +98,9 @@ def find_target_cluster(region: RegionState, resource_id: str) -> Cluster | None
 def list_readers(region: RegionState, cluster: Cluster) -> list[Instance]:
     """Return all instances except the writer, oldest first, including those being created or deleted."""
     writer = cluster["_lab"]["writer"]
-    return [item for item in load_instances(region, cluster) if item["DBInstanceIdentifier"] != writer]
+    return [
+        item for item in load_cluster_instances(region, cluster) if item["DBInstanceIdentifier"] != writer
+    ]
 
 
 def can_scale(region: RegionState, cluster: Cluster) -> bool:
@@ -106,7 +108,7 @@ def can_scale(region: RegionState, cluster: Cluster) -> bool:
 
     A secondary cluster of a global database never scales (FACTS 6.14).
     """
-    instances = load_instances(region, cluster)
+    instances = load_cluster_instances(region, cluster)
     return (
         cluster["Status"] == "available"
         and secondary_storage_server(cluster) is None
@@ -239,7 +241,7 @@ def remove_target(region: RegionState, resource_id: str) -> None:
         region.store.delete(TARGET, resource_id)
 
 
-def parse_tracking_rule(configuration: Mapping[str, Any]) -> TrackingPolicy:
+def parse_tracking_policy(configuration: Mapping[str, Any]) -> TrackingPolicy:
     """Convert a policy's configuration for the scaling model, with AWS's defaults (FACTS 6.9)."""
     return TrackingPolicy(
         target=configuration["TargetValue"],

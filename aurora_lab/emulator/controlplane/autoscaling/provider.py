@@ -55,7 +55,7 @@ class ScalingProvider(Actions):
                 )
             elif Tags:
                 raise validation.validation_error(
-                    "A scalable target that is registered already is tagged with TagResource."
+                    "This scalable target is already registered. Use TagResource to tag it."
                 )
             target.update({"MinCapacity": minimum, "MaxCapacity": maximum})
             if SuspendedState:

@@ -11,7 +11,7 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
     SCALABLE_DIMENSION,
     SERVICE_NAMESPACE,
     parse_cluster_name,
-    parse_tracking_rule,
+    parse_tracking_policy,
 )
 from aurora_lab.emulator.controlplane.state.common import MAX_READERS
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE as RDS_METRICS
@@ -122,7 +122,7 @@ def validate_policy_configuration(
         if configuration.get(name, 0) < 0:
             raise validation_error(f"{name} cannot be negative: {configuration[name]}.")
     try:
-        parse_tracking_rule(configuration)
+        parse_tracking_policy(configuration)
     except ValueError as error:
         raise validation_error(f"TargetValue is not valid: {error}.") from error
     return configuration

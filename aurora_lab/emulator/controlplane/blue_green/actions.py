@@ -15,7 +15,11 @@ from aurora_lab.emulator.controlplane.blue_green.documents import (
     get_deployment,
 )
 from aurora_lab.emulator.controlplane.clusters import upgrades
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, load_instances, require_available
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    get_cluster,
+    load_cluster_instances,
+    require_cluster_available,
+)
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
@@ -94,7 +98,7 @@ class BlueGreenActions(Actions):
             }
             deployment = build_deployment(region, BlueGreenDeploymentName, cluster, green_spec)
             deployment["_lab"]["pairs"] = {
-                item["DbiResourceId"]: None for item in load_instances(region, cluster)
+                item["DbiResourceId"]: None for item in load_cluster_instances(region, cluster)
             }
             region.store.put(BLUE_GREEN, deployment["BlueGreenDeploymentIdentifier"], deployment)
             store_initial_tags(region, deployment_arn(region, deployment), Tags)
@@ -162,12 +166,15 @@ class BlueGreenActions(Actions):
         if parsed is not None and parsed.kind == "db":
             raise aws_error(
                 "SourceDatabaseNotSupportedFault",
-                "This local region makes blue/green deployments of Aurora clusters, and not of DB instances.",
+                (
+                    "This local region supports blue/green deployments only for Aurora clusters, and not for DB "
+                    "instances."
+                ),
             )
         cluster = get_cluster(self.region, arn)
         if reason := get_engine(cluster).unsupported_locally.get("a deployment"):
             raise _unsupported_source_error(cluster, reason)
-        require_available(cluster)
+        require_cluster_available(cluster)
         return cluster
 
     def _validate_new_deployment(self, name: str, cluster: Cluster) -> None:

@@ -20,7 +20,7 @@ from functools import partial
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     blue_and_green_clusters,
-    cluster_names,
+    blue_and_green_names,
     deployment_id,
     get_deployment,
     load_cluster,
@@ -29,8 +29,8 @@ from aurora_lab.emulator.controlplane.blue_green.provisioning import (
     TASK_FUNCTIONS,
     ClusterApi,
     ProvisioningError,
-    logical_replication,
-    update_private_fields,
+    build_logical_replication,
+    update_deployment_private_fields,
     writer_server,
 )
 from aurora_lab.emulator.controlplane.blue_green.switchover import (
@@ -40,7 +40,7 @@ from aurora_lab.emulator.controlplane.blue_green.switchover import (
     run_switchover,
 )
 from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
@@ -89,7 +89,7 @@ class BlueGreenController(ReconcilingComponent):
             deployment["_lab"]["switchover"] = {"since": time.time(), "seconds": timeout_seconds}
             region.store.put(BLUE_GREEN, deployment_id(deployment), deployment)
         emit_rds_event(
-            region, "RDS-EVENT-0247", deployment_id(deployment), **cluster_names(region, deployment)
+            region, "RDS-EVENT-0247", deployment_id(deployment), **blue_and_green_names(region, deployment)
         )
         self.wake()
         return deployment
@@ -148,7 +148,7 @@ class BlueGreenController(ReconcilingComponent):
         except SwitchoverCanceledError as error:
             deployment["_lab"].pop("switchover", None)
             self._set_status(deployment, "SWITCHOVER_FAILED", f"Switchover was canceled: {error}.")
-            names = cluster_names(self.region, deployment)
+            names = blue_and_green_names(self.region, deployment)
             emit_rds_event(
                 self.region, "RDS-EVENT-0261", deployment_id(deployment), reason=str(error), **names
             )
@@ -164,11 +164,13 @@ class BlueGreenController(ReconcilingComponent):
             return
         if blue["Status"] != "available" or green["Status"] != "available":
             return
-        replication = logical_replication(self.region, deployment, blue, green)
+        replication = build_logical_replication(self.region, deployment, blue, green)
         with suppress(ClusterError):  # If a writer is failing over, the next pass checks again.
             replication.repoint_subscriptions()
             if "marks" not in private:  # Earlier releases stored fewer fingerprints.
-                update_private_fields(self.region, deployment, marks=replication.unreplicated_fingerprints())
+                update_deployment_private_fields(
+                    self.region, deployment, marks=replication.unreplicated_fingerprints()
+                )
             fingerprints = replication.unreplicated_fingerprints()
             if reason := find_unreplicated_change(fingerprints, private["marks"]):
                 advice = "Delete the deployment with its green cluster, and create it again."
@@ -192,18 +194,18 @@ class BlueGreenController(ReconcilingComponent):
             )
         if stall_reason:
             warnings.append(f"Replication has stalled: {stall_reason}.")
-        text = " ".join(warnings)
-        if text == deployment.get("StatusDetails", ""):
+        details = " ".join(warnings)
+        if details == deployment.get("StatusDetails", ""):
             return
 
         def set_details(document: Deployment) -> None:
             if document["Status"] == "AVAILABLE":
                 document.pop("StatusDetails", None)
-                document.update({"StatusDetails": text} if text else {})
+                document.update({"StatusDetails": details} if details else {})
 
         self.region.update_document(BLUE_GREEN, deployment_id(deployment), set_details)
-        if text:
-            self.region.add_event(DEPLOYMENT_SOURCE, deployment_id(deployment), ["notification"], text)
+        if details:
+            self.region.add_event(DEPLOYMENT_SOURCE, deployment_id(deployment), ["notification"], details)
 
     def _delete_deployment(self, deployment: Deployment) -> None:
         region, private = self.region, deployment["_lab"]
@@ -212,13 +214,13 @@ class BlueGreenController(ReconcilingComponent):
             not private.get("switched")
             and blue is not None
             and green is not None
-            and load_instances(region, green)
+            and load_cluster_instances(region, green)
         ):
-            replication = logical_replication(region, deployment, blue, green)
+            replication = build_logical_replication(region, deployment, blue, green)
             self._try_cleanup(deployment, replication.unsubscribe)
             self._try_cleanup(deployment, replication.unpublish)
         for cluster in (blue, green):  # One of them is read-only.
-            if cluster is not None and load_instances(region, cluster):
+            if cluster is not None and load_cluster_instances(region, cluster):
                 writer = writer_server(region, cluster)
                 self._try_cleanup(deployment, partial(logical_copy.set_read_only, *writer, False))
         if private.get("delete_green") and green is not None:
@@ -234,8 +236,11 @@ class BlueGreenController(ReconcilingComponent):
         except ClusterError as error:
             if not self._retries.record_failure(deployment_id(deployment)):
                 raise
-            text = f"The deployment is deleted, but some of the objects that it created in its clusters remain: {error}"
-            self.region.add_event(DEPLOYMENT_SOURCE, deployment_id(deployment), ["notification"], text)
+            message = (
+                "The deployment is deleted, but some of the objects that it created in its clusters remain: "
+                f"{error}"
+            )
+            self.region.add_event(DEPLOYMENT_SOURCE, deployment_id(deployment), ["notification"], message)
 
     def _delete_cluster(self, cluster: Cluster) -> None:
         region, name = self.region, cluster["DBClusterIdentifier"]
@@ -243,7 +248,7 @@ class BlueGreenController(ReconcilingComponent):
         writer = cluster["_lab"]["writer"]
         # Delete the readers first, because deleting a writer that has readers causes a failover.
         instances = [
-            item for item in load_instances(region, cluster) if item["DBInstanceStatus"] != "deleting"
+            item for item in load_cluster_instances(region, cluster) if item["DBInstanceStatus"] != "deleting"
         ]
         instances.sort(key=lambda item: item["DBInstanceIdentifier"] == writer)
         for instance in instances:

@@ -20,8 +20,9 @@ CLONE_TASK, UPGRADE_TASK, INSTANCES_TASK = (
 """AWS's names for the provisioning tasks, in the order in which they run."""
 
 
-def build_deployment(region: RegionState, name: str, blue: Cluster, target: Document) -> Deployment:
-    version = target["EngineVersion"]
+def build_deployment(region: RegionState, name: str, blue: Cluster, green_spec: Document) -> Deployment:
+    """Build the document of a new deployment. `green_spec` has the green cluster's version and parameter groups."""
+    version = green_spec["EngineVersion"]
     tasks = [CLONE_TASK, *([UPGRADE_TASK] if version != blue["EngineVersion"] else []), INSTANCES_TASK]
     return {
         "BlueGreenDeploymentIdentifier": f"bgd-{random_id(16).lower()}",
@@ -34,7 +35,7 @@ def build_deployment(region: RegionState, name: str, blue: Cluster, target: Docu
             "green": None,
             "pairs": {},
             "suffix": f"green-{random_id(6, LOWERCASE_ALNUM)}",
-            "wanted": target,
+            "wanted": green_spec,
         },
     }
 
@@ -83,7 +84,7 @@ def blue_and_green_clusters(
     return load_cluster(region, private["blue"]), load_cluster(region, private["green"])
 
 
-def cluster_names(region: RegionState, deployment: Deployment) -> dict[str, str]:
+def blue_and_green_names(region: RegionState, deployment: Deployment) -> dict[str, str]:
     """Return the identifiers of the blue and the green cluster, for event messages."""
     blue, green = blue_and_green_clusters(region, deployment)
     return {

@@ -23,9 +23,9 @@ from aurora_lab.emulator.controlplane.blue_green.documents import (
 )
 from aurora_lab.emulator.controlplane.clusters.actions import ClusterActions
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
-from aurora_lab.emulator.controlplane.clusters.restores import CLONE, RestoreActions
+from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions
 from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.state import logical_replication as subscriptions
@@ -78,7 +78,7 @@ class ProvisioningError(Exception):
     """The green environment can't be created. The message gives the reason."""
 
 
-class ClusterApi(RestoreActions, ClusterActions, InstanceActions):
+class ClusterApi(ClusterRestoreActions, ClusterActions, InstanceActions):
     """The API actions on clusters and instances, which provisioning calls just as a user would."""
 
 
@@ -89,19 +89,19 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
     if green is None and private["green"] is not None:
         raise ProvisioningError("the green cluster was deleted")
     if green is None:
-        source = logical_replication(region, deployment, blue, blue)
-        if other_replication := source.foreign_slots_and_subscriptions():
+        blue_replication = build_logical_replication(region, deployment, blue, blue)
+        if other_replication := blue_replication.list_other_slots_and_subscriptions():
             raise ProvisioningError(
                 f"the blue cluster takes part in other logical replication ({', '.join(other_replication)}): "
                 "drop that first"
             )
-        if (databases := source.publish()) > subscriptions.MAX_SUBSCRIPTIONS:
-            source.unpublish()
+        if (database_count := blue_replication.publish()) > subscriptions.MAX_SUBSCRIPTIONS:
+            blue_replication.unpublish()
             raise ProvisioningError(
-                f"the blue cluster has {databases} databases, and this region replicates "
+                f"the blue cluster has {database_count} databases, and this region replicates "
                 f"{subscriptions.MAX_SUBSCRIPTIONS} at most"
             )
-        fingerprints = source.unreplicated_fingerprints()
+        fingerprints = blue_replication.unreplicated_fingerprints()
         name = f"{blue['DBClusterIdentifier']}-{private['suffix']}"
         if region.store.get(CLUSTER, name) is None:
             api.restore_db_cluster_to_point_in_time(
@@ -111,11 +111,13 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
                 **_clone_params(deployment, blue),
             )
         clone = region.update_document(
-            CLUSTER, name, lambda item: copy_cluster_settings(item, blue, databases)
+            CLUSTER, name, lambda item: copy_cluster_settings(item, blue, database_count)
         )
         assert clone is not None, "the cluster was just created"
         copy_tags(region, blue["DBClusterArn"], clone["DBClusterArn"])
-        update_private_fields(region, deployment, green=clone["DbClusterResourceId"], marks=fingerprints)
+        update_deployment_private_fields(
+            region, deployment, green=clone["DbClusterResourceId"], marks=fingerprints
+        )
         return False
     if green["Status"] in FAILED_STATUSES:
         raise ProvisioningError(
@@ -124,45 +126,45 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
     if green["Status"] != "available":
         return False
     writer = blue["_lab"]["writer"]
-    if not load_instances(region, green):
+    if not load_cluster_instances(region, green):
         _add_green_instances(
             region,
             deployment,
             green,
-            [item for item in load_instances(region, blue) if _instance_name(item) == writer],
+            [item for item in load_cluster_instances(region, blue) if _instance_name(item) == writer],
         )
     if not _all_instances_available(region, green):
         return False
     if "position" not in private:
-        replication = logical_replication(region, deployment, blue, green)
+        replication = build_logical_replication(region, deployment, blue, green)
         replication.drop_target_grant_warnings()
-        position = replication.clone_lsn()
-        update_private_fields(region, deployment, position=position)
+        clone_lsn = replication.clone_lsn()
+        update_deployment_private_fields(region, deployment, position=clone_lsn)
     return True
 
 
 def upgrade_green_cluster(region: RegionState, deployment: Deployment, _blue: Cluster) -> bool:
     """Upgrade the clone to the target version. Raises ProvisioningError if that fails."""
     private = deployment["_lab"]
-    green, target = load_cluster(region, private["green"]), private["wanted"]
+    green, green_spec = load_cluster(region, private["green"]), private["wanted"]
     if green is None:
         raise ProvisioningError("the green cluster was deleted")
     if green["Status"] != "available" or not _all_instances_available(region, green):
         return False
-    if green["EngineVersion"] == target["EngineVersion"]:
+    if green["EngineVersion"] == green_spec["EngineVersion"]:
         return True
     if private.get("upgrading"):
         raise ProvisioningError(
-            f"the green cluster could not be upgraded to {target['EngineVersion']}: the events of "
+            f"the green cluster could not be upgraded to {green_spec['EngineVersion']}: the events of "
             f"{green['DBClusterIdentifier']} say why"
         )
-    params = {name: value for name, value in target["groups"].items() if value is not None}
+    params = {name: value for name, value in green_spec["groups"].items() if value is not None}
     ClusterApi(region).modify_db_cluster(
         DBClusterIdentifier=green["DBClusterIdentifier"],
         ApplyImmediately=True,
-        **{**params, "EngineVersion": target["EngineVersion"]},
+        **{**params, "EngineVersion": green_spec["EngineVersion"]},
     )
-    update_private_fields(region, deployment, upgrading=True)
+    update_deployment_private_fields(region, deployment, upgrading=True)
     return False
 
 
@@ -175,11 +177,13 @@ def replicate_and_add_readers(region: RegionState, deployment: Deployment, blue:
     if not _all_instances_available(region, green):
         return False
     if not private.get("follows_blue"):
-        logical_replication(region, deployment, blue, green).subscribe(private["position"])
+        build_logical_replication(region, deployment, blue, green).subscribe(private["position"])
         logical_copy.set_read_only(*writer_server(region, green), True)
-        update_private_fields(region, deployment, follows_blue=True)
+        update_deployment_private_fields(region, deployment, follows_blue=True)
     missing = [
-        item for item in load_instances(region, blue) if private["pairs"].get(item["DbiResourceId"]) is None
+        item
+        for item in load_cluster_instances(region, blue)
+        if private["pairs"].get(item["DbiResourceId"]) is None
     ]
     if missing:
         _add_green_instances(region, deployment, green, missing)
@@ -193,7 +197,7 @@ TASK_FUNCTIONS: Final[Mapping[str, Callable[[RegionState, Deployment, Cluster], 
 }
 
 
-def logical_replication(
+def build_logical_replication(
     region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster
 ) -> LogicalReplication:
     """Return the logical replication from `blue` to `green`. Raises ClusterError if either has no writer."""
@@ -209,7 +213,7 @@ def writer_server(region: RegionState, cluster: Cluster) -> tuple[PostgreSqlServ
     return as_postgresql_plane(controller.plane).servers, writer["DbiResourceId"].lower()
 
 
-def update_private_fields(region: RegionState, deployment: Deployment, **private: Any) -> None:
+def update_deployment_private_fields(region: RegionState, deployment: Deployment, **private: Any) -> None:
     """Set fields under the deployment's `_lab` key, both in `deployment` and in the store."""
     deployment["_lab"].update(private)  # type: ignore[typeddict-item]  # the keys are private fields
     region.update_document(BLUE_GREEN, deployment_id(deployment), lambda item: item["_lab"].update(private))  # type: ignore[typeddict-item]
@@ -217,9 +221,9 @@ def update_private_fields(region: RegionState, deployment: Deployment, **private
 
 def _clone_params(deployment: Deployment, blue: Cluster) -> dict[str, Any]:
     """Return restore parameters for the blue cluster's settings that a clone would not inherit."""
-    target = deployment["_lab"]["wanted"]
-    same_version = target["EngineVersion"] == blue["EngineVersion"]
-    group = target["groups"]["DBClusterParameterGroupName"] if same_version else None
+    green_spec = deployment["_lab"]["wanted"]
+    same_version = green_spec["EngineVersion"] == blue["EngineVersion"]
+    group = green_spec["groups"]["DBClusterParameterGroupName"] if same_version else None
     params = {
         "DBClusterParameterGroupName": group or blue["DBClusterParameterGroup"],
         "DBSubnetGroupName": blue["DBSubnetGroup"],
@@ -261,12 +265,12 @@ def _add_green_instances(
         assert green_instance is not None, "the instance was just created"
         copy_tags(region, blue_instance["DBInstanceArn"], green_instance["DBInstanceArn"])
         pairs[blue_instance["DbiResourceId"]] = green_instance["DbiResourceId"]
-    update_private_fields(region, deployment, pairs=pairs)
+    update_deployment_private_fields(region, deployment, pairs=pairs)
 
 
 def _all_instances_available(region: RegionState, cluster: Cluster) -> bool:
     """Return whether the cluster has instances and all are available. Raise ProvisioningError if one has failed."""
-    instances = load_instances(region, cluster)
+    instances = load_cluster_instances(region, cluster)
     for instance in instances:
         if instance["DBInstanceStatus"] in FAILED_STATUSES:
             raise ProvisioningError(f"{_instance_name(instance)} could not be created: see its events")

@@ -20,18 +20,18 @@ from itertools import count
 
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     blue_and_green_clusters,
-    cluster_names,
+    blue_and_green_names,
     deployment_id,
     load_cluster,
 )
 from aurora_lab.emulator.controlplane.blue_green.provisioning import (
+    build_logical_replication,
     copy_tags,
-    logical_replication,
-    update_private_fields,
+    update_deployment_private_fields,
     writer_server,
 )
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.instance_actions import apply_pending_values
 from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
 from aurora_lab.emulator.controlplane.proxies.documents import put_proxy
@@ -54,10 +54,10 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 MAX_LAG_BYTES = 64 << 20
 """The most WAL that the green cluster may be behind when a switchover begins."""
 MAX_WRITE_TRANSACTION_LAB_SECONDS = 60.0
-"""A switchover is canceled if a transaction has been writing for longer when it begins."""
-GRACE_SECONDS = 60.0
-"""A synchronized switchover retries an unreachable blue cluster until this long after its timeout."""
-DRAIN_SECONDS = 5.0
+"""A switchover is canceled if, at its start, a write transaction is older than this."""
+CLEANUP_GRACE_SECONDS = 60.0
+"""How long after the switchover timeout the cleanup of an unreachable blue cluster is still retried."""
+SESSION_EXIT_SECONDS = 5.0
 """The time limit for terminated sessions to exit."""
 
 log = logging.getLogger(__name__)
@@ -76,7 +76,7 @@ def run_switchover(region: RegionState, deployment: Deployment) -> None:
     deadline = record["since"] + region.clock.to_real_seconds(record["seconds"])
     if not record.get("synced"):
         _fence_and_synchronize(region, deployment, blue, green, deadline)
-    replication = logical_replication(region, deployment, blue, green)
+    replication = build_logical_replication(region, deployment, blue, green)
     try:
         replication.unsubscribe()
         replication.unpublish()
@@ -84,13 +84,13 @@ def run_switchover(region: RegionState, deployment: Deployment) -> None:
         logical_copy.set_connection_limits(*writer_server(region, blue), record["limits"])
     except ClusterError:
         # The green cluster has all data and clients are waiting, so don't wait long for a dead blue cluster.
-        if time.time() < deadline + GRACE_SECONDS:
+        if time.time() < deadline + CLEANUP_GRACE_SECONDS:
             raise
         log.exception(
             "%s: cannot clean up the blue cluster; switching over anyway", deployment_id(deployment)
         )
     logical_copy.set_read_only(*writer_server(region, green), False)
-    names = cluster_names(region, deployment)
+    names = blue_and_green_names(region, deployment)
     with region.store.transaction():
         old_name = _swap_names(region, deployment, blue, green)
         region.update_document(BLUE_GREEN, deployment_id(deployment), _mark_completed)
@@ -114,19 +114,21 @@ def _fence_and_synchronize(
             record["limits"] = logical_copy.get_connection_limits(*writer_server(region, blue))
         except ClusterError as error:
             raise SwitchoverCanceledError(str(error)) from error
-        update_private_fields(region, deployment, switchover=record)
+        update_deployment_private_fields(region, deployment, switchover=record)
     try:
         _stop_writes_and_catch_up(region, deployment, blue, green, deadline)
         emit_rds_event(
-            region, "RDS-EVENT-0311", deployment_id(deployment), **cluster_names(region, deployment)
+            region, "RDS-EVENT-0311", deployment_id(deployment), **blue_and_green_names(region, deployment)
         )
-        logical_replication(region, deployment, blue, green).copy_sequences()
+        build_logical_replication(region, deployment, blue, green).copy_sequences()
     except (SwitchoverCanceledError, ClusterError) as error:
         logical_copy.set_connection_limits(*writer_server(region, blue), record["limits"])
         raise SwitchoverCanceledError(str(error)) from error
-    emit_rds_event(region, "RDS-EVENT-0312", deployment_id(deployment), **cluster_names(region, deployment))
+    emit_rds_event(
+        region, "RDS-EVENT-0312", deployment_id(deployment), **blue_and_green_names(region, deployment)
+    )
     record["synced"] = True
-    update_private_fields(region, deployment, switchover=record)
+    update_deployment_private_fields(region, deployment, switchover=record)
 
 
 def find_unreplicated_change(
@@ -151,7 +153,7 @@ def fence_dns_records(
         if cluster is None:
             continue
         names |= {cluster["Endpoint"], cluster["ReaderEndpoint"]}
-        names |= {item["Endpoint"]["Address"] for item in load_instances(region, cluster)}
+        names |= {item["Endpoint"]["Address"] for item in load_cluster_instances(region, cluster)}
         custom_endpoints = find_custom_endpoints(region.store, cluster["DBClusterIdentifier"])
         names |= {item["Endpoint"] for item in custom_endpoints}
     reason = "a blue/green deployment is switching over: try again in a moment"
@@ -165,13 +167,13 @@ def _check_guardrails(region: RegionState, deployment: Deployment, blue: Cluster
     for cluster in (blue, green):
         statuses = {
             cluster["Status"],
-            *(item["DBInstanceStatus"] for item in load_instances(region, cluster)),
+            *(item["DBInstanceStatus"] for item in load_cluster_instances(region, cluster)),
         }
         if statuses != {"available"}:
             raise SwitchoverCanceledError(
                 f"{cluster['DBClusterIdentifier']} and its instances are not all available"
             )
-    replication = logical_replication(region, deployment, blue, green)
+    replication = build_logical_replication(region, deployment, blue, green)
     lag_bytes = replication.lag_bytes()
     if lag_bytes is None:
         raise SwitchoverCanceledError(
@@ -185,10 +187,10 @@ def _check_guardrails(region: RegionState, deployment: Deployment, blue: Cluster
         replication.unreplicated_fingerprints(), deployment["_lab"]["marks"]
     ):
         raise SwitchoverCanceledError(reason)
-    longest_write = (
+    oldest_write_seconds = (
         logical_copy.oldest_write_transaction_age(*writer_server(region, blue)) * region.clock.scale
     )
-    if longest_write > MAX_WRITE_TRANSACTION_LAB_SECONDS:
+    if oldest_write_seconds > MAX_WRITE_TRANSACTION_LAB_SECONDS:
         raise SwitchoverCanceledError(
             "a transaction has been writing to the blue cluster for more than a minute"
         )
@@ -207,13 +209,13 @@ def _stop_writes_and_catch_up(
         servers, writer = writer_server(region, cluster)
         if not wait_until(
             lambda: not logical_copy.terminate_client_sessions(servers, writer),  # noqa: B023
-            DRAIN_SECONDS,
+            SESSION_EXIT_SECONDS,
             0.02,
         ):
             raise SwitchoverCanceledError(f"sessions of {cluster['DBClusterIdentifier']} could not be ended")
     final_lsn, replication = (
         logical_copy.current_wal_lsn(*source),
-        logical_replication(region, deployment, blue, green),
+        build_logical_replication(region, deployment, blue, green),
     )
 
     def has_caught_up() -> bool:
@@ -234,7 +236,7 @@ def _swap_names(region: RegionState, deployment: Deployment, blue: Cluster, gree
     endpoints = find_custom_endpoints(store, name)
     instances = {
         item["DbiResourceId"]: item
-        for item in (*load_instances(region, blue), *load_instances(region, green))
+        for item in (*load_cluster_instances(region, blue), *load_cluster_instances(region, green))
     }
     rename_cluster(region, blue, f"{name}-{suffix}")
     rename_cluster(region, green, name)

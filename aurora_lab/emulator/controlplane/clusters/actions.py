@@ -15,8 +15,8 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     build_cluster_document,
     format_cluster,
     get_cluster,
-    load_instances,
-    require_available,
+    load_cluster_instances,
+    require_cluster_available,
 )
 from aurora_lab.emulator.controlplane.clusters.failover import begin_failover, choose_failover_target
 from aurora_lab.emulator.controlplane.clusters.modification import (
@@ -65,7 +65,7 @@ from aurora_lab.emulator.controlplane.state.statuses import (
     KEY_INACCESSIBLE_RECOVERABLE,
     KEY_INACCESSIBLE_STATUSES,
 )
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
@@ -84,7 +84,7 @@ class ClusterActions(Actions):
     def create_db_cluster(self, *, DBClusterIdentifier: str, Engine: str, **params: Any) -> dict[str, Any]:
         """Create a cluster with a volume and two endpoints, but no instances (FACTS 1.26)."""
         region = self.region
-        identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
+        identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         validate_create_cluster(Engine, params)
         validate_new_cluster_settings(params)
         params["EngineVersion"] = resolve_engine_version(region, Engine, params.get("EngineVersion"))
@@ -124,7 +124,9 @@ class ClusterActions(Actions):
         region = self.region
         validate_modify_cluster(params)
         resolve_insights_kms_key(region, params)
-        target = upgrades.resolve_target_version(region, get_cluster(region, DBClusterIdentifier), params)
+        target_version = upgrades.resolve_target_version(
+            region, get_cluster(region, DBClusterIdentifier), params
+        )
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
             # A cluster without its KMS key can still be deleted, so deletion protection may be turned off.
@@ -132,7 +134,7 @@ class ClusterActions(Actions):
                 "DeletionProtection",
                 "ApplyImmediately",
             }:
-                require_available(cluster)
+                require_cluster_available(cluster)
             if params.get("MasterUserPassword") is not None and secondary_storage_server(cluster) is not None:
                 raise aws_error(
                     "InvalidDBClusterStateFault",
@@ -140,7 +142,11 @@ class ClusterActions(Actions):
                 )
             validation.require_modification(params, cluster["PendingModifiedValues"])
             resume_for_admin_action(region, cluster)
-            upgrade = upgrades.build_upgrade_record(region, cluster, target, params) if target else None
+            upgrade = (
+                upgrades.build_upgrade_record(region, cluster, target_version, params)
+                if target_version
+                else None
+            )
             if upgrade and upgrade["groups"]:  # These parameter groups are for the new version.
                 params = {
                     name: value
@@ -215,7 +221,7 @@ class ClusterActions(Actions):
                 )
             if new_status == "starting":
                 require_accessible_key(region, cluster)
-            for instance in load_instances(region, cluster):
+            for instance in load_cluster_instances(region, cluster):
                 if instance["DBInstanceStatus"] != status:
                     raise aws_error(
                         "InvalidDBInstanceState",
@@ -237,18 +243,18 @@ class ClusterActions(Actions):
         region = self.region
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
-            require_available(cluster)
+            require_cluster_available(cluster)
             resume_for_admin_action(region, cluster)
-        # This checks whether the servers are running, so a transaction here would block all other requests.
-        best = (
+        # Outside the transaction: this probes the servers, which would block all other requests meanwhile.
+        best_reader = (
             choose_failover_target(get_cluster_controller(region, cluster), cluster)
             if TargetDBInstanceIdentifier is None
             else None
         )
-        name = TargetDBInstanceIdentifier or (best["DBInstanceIdentifier"] if best else None)
+        name = TargetDBInstanceIdentifier or (best_reader["DBInstanceIdentifier"] if best_reader else None)
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
-            require_available(cluster)
+            require_cluster_available(cluster)
             old_writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
             if old_writer is None or name is None:
                 raise aws_error(
@@ -349,7 +355,7 @@ def listen_on_port(region: RegionState, port: int) -> None:
 
 def _get_failover_target(region: RegionState, cluster: Cluster, old_writer: Instance, name: str) -> Instance:
     """Return the named reader. Raise AwsError if it can't replace the writer."""
-    instances = {item["DBInstanceIdentifier"]: item for item in load_instances(region, cluster)}
+    instances = {item["DBInstanceIdentifier"]: item for item in load_cluster_instances(region, cluster)}
     target = instances.get(name.lower())
     if target is None:
         raise aws_error(

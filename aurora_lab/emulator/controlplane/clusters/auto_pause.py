@@ -25,7 +25,7 @@ from functools import partial
 from time import monotonic
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.state.auto_pause import (
@@ -90,7 +90,7 @@ def resume_for_admin_action(region: RegionState, cluster: Cluster) -> None:
     """
     until = time.time() + region.clock.to_real_seconds(AWAKE_AFTER_ACTION_LAB_SECONDS)
     with region.store.transaction():
-        for item in load_instances(region, cluster):
+        for item in load_cluster_instances(region, cluster):
             if is_paused(item):
                 item["_lab"]["awake_until"] = until
                 _mark_resuming(region, item)
@@ -116,11 +116,11 @@ def _finish_resuming(controller: ClusterController, available: list[Instance]) -
 
 
 def _resume_requested(controller: ClusterController, cluster: Cluster, available: list[Instance]) -> bool:
-    sleepers = controller.region.paused_instances
+    paused_instances = controller.region.paused_instances
     requested = [
         item
         for item in available
-        if is_paused(item) and sleepers.is_resume_requested(item["DBInstanceIdentifier"])
+        if is_paused(item) and paused_instances.is_resume_requested(item["DBInstanceIdentifier"])
     ]  # This includes instances that are still pausing, since a client is waiting.
     if not requested:
         return False
@@ -146,18 +146,18 @@ def _resume(controller: ClusterController, instances: Iterable[Instance]) -> Non
     timer.start()
 
 
-def _mark_resuming(region: RegionState, item: Instance) -> None:
-    pause, now = item["_lab"].get("pause"), time.time()
+def _mark_resuming(region: RegionState, instance: Instance) -> None:
+    pause, now = instance["_lab"].get("pause"), time.time()
     if pause is None or pause["state"] == RESUMING:
         return
-    paused_for = (now - pause["at"]) * region.clock.scale
-    item["_lab"]["pause"] = {
+    paused_lab_seconds = (now - pause["at"]) * region.clock.scale
+    instance["_lab"]["pause"] = {
         **pause,
         "state": RESUMING,
         "asked": now,
-        "seconds": resume_seconds(paused_for),
+        "seconds": resume_seconds(paused_lab_seconds),
     }
-    emit_rds_event(region, "RDS-EVENT-0373", item["DBInstanceIdentifier"])
+    emit_rds_event(region, "RDS-EVENT-0373", instance["DBInstanceIdentifier"])
 
 
 def _finish_pausing(controller: ClusterController, cluster: Cluster, available: list[Instance]) -> bool:
@@ -180,9 +180,9 @@ def _finish_pausing(controller: ClusterController, cluster: Cluster, available: 
     return True
 
 
-def _mark_paused(item: Instance) -> bool:
+def _mark_paused(instance: Instance) -> bool:
     """Mark an instance as paused. Return False if an administrative action has resumed it meanwhile."""
-    pause = item["_lab"]["pause"]
+    pause = instance["_lab"]["pause"]
     if pause["state"] != PAUSING:
         return False
     pause.update(state=PAUSED, at=time.time())
@@ -202,23 +202,23 @@ def _begin_pausing(controller: ClusterController, cluster: Cluster, available: l
     return False
 
 
-def _mark_pausing(item: Document, decided_at: float) -> bool:
-    item["_lab"]["pause"] = {"state": PAUSING, "at": time.time(), "decided": decided_at}
+def _mark_pausing(instance: Document, decided_at: float) -> bool:
+    instance["_lab"]["pause"] = {"state": PAUSING, "at": time.time(), "decided": decided_at}
     return True
 
 
-def _mark_awake(item: Instance) -> bool:
-    return item["_lab"].pop("pause", None) is not None
+def _mark_awake(instance: Instance) -> bool:
+    return instance["_lab"].pop("pause", None) is not None
 
 
-def _pause_decision_time(item: Instance) -> float:
+def _pause_decision_time(instance: Instance) -> float:
     """Return the monotonic time at which the pause was decided, capped at now because a reboot resets that clock."""
-    return float(min(item["_lab"]["pause"]["decided"], monotonic()))
+    return float(min(instance["_lab"]["pause"]["decided"], monotonic()))
 
 
-def _can_pause(controller: ClusterController, cluster: Cluster, item: Instance) -> bool:
-    resource_id = item["DbiResourceId"]
-    if item["DBInstanceStatus"] != "available" or pause_state(item) is not None:
+def _can_pause(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:
+    resource_id = instance["DbiResourceId"]
+    if instance["DBInstanceStatus"] != "available" or pause_state(instance) is not None:
         return False
     if resource_id not in controller.serving_servers():
         return False
@@ -227,24 +227,24 @@ def _can_pause(controller: ClusterController, cluster: Cluster, item: Instance) 
     seconds = cluster.get("ServerlessV2ScalingConfiguration", {}).get("SecondsUntilAutoPause")
     return (
         seconds is not None
-        and controller.idle_times.idle_lab_seconds(item) >= seconds
-        and not find_pause_blockers(controller, cluster, item)
+        and controller.idle_times.idle_lab_seconds(instance) >= seconds
+        and not find_pause_blockers(controller, cluster, instance)
     )
 
 
-def _is_in_writer_group(cluster: Cluster, item: Instance) -> bool:
+def _is_in_writer_group(cluster: Cluster, instance: Instance) -> bool:
     """Return whether an instance pauses and resumes together with the writer."""
     return bool(
-        item["DBInstanceIdentifier"] == cluster["_lab"]["writer"]
-        or item["PromotionTier"] in TIERS_SCALED_WITH_WRITER
+        instance["DBInstanceIdentifier"] == cluster["_lab"]["writer"]
+        or instance["PromotionTier"] in TIERS_SCALED_WITH_WRITER
     )
 
 
 def _update_and_emit(
-    controller: ClusterController, item: Instance, event: str, change: Callable[[Instance], bool]
+    controller: ClusterController, instance: Instance, event: str, change: Callable[[Instance], bool]
 ) -> None:
     """Apply `change` to an instance's document, and emit the event if it returns True."""
-    region, identifier, results = controller.region, item["DBInstanceIdentifier"], []
+    region, identifier, results = controller.region, instance["DBInstanceIdentifier"], []
     with region.store.transaction():
         region.update_document(INSTANCE, identifier, lambda document: results.append(change(document)))
         if any(results):

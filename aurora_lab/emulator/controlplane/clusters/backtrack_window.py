@@ -51,7 +51,7 @@ def set_backtrack_window(cluster: Cluster, seconds: int | None) -> None:
 def format_backtrack_fields(region: RegionState, cluster: Cluster) -> Mapping[str, Any]:
     """Return the DBCluster fields that exist while backtracking is enabled. The window runs on the lab clock.
 
-    A backtrack replays the backup, so it can't go back further than the backup does, and needs one to exist.
+    A backtrack replays the backup, so EarliestBacktrackTime is never before its start, and is omitted without one.
     """
     seconds = cluster.get("BacktrackWindow")
     if not seconds:
@@ -59,10 +59,10 @@ def format_backtrack_fields(region: RegionState, cluster: Cluster) -> Mapping[st
     fields: dict[str, Any] = {
         "BacktrackConsumedChangeRecords": cluster.get("BacktrackConsumedChangeRecords", 0)
     }
-    if archived := region.cluster_data_plane(cluster).backup.archive.restore_window():
+    if restore_window := region.cluster_data_plane(cluster).backup.archive.restore_window():
         earliest = max(
             datetime.now(UTC).timestamp() - region.clock.to_real_seconds(seconds),
-            archived[0] + _TIMESTAMP_RESOLUTION_SECONDS,
+            restore_window[0] + _TIMESTAMP_RESOLUTION_SECONDS,
         )
         fields["EarliestBacktrackTime"] = max(
             iso_timestamp(datetime.fromtimestamp(earliest, UTC)), cluster["ClusterCreateTime"]

@@ -9,8 +9,12 @@ from uuid import uuid4
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_instance
-from aurora_lab.emulator.controlplane.clusters.documents import format_cluster, get_cluster, require_available
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    format_cluster,
+    get_cluster,
+    require_cluster_available,
+)
 from aurora_lab.emulator.controlplane.controllers.controller import (
     complete_transition,
     with_boot_time_settings,
@@ -56,7 +60,7 @@ class BacktrackActions(Actions):
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
             name = cluster["DBClusterIdentifier"]
-            require_available(cluster)
+            require_cluster_available(cluster)
             if not cluster.get("BacktrackWindow"):
                 raise rules.invalid_parameter_combination(
                     f"Backtrack is not enabled for the DB cluster {name}: give BacktrackWindow when you create one."
@@ -69,8 +73,8 @@ class BacktrackActions(Actions):
                 )
             if not Force and _is_binlog_enabled(self, cluster):
                 raise rules.invalid_parameter_combination(
-                    f"Binary logging is enabled for the DB cluster {name}. After a backtrack, its binary log is "
-                    "useless for whoever follows it: set Force to do it all the same."
+                    f"Binary logging is enabled for the DB cluster {name}. A backtrack breaks replication "
+                    "from its binary log: set Force to backtrack anyway."
                 )
             target_time, now = BacktrackTo, datetime.now(UTC)
             target_time = target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)
@@ -156,7 +160,7 @@ def apply_backtrack(controller: ClusterController, cluster: Cluster) -> bool:
             )
     writer = controller.writer(cluster)
     if writer is not None:
-        start_instance(controller, cluster, writer)
+        start_aurora_instance(controller, cluster, writer)
     with controller.region.store.transaction():
         if record is not None:
             controller.region.store.put(

@@ -76,11 +76,11 @@ def is_automated_snapshot_due(
 
 def restorable_time_range(region: RegionState, cluster: Cluster) -> tuple[float, float] | None:
     """Return the earliest and latest restorable time in seconds since the epoch, or None if there is no backup."""
-    archived = region.cluster_data_plane(cluster).backup.archive.restore_window()
-    if archived is None:
+    archive_window = region.cluster_data_plane(cluster).backup.archive.restore_window()
+    if archive_window is None:
         return None
-    earliest = max(archived[0], retention_start_time(region, cluster))
-    return earliest, max(archived[1], earliest)
+    earliest = max(archive_window[0], retention_start_time(region, cluster))
+    return earliest, max(archive_window[1], earliest)
 
 
 def format_restore_window(region: RegionState, cluster: Cluster) -> tuple[str, str] | None:
@@ -88,8 +88,8 @@ def format_restore_window(region: RegionState, cluster: Cluster) -> tuple[str, s
     time_range = restorable_time_range(region, cluster)
     if time_range is None:
         return None
-    first = datetime.fromtimestamp(time_range[0] + _TIMESTAMP_RESOLUTION_SECONDS, UTC)
-    return iso_timestamp(first), iso_timestamp(max(first, datetime.fromtimestamp(time_range[1], UTC)))
+    earliest = datetime.fromtimestamp(time_range[0] + _TIMESTAMP_RESOLUTION_SECONDS, UTC)
+    return iso_timestamp(earliest), iso_timestamp(max(earliest, datetime.fromtimestamp(time_range[1], UTC)))
 
 
 def automated_backup_arn(region: RegionState, resource_id: str) -> str:

@@ -49,7 +49,7 @@ from aurora_lab.emulator.controlplane.controllers.controller import (
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry
 from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
-from aurora_lab.emulator.controlplane.parameters.actions import effective_parameters
+from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     INSTANCE,
@@ -93,7 +93,10 @@ class ClusterController(Controller[Cluster]):
         """When each reader was first seen not to replicate, by resource id."""
 
     def run(self) -> None:
-        """Run the reconcile loop. Injections come first, since one from an earlier run could block the steps."""
+        """Resume fault injections, then run the reconcile loop.
+
+        An injection from an earlier run could otherwise block a step.
+        """
         self.injections.start_if_needed()
         super().run()
 
@@ -111,7 +114,7 @@ class ClusterController(Controller[Cluster]):
         """Return the cluster's read-only document. It is found by resource id, since the identifier can change."""
         return find_cluster(self.region.store, self.resource_id)
 
-    def cluster_copy(self) -> Cluster | None:
+    def load_cluster(self) -> Cluster | None:
         """Return a mutable copy of the cluster's document, or None if the cluster is deleted."""
         document: Cluster | None = mutable_copy(self.current_target())
         return document
@@ -175,7 +178,7 @@ class ClusterController(Controller[Cluster]):
         if cluster is not None:
             self.region.update_document(CLUSTER, cluster["DBClusterIdentifier"], change)
 
-    def server_metrics(self, instance: Instance, measurement: Measurement, usage: CpuUsage) -> None:
+    def handle_measurement(self, instance: Instance, measurement: Measurement, usage: CpuUsage) -> None:
         if is_serverless(instance):
             self.scaling.record_usage(instance["DbiResourceId"], measurement, usage)
             self.idle_times.record_connections(instance, measurement.connections)
@@ -207,8 +210,8 @@ class ClusterController(Controller[Cluster]):
         del self._disconnected_since[resource_id]
         self.started_servers.discard(resource_id)  # The next pass treats it as a newly discovered server.
         self.emit_event(
-            f"{instance['DBInstanceIdentifier']} no longer follows its writer: {measurement.stuck}. "
-            "It leaves the reader endpoint until it does."
+            f"{instance['DBInstanceIdentifier']} no longer replicates from its writer: {measurement.stuck}. "
+            "It is removed from the reader endpoint until it has recovered."
         )
         return False
 
@@ -277,7 +280,9 @@ def get_cluster_controller(region: RegionState, cluster: Cluster) -> ClusterCont
     return controller
 
 
-def start_instance(controller: ClusterController, cluster: Cluster, instance: Instance, *events: str) -> None:
+def start_aurora_instance(
+    controller: ClusterController, cluster: Cluster, instance: Instance, *events: str
+) -> None:
     """Start an instance's server in its role, or adopt it if it is running, and mark the instance available.
 
     The events are emitted in the same transaction, so a client that sees the status also sees them.
@@ -333,4 +338,4 @@ def start_instance(controller: ClusterController, cluster: Cluster, instance: In
         for event in events:
             emit_rds_event(controller.region, event, instance["DBInstanceIdentifier"])
     controller.set_serving(instance["DbiResourceId"], True)
-    controller.publish_topology(controller.cluster_copy() or cluster)
+    controller.publish_topology(controller.load_cluster() or cluster)

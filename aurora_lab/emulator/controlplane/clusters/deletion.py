@@ -16,11 +16,14 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     cluster_state_error,
     format_cluster,
     get_cluster,
-    load_instances,
+    load_cluster_instances,
 )
 from aurora_lab.emulator.controlplane.clusters.instance_actions import require_not_deleting
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
-from aurora_lab.emulator.controlplane.clusters.snapshots import start_cluster_snapshot, store_manual_snapshot
+from aurora_lab.emulator.controlplane.clusters.snapshots import (
+    start_cluster_snapshot,
+    store_manual_cluster_snapshot,
+)
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -37,7 +40,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 
 FINAL_SNAPSHOT_STATUSES = frozenset({"available", "failing-over"})
 """Cluster statuses in which a final snapshot can be taken."""
@@ -85,7 +88,9 @@ class ClusterDeletionActions(Actions):
                 )
             if DeleteDBInstances:
                 _mark_instances_deleting(region, cluster)
-            if any(item["DBInstanceStatus"] != "deleting" for item in load_instances(region, cluster)):
+            if any(
+                item["DBInstanceStatus"] != "deleting" for item in load_cluster_instances(region, cluster)
+            ):
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     "Cluster cannot be deleted, it still contains DB instances in non-deleting state.",
@@ -100,8 +105,8 @@ class ClusterDeletionActions(Actions):
             if cluster["Status"] not in DELETABLE_STATUSES and not failure_cause(region, cluster):
                 raise cluster_state_error(cluster)
             if FinalDBSnapshotIdentifier is not None:
-                name = checked_name(FinalDBSnapshotIdentifier, "FinalDBSnapshotIdentifier", 255)
-                snapshot = store_manual_snapshot(region, name, cluster, None)
+                name = normalize_identifier(FinalDBSnapshotIdentifier, "FinalDBSnapshotIdentifier", 255)
+                snapshot = store_manual_cluster_snapshot(region, name, cluster, None)
                 cluster["_lab"]["final_snapshot"] = name
             cluster["_lab"]["keep_backup"] = not DeleteAutomatedBackups
             cluster["Status"] = "deleting"
@@ -155,13 +160,16 @@ class ClusterDeletionActions(Actions):
 
     def _get_deletable_backup(self, identifier: str) -> RetainedBackup:
         region = self.region
-        names = (identifier.lower(), identifier)
+        spellings = (identifier.lower(), identifier)
         for item in region.store.all(RETAINED_BACKUP):
-            if item["DbClusterResourceId"].lower() in names or item["DBClusterAutomatedBackupsArn"] in names:
+            if (
+                item["DbClusterResourceId"].lower() in spellings
+                or item["DBClusterAutomatedBackupsArn"] in spellings
+            ):
                 return item
         for cluster in region.store.all(CLUSTER):
             resource_id = cluster["DbClusterResourceId"]
-            if resource_id.lower() in names or automated_backup_arn(region, resource_id) in names:
+            if resource_id.lower() in spellings or automated_backup_arn(region, resource_id) in spellings:
                 raise aws_error(
                     "InvalidDBClusterAutomatedBackupStateFault",
                     f"The automated backup belongs to DB cluster {cluster['DBClusterIdentifier']}, which is active.",
@@ -173,7 +181,7 @@ def _mark_instances_deleting(region: RegionState, cluster: Cluster) -> None:
     """Mark all instances for deletion, or none. Raise InvalidDBInstanceState or InvalidDBClusterStateFault."""
     if cluster["Status"] == "stopping":
         raise cluster_state_error(cluster)
-    for instance in load_instances(region, cluster):
+    for instance in load_cluster_instances(region, cluster):
         require_not_deleting(instance)
         instance["DBInstanceStatus"] = "deleting"
         region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)

@@ -30,7 +30,7 @@ IsServing = Callable[[str], bool]
 
 def build_dns_records(store: Store, identity: Identity, is_serving: IsServing) -> dict[str, Record]:
     """Return the records of all endpoints of clusters and RDS instances, by host name."""
-    zone: dict[str, Record] = {}
+    records: dict[str, Record] = {}
     for cluster in store.view(CLUSTER).values():
         identifier, server_speaks_first = (
             cluster["DBClusterIdentifier"],
@@ -39,12 +39,14 @@ def build_dns_records(store: Store, identity: Identity, is_serving: IsServing) -
         instances = cluster_members(store, identifier)
         custom_endpoints = find_custom_endpoints(store, identifier)
         for record in _cluster_records(cluster, instances, custom_endpoints, identity, is_serving):
-            zone[record.name] = replace(record, server_speaks_first=True) if server_speaks_first else record
+            records[record.name] = (
+                replace(record, server_speaks_first=True) if server_speaks_first else record
+            )
     for instance in store.view(INSTANCE).values():
         if is_rds_instance(instance):
             record = _rds_instance_record(instance, identity)
-            zone[record.name] = record
-    return zone
+            records[record.name] = record
+    return records
 
 
 def _rds_instance_record(instance: Instance, identity: Identity) -> Record:
@@ -65,7 +67,7 @@ def _cluster_records(
 ) -> Iterable[Record]:
     identifier = cluster["DBClusterIdentifier"]
     writer_id = cluster["_lab"]["writer"]
-    writer = [_dns_target(item) for item in instances if item["DBInstanceIdentifier"] == writer_id]
+    writer_targets = [_dns_target(item) for item in instances if item["DBInstanceIdentifier"] == writer_id]
     readers = [
         item
         for item in instances
@@ -76,11 +78,11 @@ def _cluster_records(
     reader_ids = {item["DBInstanceIdentifier"] for item in readers}
     empty_reason = _explain_empty_endpoint(cluster, instances)
     dns_suffix, port = (identity.dns_id, identity.region), cluster["Port"]
-    yield Record(names.cluster_endpoint(identifier, *dns_suffix), tuple(writer), empty_reason, port)
+    yield Record(names.cluster_endpoint(identifier, *dns_suffix), tuple(writer_targets), empty_reason, port)
     # Without readers, the reader endpoint resolves to the writer, and writes succeed through it (FACTS 3.11). A
     # secondary cluster has no writer, so it falls back to all instances.
     reader_targets = (
-        [_dns_target(item) for item in readers] or writer or [_dns_target(item) for item in instances]
+        [_dns_target(item) for item in readers] or writer_targets or [_dns_target(item) for item in instances]
     )
     yield Record(names.reader_endpoint(identifier, *dns_suffix), tuple(reader_targets), empty_reason, port)
     for item in instances:
@@ -104,20 +106,20 @@ def _cluster_records(
         yield Record(name, tuple(_dns_target(item) for item in endpoint_members), custom_empty_reason, port)
 
 
-def is_custom_endpoint_member(endpoint: DBClusterEndpoint, instance: str) -> bool:
+def is_custom_endpoint_member(endpoint: DBClusterEndpoint, instance_name: str) -> bool:
     """Return whether a custom endpoint's static list or exclusion list admits an instance (FACTS 3.15)."""
     if endpoint["StaticMembers"]:
-        return instance in endpoint["StaticMembers"]
-    return instance not in endpoint["ExcludedMembers"]
+        return instance_name in endpoint["StaticMembers"]
+    return instance_name not in endpoint["ExcludedMembers"]
 
 
 def _matches_endpoint_type(
-    endpoint: DBClusterEndpoint, instance: str, writer: str | None, readers: set[str]
+    endpoint: DBClusterEndpoint, instance_name: str, writer_name: str | None, reader_names: set[str]
 ) -> bool:
     """Return whether an instance's role fits the endpoint. A READER endpoint drops a promoted member (FACTS 3.15)."""
     endpoint_type = endpoint["CustomEndpointType"]
-    return (endpoint_type != "WRITER" and instance in readers) or (
-        endpoint_type != "READER" and instance == writer
+    return (endpoint_type != "WRITER" and instance_name in reader_names) or (
+        endpoint_type != "READER" and instance_name == writer_name
     )
 
 

@@ -179,7 +179,7 @@ def hosted_zone_id(region: RegionState) -> str:
     return f"Z{hashlib.sha256(region.name.encode()).hexdigest()[:13].upper()}"
 
 
-def load_instances(region: RegionState, cluster: Cluster) -> list[Instance]:
+def load_cluster_instances(region: RegionState, cluster: Cluster) -> list[Instance]:
     """Return mutable copies of a cluster's instance documents, oldest first."""
     return [mutable_copy(item) for item in cluster_members(region.store, cluster["DBClusterIdentifier"])]
 
@@ -205,7 +205,7 @@ def get_cluster(region: RegionState, identifier: str) -> Cluster:
     return cluster
 
 
-def require_available(cluster: Cluster) -> None:
+def require_cluster_available(cluster: Cluster) -> None:
     if cluster["Status"] != "available":
         raise cluster_state_error(cluster)
 

@@ -6,7 +6,11 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, load_instances, require_available
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    get_cluster,
+    load_cluster_instances,
+    require_cluster_available,
+)
 from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -23,7 +27,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.endpoints import names
 
 CUSTOM_ENDPOINT_TYPES = ("READER", "WRITER", "ANY")
@@ -52,11 +56,11 @@ class ClusterEndpointActions(Actions):
     ) -> dict[str, Any]:
         """Create a custom endpoint with either a static member list or an exclusion list."""
         region = self.region
-        identifier = checked_name(DBClusterEndpointIdentifier, "DBClusterEndpointIdentifier")
+        identifier = normalize_identifier(DBClusterEndpointIdentifier, "DBClusterEndpointIdentifier")
         endpoint_type = _parse_endpoint_type(EndpointType)
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
-            require_available(cluster)
+            require_cluster_available(cluster)
             if region.store.get(CUSTOM_ENDPOINT, identifier):
                 raise aws_error(
                     "DBClusterEndpointAlreadyExistsFault", f"DB cluster endpoint {identifier} already exists"
@@ -154,8 +158,10 @@ def _built_in_status(region: RegionState, cluster: Cluster, endpoint_type: str) 
         return "deleting"
     if endpoint_type == "WRITER" and secondary_storage_server(cluster) is not None:
         return "inactive"
-    created = any(item["DBInstanceStatus"] != "creating" for item in load_instances(region, cluster))
-    return "available" if created and cluster["Status"] != "creating" else "creating"
+    has_created_instance = any(
+        item["DBInstanceStatus"] != "creating" for item in load_cluster_instances(region, cluster)
+    )
+    return "available" if has_created_instance and cluster["Status"] != "creating" else "creating"
 
 
 def _built_in_endpoints(region: RegionState, cluster: Cluster) -> list[DBClusterEndpoint]:
@@ -192,7 +198,7 @@ def _validate_member_lists(
 ) -> tuple[list[str], list[str]]:
     if static and excluded:
         raise rules.invalid_parameter_combination("StaticMembers and ExcludedMembers cannot both be given.")
-    instance_names = {item["DBInstanceIdentifier"] for item in load_instances(region, cluster)}
+    instance_names = {item["DBInstanceIdentifier"] for item in load_cluster_instances(region, cluster)}
     for name in (*(static or ()), *(excluded or ())):
         if name.lower() not in instance_names:
             raise aws_error(

@@ -37,14 +37,14 @@ PROMOTABLE_STATUSES = frozenset({"available", "creating", "starting", "rebooting
 
 
 def choose_failover_target(
-    controller: ClusterController, cluster: Cluster, failed: list[str] | None = None
+    controller: ClusterController, cluster: Cluster, failed_targets: list[str] | None = None
 ) -> Instance | None:
     """Return the reader that Aurora would promote (FACTS 4.9, 4.10), or None if there is none.
 
     A writer whose AZ is down can't be restarted in place. If no reader is running then, the target is a stopped
     reader or one that the user has created for this (FACTS 4.12). Such a target opens the volume itself.
     """
-    failed = failed or []
+    failed_targets = failed_targets or []
     promotable = [
         item
         for item in controller.readers(cluster)
@@ -71,9 +71,9 @@ def choose_failover_target(
                 identifier, item["PromotionTier"], memory or (class_size[1] if class_size else 0)
             )
         )
-    order = promotion_order(candidates, len(failed))
+    order = promotion_order(candidates, len(failed_targets))
     # Readers whose promotion has failed come after those that have not been tried.
-    order.sort(key=lambda candidate: failed.count(candidate.identifier))
+    order.sort(key=lambda candidate: failed_targets.count(candidate.identifier))
     responsive = [
         item for item in order if not controller.is_unresponsive(readers[item.identifier]["DbiResourceId"])
     ]
@@ -132,7 +132,7 @@ def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
             log.exception("promoting %s failed", record["target"])
             return _try_next_target(controller, cluster)
         _record_new_writer(controller, target, old_writer)
-        cluster = controller.cluster_copy() or cluster
+        cluster = controller.load_cluster() or cluster
     if target is not None:
         _repoint_readers(controller, cluster, target)
 
@@ -182,7 +182,7 @@ def _record_new_writer(controller: ClusterController, target: Instance, old_writ
         if old_writer is not None and old_writer["DBInstanceStatus"] == "available":
             controller.update_instance(old_writer, DBInstanceStatus="rebooting")
     controller.set_serving(target["DbiResourceId"], True)
-    cluster = controller.cluster_copy()
+    cluster = controller.load_cluster()
     if cluster is not None:
         controller.publish_topology(cluster)
 

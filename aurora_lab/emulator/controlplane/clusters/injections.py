@@ -72,7 +72,7 @@ class FaultInjector:
     def __init__(self, controller: Controller[Cluster]) -> None:
         self._controller = controller
         self._thread: threading.Thread | None = None
-        self._halted = threading.Event()
+        self._stop_requested = threading.Event()
         self._links: dict[str, tuple[str, ReplicationLink]] = {}
         """For each slowed storage node: the writer whose WAL is delayed, and the link that delays it."""
 
@@ -93,23 +93,23 @@ class FaultInjector:
 
     def stop(self) -> None:
         """Lift all injections when the region stops. Those that haven't expired resume at its next start."""
-        self._halted.set()
+        self._stop_requested.set()
         if self._thread is not None:
             self._thread.join(60.0)
 
     def _run(self) -> None:
-        failed = False
+        error_logged = False
         while True:
             try:
                 if not self._reconcile():
                     break
             except Exception:
-                if not failed:
+                if not error_logged:
                     log.exception(
                         "cluster %s: fault injection failed; retrying", self._controller.resource_id
                     )
-                failed = True
-                if self._halted.wait(RETRY_DELAY_SECONDS):
+                error_logged = True
+                if self._stop_requested.wait(RETRY_DELAY_SECONDS):
                     break
         while self._links:
             self._links.popitem()[1][1].close()
@@ -121,14 +121,14 @@ class FaultInjector:
             cluster["Status"] == "deleting" and not self._controller.servers_to_measure(cluster)
         ):
             return False  # Its folder is being removed, and nothing may be written there.
-        halted = self._halted.is_set()
-        active, requests = self._read_active(), [] if halted else self._list_request_files()
+        stopping = self._stop_requested.is_set()
+        active, requests = self._read_active(), [] if stopping else self._list_request_files()
         try:
             for request in requests:
                 self._accept_request(request, active)
             for target, injection in list(active.items()):
                 expired = not injection.is_active()
-                desired = None if expired or halted else injection
+                desired = None if expired or stopping else injection
                 with suppress(ClusterError):  # If a server doesn't respond, the next pass retries.
                     if target in NODE_NAMES:
                         self._apply_to_node(target, desired)
@@ -140,10 +140,10 @@ class FaultInjector:
         finally:
             for request in requests:
                 request.unlink(missing_ok=True)
-        if halted or not active:
+        if stopping or not active:
             return False
         delays = [fault.wal_delay_seconds() for fault in active.values() if fault.delay_ms is None]
-        self._halted.wait(min(POLL_SECONDS, 1 - time() % 1, *filter(None, delays)))
+        self._stop_requested.wait(min(POLL_SECONDS, 1 - time() % 1, *filter(None, delays)))
         return True
 
     def _accept_request(self, request: Path, active: dict[str, InjectedFault]) -> None:
@@ -185,7 +185,7 @@ class FaultInjector:
     def _apply_to_node(self, node: str, injection: InjectedFault | None) -> None:
         plane = self._plane
         hangs = injection is not None and injection.delay_ms is None and injection.percentage == 100
-        changed = plane.nodes.set_injected_pause(node, hangs)
+        changed = plane.nodes.set_sql_injected_pause(node, hangs)
         writer = plane.servers.active_writer() if injection is not None and not hangs else None
         if node in self._links and self._links[node][0] != writer:
             plane.nodes.override_wal_source(node, self._links[node][0], None)

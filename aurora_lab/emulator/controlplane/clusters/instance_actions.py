@@ -7,7 +7,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.instance_documents import (
     build_instance_document,
     format_instance,
@@ -49,7 +49,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
     secondary_storage_server,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
@@ -67,9 +67,11 @@ A new certificate doesn't (DescribeDBEngineVersions: SupportsCertificateRotation
 """
 
 
-def _cluster_filter_values(item: Instance) -> list[str]:
-    cluster, name = item.get("DBClusterIdentifier"), item["DBInstanceIdentifier"]
-    return [cluster, item["DBInstanceArn"].replace(f":db:{name}", f":cluster:{cluster}")] if cluster else []
+def _cluster_filter_values(instance: Instance) -> list[str]:
+    cluster, name = instance.get("DBClusterIdentifier"), instance["DBInstanceIdentifier"]
+    return (
+        [cluster, instance["DBInstanceArn"].replace(f":db:{name}", f":cluster:{cluster}")] if cluster else []
+    )
 
 
 INSTANCE_FILTERS: dict[str, Callable[[Instance], Any]] = {
@@ -89,7 +91,7 @@ class InstanceActions(Actions):
     ) -> dict[str, Any]:
         """Add an instance to a cluster. The first one becomes the writer, and all others become readers."""
         region = self.region
-        identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
+        identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
         validate_create_instance(Engine, DBInstanceClass, params)
         resolve_insights_kms_key(region, params)
         params["DBInstanceClass"] = DBInstanceClass
@@ -108,8 +110,8 @@ class InstanceActions(Actions):
                 )
             require_same_engine(cluster, Engine)
             require_same_version(cluster, params.get("EngineVersion"))
-            siblings = load_instances(region, cluster)
-            validate_name_and_quotas(region, identifier, siblings)
+            siblings = load_cluster_instances(region, cluster)
+            validate_instance_name_and_quotas(region, identifier, siblings)
             if siblings and is_branch_cluster(region.store, cluster["DBClusterIdentifier"]):
                 raise aws_error("InvalidDBClusterStateFault", "A branch has one DB instance, and no readers.")
             validate_instance_against_cluster(region, cluster, params)
@@ -130,9 +132,8 @@ class InstanceActions(Actions):
             if cluster["_lab"]["writer"] is None and secondary_storage_server(cluster) is None:
                 cluster["_lab"]["writer"] = identifier
             region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
-        region.publish_changes(
-            in_background=True
-        )  # No hurry: clients see the endpoint only once the instance is available.
+        # This can run in the background, because clients see the endpoint only once the instance is available.
+        region.publish_changes(in_background=True)
         region.wake_cluster(cluster["DBClusterIdentifier"])
         return {"DBInstance": format_instance(region, instance)}
 
@@ -231,7 +232,7 @@ class InstanceActions(Actions):
                     "InvalidDBClusterStateFault",
                     f"DB cluster {cluster['DBClusterIdentifier']} is {cluster['Status']}: start it first.",
                 )
-            if len(load_instances(region, cluster)) == 1 and has_secondary_clusters(region, cluster):
+            if len(load_cluster_instances(region, cluster)) == 1 and has_secondary_clusters(region, cluster):
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     "Cannot delete the last instance of the master cluster. "
@@ -334,7 +335,7 @@ def _merge_pending_values(
         **pick_fields(params, ("DBInstanceClass", "CACertificateIdentifier")),
     }
     if params.get("NewDBInstanceIdentifier") is not None:
-        new_name = checked_name(params["NewDBInstanceIdentifier"], "NewDBInstanceIdentifier")
+        new_name = normalize_identifier(params["NewDBInstanceIdentifier"], "NewDBInstanceIdentifier")
         if region.store.get(INSTANCE, new_name) and new_name != instance["DBInstanceIdentifier"]:
             raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
         pending["DBInstanceIdentifier"] = new_name
@@ -367,7 +368,7 @@ def _instance_state_error(instance: Instance) -> AwsError:
     )
 
 
-def validate_name_and_quotas(region: RegionState, identifier: str, siblings: list[Instance]) -> None:
+def validate_instance_name_and_quotas(region: RegionState, identifier: str, siblings: list[Instance]) -> None:
     """Raise AwsError if the identifier is taken, or if the Region or the cluster can't have another instance."""
     if region.store.get(INSTANCE, identifier):
         raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")

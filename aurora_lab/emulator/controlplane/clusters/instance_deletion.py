@@ -8,7 +8,7 @@ the writer, but not all  fail over to a reader first
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_instance
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
 from aurora_lab.emulator.controlplane.clusters.failover import begin_failover, choose_failover_target
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, TAGS, Cluster, Instance
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
@@ -29,8 +29,8 @@ def abort_obsolete_steps(controller: ClusterController, cluster: Cluster) -> Non
         controller.cancel_background_step("backup", None)
 
 
-def delete_all_instances(controller: ClusterController, cluster: Cluster) -> bool:
-    """If all of a cluster's instances are `deleting`, remove the next one.
+def delete_next_if_all_deleting(controller: ClusterController, cluster: Cluster) -> bool:
+    """If all of a cluster's instances are `deleting`, remove the next one. Return whether that made progress.
 
     This runs before the cluster's other steps, because those may keep failing.
     """
@@ -41,9 +41,11 @@ def delete_all_instances(controller: ClusterController, cluster: Cluster) -> boo
         return False
     # If a failover was not finished, the promoted instance has the volume.
     promoted = controller.plane.promoted_successor()
-    names = [item["DBInstanceIdentifier"] for item in instances if item["DbiResourceId"].lower() == promoted]
-    if names and names[0] != cluster["_lab"]["writer"]:
-        controller.update_cluster(lambda item: item["_lab"].update({"writer": names[0]}))
+    promoted_names = [
+        item["DBInstanceIdentifier"] for item in instances if item["DbiResourceId"].lower() == promoted
+    ]
+    if promoted_names and promoted_names[0] != cluster["_lab"]["writer"]:
+        controller.update_cluster(lambda item: item["_lab"].update({"writer": promoted_names[0]}))
         return True
     return delete_instance(controller, cluster, instances[0])
 
@@ -51,7 +53,9 @@ def delete_all_instances(controller: ClusterController, cluster: Cluster) -> boo
 def delete_instance(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:
     """Remove an instance. If it is the writer and readers remain, fail over first."""
     identifier, resource_id = instance["DBInstanceIdentifier"], instance["DbiResourceId"]
-    others = [item for item in controller.instances(cluster) if item["DBInstanceIdentifier"] != identifier]
+    other_instances = [
+        item for item in controller.instances(cluster) if item["DBInstanceIdentifier"] != identifier
+    ]
     is_writer = cluster["_lab"]["writer"] == identifier
     # A cluster without its KMS key can't fail over. The next writer opens the volume as it is.
     can_fail_over = cluster["Status"] not in KEY_INACCESSIBLE_STATUSES
@@ -62,7 +66,7 @@ def delete_instance(controller: ClusterController, cluster: Cluster, instance: I
         can_fail_over
         and opened_volume
         and is_writer
-        and any(item["DBInstanceStatus"] != "deleting" for item in others)
+        and any(item["DBInstanceStatus"] != "deleting" for item in other_instances)
     ):
         target = choose_failover_target(controller, cluster)
         if cluster["Status"] != "available":
@@ -71,7 +75,7 @@ def delete_instance(controller: ClusterController, cluster: Cluster, instance: I
             # The readers may be waiting for this writer, because it died or an upgrade was canceled.
             if controller.plane.is_running(resource_id) or is_in_failed_zone(controller.region, instance):
                 return False
-            start_instance(controller, cluster, instance)
+            start_aurora_instance(controller, cluster, instance)
         else:
             begin_failover(controller.region, cluster, instance, target, planned=True)
         return True
@@ -91,7 +95,7 @@ def delete_instance(controller: ClusterController, cluster: Cluster, instance: I
     controller.region.publish_changes()
     emit_rds_event(controller.region, "RDS-EVENT-0003", identifier)
     emit_rds_event(controller.region, "RDS-EVENT-0385", instance["DBInstanceIdentifier"])
-    updated_cluster = controller.cluster_copy()
+    updated_cluster = controller.load_cluster()
     if updated_cluster is not None:
         controller.publish_topology(updated_cluster)
     return True

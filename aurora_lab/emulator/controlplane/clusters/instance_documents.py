@@ -148,7 +148,7 @@ def format_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
     return response
 
 
-def least_used_zone(allowed: list[str], siblings: list[Instance]) -> str:
+def least_used_zone(zones: list[str], siblings: list[Instance]) -> str:
     """Return the Availability Zone with the fewest instances, to spread them evenly (FACTS 4.16)."""
-    used = [item["AvailabilityZone"] for item in siblings]
-    return min(sorted(allowed), key=used.count)
+    used_zones = [item["AvailabilityZone"] for item in siblings]
+    return min(sorted(zones), key=used_zones.count)

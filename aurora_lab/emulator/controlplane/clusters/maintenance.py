@@ -17,7 +17,7 @@ from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admi
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.clusters.instance_actions import begin_instance_modification
 from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
-from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade as begin_upgrade
+from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.state.validation import (
     MINUTES_PER_DAY,
@@ -38,23 +38,23 @@ def apply_due_maintenance(controller: ClusterController, cluster: Cluster) -> bo
     now = datetime.now(UTC)
     if cluster["Status"] != "available":
         return False
-    if "DBClusterIdentifier" in cluster["PendingModifiedValues"] and _is_due(cluster, now):
+    if "DBClusterIdentifier" in cluster["PendingModifiedValues"] and _is_in_maintenance_window(cluster, now):
         _apply_pending_rename(controller)
         return True
-    if "EngineVersion" in cluster["PendingModifiedValues"] and _is_due(cluster, now):
+    if "EngineVersion" in cluster["PendingModifiedValues"] and _is_in_maintenance_window(cluster, now):
         _begin_pending_upgrade(controller)
         return True
     for instance in controller.instances(cluster):
         has_pending_changes = (
             instance["PendingModifiedValues"] and instance["DBInstanceStatus"] == "available"
         )
-        if has_pending_changes and _is_due(instance, now):
+        if has_pending_changes and _is_in_maintenance_window(instance, now):
             _apply_instance_changes(controller, instance["DBInstanceIdentifier"])
             return True
     return False
 
 
-def _is_due(document: Cluster | Instance, now: datetime) -> bool:
+def _is_in_maintenance_window(document: Cluster | Instance, now: datetime) -> bool:
     return is_maintenance_window_open(document["PreferredMaintenanceWindow"], now)
 
 
@@ -62,7 +62,7 @@ def _apply_pending_rename(controller: ClusterController) -> None:
     """Rename the cluster, unless another cluster has taken the name meanwhile."""
     region = controller.region
     with region.store.transaction():
-        cluster = controller.cluster_copy()
+        cluster = controller.load_cluster()
         new_identifier = (
             cluster["PendingModifiedValues"].pop("DBClusterIdentifier", None) if cluster else None
         )
@@ -81,11 +81,11 @@ def _apply_pending_rename(controller: ClusterController) -> None:
 def _begin_pending_upgrade(controller: ClusterController) -> None:
     region = controller.region
     with region.store.transaction():
-        cluster = controller.cluster_copy()
+        cluster = controller.load_cluster()
         upgrade = cluster["_lab"].get("upgrade_later") if cluster else None
         if cluster is not None and upgrade is not None:
             resume_for_admin_action(region, cluster)
-            begin_upgrade(region, cluster, upgrade)
+            begin_cluster_upgrade(region, cluster, upgrade)
             region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
     region.publish_changes()
 
@@ -93,7 +93,7 @@ def _begin_pending_upgrade(controller: ClusterController) -> None:
 def _apply_instance_changes(controller: ClusterController, identifier: str) -> None:
     region = controller.region
     with region.store.transaction():
-        cluster = controller.cluster_copy()
+        cluster = controller.load_cluster()
         if cluster is not None:
             resume_for_admin_action(region, cluster)
         instance = region.store.get(INSTANCE, identifier)

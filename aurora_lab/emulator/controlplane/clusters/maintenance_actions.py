@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters import upgrades
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
-from aurora_lab.emulator.controlplane.clusters.documents import require_available
+from aurora_lab.emulator.controlplane.clusters.documents import require_cluster_available
 from aurora_lab.emulator.controlplane.metadata.tags import resource_exists
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
@@ -96,7 +96,7 @@ class MaintenanceActions(Actions):
         )
         with region.store.transaction():
             cluster = _find_cluster_by_arn(region, ResourceIdentifier) or cluster
-            require_available(cluster)
+            require_cluster_available(cluster)
             resume_for_admin_action(region, cluster)
             params = {"ApplyImmediately": OptInType == IMMEDIATE, "EngineVersion": target}
             upgrade = upgrades.build_upgrade_record(region, cluster, version, params) if version else None

@@ -8,7 +8,7 @@ from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.backtrack_window import set_backtrack_window
 from aurora_lab.emulator.controlplane.clusters.documents import (
     format_security_groups,
-    load_instances,
+    load_cluster_instances,
     set_serverless_scaling,
     set_storage_type,
 )
@@ -43,7 +43,7 @@ from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import parameter_group_family
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
@@ -61,7 +61,7 @@ INSIGHTS_PARAMS = (
     "PerformanceInsightsRetentionPeriod",
 )
 MONITORING_PARAMS = ("MonitoringInterval", "MonitoringRoleArn")
-"""Like `INSIGHTS_PARAMS`, these are copied from the cluster to its instances."""
+"""Parameters that are copied from the cluster to its instances, like `INSIGHTS_PARAMS`."""
 
 
 def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
@@ -96,7 +96,7 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
     instance_params = {name: params[name] for name in INSIGHTS_PARAMS if params.get(name) is not None}
     if any(params.get(name) is not None for name in MONITORING_PARAMS):
         instance_params |= {name: cluster.get(name) for name in MONITORING_PARAMS}
-    for instance in load_instances(region, cluster) if instance_params else ():
+    for instance in load_cluster_instances(region, cluster) if instance_params else ():
         set_enhanced_monitoring(instance, instance_params)
         set_performance_insights(region, instance, instance_params)
         region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
@@ -107,7 +107,7 @@ def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[
 
     Raise InvalidParameterCombination if its instances have different intervals (UG `USER_Monitoring.OS.Enabling`).
     """
-    intervals = {item["MonitoringInterval"] for item in load_instances(region, cluster)}
+    intervals = {item["MonitoringInterval"] for item in load_cluster_instances(region, cluster)}
     if params.get("MonitoringInterval") and not cluster.get("MonitoringInterval") and len(intervals) > 1:
         raise rules.invalid_parameter_combination(
             "You can't manage Enhanced Monitoring for the DB Cluster while its DB Instances have different "
@@ -141,7 +141,7 @@ def change_cluster_port(region: RegionState, cluster: Cluster, port: int) -> Non
     See UG `Aurora.Modifying.Settings`. Instances that are being created or restarted get the port when they start.
     """
     cluster["Port"] = port
-    for instance in load_instances(region, cluster):
+    for instance in load_cluster_instances(region, cluster):
         instance["Endpoint"]["Port"] = port
         if instance["DBInstanceStatus"] == "available":
             instance["DBInstanceStatus"] = "rebooting"
@@ -159,7 +159,7 @@ def defer_cluster_rename(region: RegionState, cluster: Cluster, new_identifier: 
 
 def _validate_new_identifier(region: RegionState, cluster: Cluster, new_identifier: str) -> str:
     """Return the normalized identifier. Raise InvalidParameterValue or DBClusterAlreadyExistsFault."""
-    identifier = checked_name(new_identifier, "NewDBClusterIdentifier")
+    identifier = normalize_identifier(new_identifier, "NewDBClusterIdentifier")
     if region.store.get(CLUSTER, identifier) and identifier != cluster["DBClusterIdentifier"]:
         raise aws_error("DBClusterAlreadyExistsFault", "DB Cluster already exists")
     return identifier
@@ -180,7 +180,7 @@ def rename_cluster(region: RegionState, cluster: Cluster, new_identifier: str) -
         return cluster
     if cluster["HttpEndpointEnabled"]:
         cluster["_lab"]["renamed"] = True
-    dns_suffix, instances = (region.dns_id, region.name), load_instances(region, cluster)
+    dns_suffix, instances = (region.dns_id, region.name), load_cluster_instances(region, cluster)
     move_tags(region.store, cluster["DBClusterArn"], region.arn("cluster", identifier))
     cluster.update(
         {

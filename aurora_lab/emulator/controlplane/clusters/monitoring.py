@@ -21,7 +21,7 @@ from aurora_lab.emulator.controlplane.store import pick_fields
 
 MONITORING_INTERVALS = (0, 1, 5, 10, 15, 30, 60)
 INSIGHTS_RETENTION_DAYS = frozenset({7, 731, *(31 * months for months in range(1, 24))})
-DEFAULT_RETENTION_DAYS, MIN_ADVANCED_RETENTION_DAYS = 7, 465
+DEFAULT_INSIGHTS_RETENTION_DAYS, MIN_ADVANCED_RETENTION_DAYS = 7, 465
 INHERITED_MONITORING_FIELDS = (
     "MonitoringInterval",
     "MonitoringRoleArn",
@@ -91,7 +91,7 @@ def set_performance_insights(
     fields |= {"PerformanceInsightsKMSKeyId": key, "DatabaseInsightsMode": mode}
     document.update(pick_fields(fields, fields))
     if document.get("PerformanceInsightsEnabled"):
-        document.setdefault("PerformanceInsightsRetentionPeriod", DEFAULT_RETENTION_DAYS)
+        document.setdefault("PerformanceInsightsRetentionPeriod", DEFAULT_INSIGHTS_RETENTION_DAYS)
         document.setdefault("PerformanceInsightsKMSKeyId", default_kms_key_arn(region))
     retention_days = (
         document.get("PerformanceInsightsRetentionPeriod", 0)

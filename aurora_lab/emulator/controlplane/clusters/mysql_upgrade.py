@@ -9,7 +9,7 @@ from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instan
 from aurora_lab.emulator.controlplane.strict_mode import STRICT_MODE_ADVICE, overrides_sql_mode
 from aurora_lab.emulator.dataplane.mysql import major_upgrade
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
-from aurora_lab.emulator.dataplane.upgrade_checks import check_disk_space
+from aurora_lab.emulator.dataplane.upgrade_checks import find_disk_space_problems
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION
 
@@ -30,7 +30,7 @@ class MySqlUpgrade(EngineUpgrade):
         servers, name = self._plane.servers, writer["DbiResourceId"].lower()
         return [
             *major_upgrade.run_upgrade_prechecks(servers, name),
-            *check_disk_space(servers, servers.data_directory(name)),
+            *find_disk_space_problems(servers, servers.data_directory(name)),
         ]
 
     def check_minor_upgrade(self, writer: Instance) -> None:  # noqa: ARG002 - nothing blocks it
@@ -45,18 +45,18 @@ class MySqlUpgrade(EngineUpgrade):
                 f"Unlike {LEGACY_VERSION}, the new version isn't strict: {STRICT_MODE_ADVICE}"
             )
 
-    def prepare(self) -> Path:
+    def prepare_data_directory(self) -> Path:
         MySqlRuntime(self.record["to"]).plugin_folder  # noqa: B018 - downloads the binaries before the downtime
         return major_upgrade.prepare_upgrade_folder(self._plane.servers)
 
-    def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared: Path) -> None:
+    def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared_directory: Path) -> None:
         # As on AWS, the whole cluster is offline.
         for instance in self.controller.instances(cluster):
             self.controller.set_serving(instance["DbiResourceId"], False)
         self.stop_writer(cluster, resource_id)
-        log = self.new_log_path(resource_id, "upgrade-server.log")
+        log_path = self.new_log_path(resource_id, "upgrade-server.log")
         major_upgrade.create_upgraded_copy(
-            self._plane.servers, MySqlRuntime(self.record["to"]), prepared, log
+            self._plane.servers, MySqlRuntime(self.record["to"]), prepared_directory, log_path
         )
 
     def adopt_upgraded_volume(self) -> None:

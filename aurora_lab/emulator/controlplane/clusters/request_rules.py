@@ -28,8 +28,8 @@ NO_KERBEROS = "there is no Active Directory"
 RESERVED_BY_AWS = "AWS has reserved it for future use"
 NO_WRITE_FORWARDING = "readers do not forward writes here; connect to the cluster endpoint"
 NO_LIMITLESS = "there is no Aurora Limitless Database"
-OTHER_ENGINES_ONLY = "it is for other engines than Aurora's"
-RDS_INSTANCES_ONLY = "it is for RDS DB instances, and this one is Aurora's"
+OTHER_ENGINES_ONLY = "it is for engines other than Aurora"
+RDS_INSTANCES_ONLY = "it is for RDS DB instances, and this is an Aurora instance"
 NO_OUTPOSTS = "there are no AWS Outposts"
 LOCAL_ENDPOINTS_ONLY = "all endpoints resolve to this machine"
 NO_DATA_GROUPS = "there are no data groups"
@@ -72,7 +72,7 @@ CREATE_CLUSTER = RequestRules(
         "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
         "ReplicationSourceIdentifier": "for a copy in another Region, give GlobalClusterIdentifier",
         "SourceRegion": "a secondary cluster needs none; give GlobalClusterIdentifier",
-        "WithExpressConfiguration": "make the cluster, and then its instance",
+        "WithExpressConfiguration": "create the cluster, and then its instance",
     },
 )
 MODIFY_CLUSTER = RequestRules(
@@ -96,7 +96,7 @@ MODIFY_CLUSTER = RequestRules(
         "AllowEngineModeChange": NO_SERVERLESS_V1,
         "AwsBackupRecoveryPointArn": "there is no AWS Backup",
         "DBClusterGroupUpgradeWave": "there are no DB cluster groups",
-        "EnableHttpEndpoint": "Aurora Serverless v1 had it; use `aws rds enable-http-endpoint`",
+        "EnableHttpEndpoint": "it was for Aurora Serverless v1; use `aws rds enable-http-endpoint`",
     },
 )
 DELETE_CLUSTER = RequestRules(
@@ -279,7 +279,7 @@ RESTORE_TO_POINT_IN_TIME = RequestRules(
 
 
 def without_no_op_values(params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parameters that `RequestRules.check` has to see: all except those that match `NO_OP_VALUES`."""
+    """Return the parameters to check against the request rules: all except those that match `NO_OP_VALUES`."""
     return {
         name: value
         for name, value in params.items()

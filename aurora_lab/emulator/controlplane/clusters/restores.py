@@ -11,7 +11,11 @@ from aurora_lab.emulator.controlplane.clusters.actions import store_new_cluster
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.backups import restorable_time_range
 from aurora_lab.emulator.controlplane.clusters.deletion import get_retained_backup
-from aurora_lab.emulator.controlplane.clusters.documents import format_cluster, get_cluster, load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    format_cluster,
+    get_cluster,
+    load_cluster_instances,
+)
 from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
     RESTORE_FROM_SNAPSHOT,
@@ -38,7 +42,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
 
@@ -48,7 +52,7 @@ MAX_CLONES = 15
 RESTORABLE_STATUSES = frozenset({"available", "stopped", "failing-over", "modifying", "starting", "stopping"})
 
 
-class RestoreActions(Actions):
+class ClusterRestoreActions(Actions):
     """Creates clusters from backups or as clones. They have no instances until CreateDBInstance is called."""
 
     def restore_db_cluster_from_snapshot(
@@ -57,7 +61,7 @@ class RestoreActions(Actions):
         """Create a cluster from a manual or automated snapshot."""
         region = self.region
         RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(params))
-        identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
+        identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         require_aurora_engine(Engine)
         snapshot = get_cluster_snapshot(region, SnapshotIdentifier)
         if Engine != snapshot["Engine"]:
@@ -96,7 +100,7 @@ class RestoreActions(Actions):
         """Create a cluster from another cluster's data at a point in time, or as a clone (FACTS 11.2, 11.4, 11.8)."""
         region = self.region
         RESTORE_TO_POINT_IN_TIME.reject_unsupported(without_no_op_values(params))
-        identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
+        identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         restore_type = RestoreType or FULL_COPY
         if restore_type not in (FULL_COPY, CLONE):
             raise rules.invalid_parameter_value(
@@ -180,7 +184,7 @@ class RestoreActions(Actions):
     def _choose_clone_group(self, source: ClusterSource, live_cluster: Cluster | None) -> str | None:
         """Return the clone group to join, or None if a full copy is needed. Raise InvalidDBClusterStateFault."""
         region = self.region
-        if live_cluster is None or not load_instances(region, live_cluster):
+        if live_cluster is None or not load_cluster_instances(region, live_cluster):
             raise aws_error(
                 "InvalidDBClusterStateFault",
                 f"DB cluster {source['DBClusterIdentifier']} has no DB instance: it cannot be cloned.",
@@ -223,7 +227,8 @@ def build_restore_params(
     """Return the new cluster's parameters: the request's, merged with those inherited from the source.
 
     The parameter group, subnet group and security groups aren't inherited (FACTS 11.3), nor is the port in a
-    point-in-time restore. Encryption is, with the same key unless the request names another (FACTS 11.13, 11.16).
+    point-in-time restore. Encryption is inherited, and so is the KMS key unless the request names another
+    (FACTS 11.13, 11.16).
     """
     cluster_params = {
         "BackupRetentionPeriod": source["BackupRetentionPeriod"],
@@ -258,8 +263,8 @@ def _resolve_restore_version(region: RegionState, source_version: str, requested
         source_version
     ):
         raise rules.invalid_parameter_combination(
-            f"What is restored has engine version {source_version}. The new cluster can have that or a later "
+            f"The source has engine version {source_version}. The new cluster needs that or a later minor version of "
             f"{major_version(source_version)}; "
-            "to another major version, upgrade it afterwards."
+            "for another major version, upgrade it after the restore."
         )
     return engine.resolve_and_install(region.engines, requested)

@@ -19,7 +19,7 @@ from aurora_lab.emulator.controlplane.clusters.backups import (
     retention_start_time,
 )
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
-from aurora_lab.emulator.controlplane.clusters.snapshot_documents import build_snapshot_document
+from aurora_lab.emulator.controlplane.clusters.snapshot_documents import build_cluster_snapshot
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -45,7 +45,7 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
     """Creates and copies the images of cluster snapshots, and expires automated snapshots and retained backups."""
 
-    action_classes = ("aurora_lab.emulator.controlplane.clusters.snapshots:SnapshotActions",)
+    action_classes = ("aurora_lab.emulator.controlplane.clusters.snapshots:ClusterSnapshotActions",)
     kind = CLUSTER_SNAPSHOT_KIND
     images_folder = "snapshots"
 
@@ -58,9 +58,11 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
 
     def run(self) -> None:
         """Remove orphaned folders, then run the reconcile loop."""
-        clusters = {item["DbClusterResourceId"].lower() for item in self.region.store.all(CLUSTER)}
-        retained = {item["DbClusterResourceId"].lower() for item in self.region.store.all(RETAINED_BACKUP)}
-        self.remove_stale_folders({"backups": clusters | retained, "restores": clusters})
+        cluster_ids = {item["DbClusterResourceId"].lower() for item in self.region.store.all(CLUSTER)}
+        retained_ids = {
+            item["DbClusterResourceId"].lower() for item in self.region.store.all(RETAINED_BACKUP)
+        }
+        self.remove_stale_folders({"backups": cluster_ids | retained_ids, "restores": cluster_ids})
         super().run()
 
     def reconcile(self) -> float:
@@ -108,12 +110,12 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         source_region = self.region.regions.get(source_arn.region) if source_arn is not None else None
         if source_arn is None or source_region is None or is_region_down(source_region):
             # When the lab starts, its first Region opens before the others.
-            raise ClusterError("The Region of the snapshot that it is a copy of does not answer.")
+            raise ClusterError("The Region of the source snapshot does not answer.")
         source = source_region.store.get(CLUSTER_SNAPSHOT, source_arn.name)
         if source is not None:
             source_region.component(ClusterSnapshotController).export_image(source, target)
         elif not target.exists():
-            raise BackupError("The snapshot that it is a copy of is gone.")
+            raise BackupError("The source snapshot of the copy is gone.")
         self.set_final_status(snapshot)
 
     def export_image(self, snapshot: ClusterSnapshot, target: Path) -> None:
@@ -143,7 +145,7 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         identifier = f"rds:{cluster['DBClusterIdentifier']}-{now:%Y-%m-%d-%H-%M}"
         if region.store.get(CLUSTER_SNAPSHOT, identifier) is not None:
             return  # On a very fast clock, a day passes within a minute.
-        snapshot = build_snapshot_document(region, identifier, cluster, "automated")
+        snapshot = build_cluster_snapshot(region, identifier, cluster, "automated")
         # The name contains the minute, so use the same timestamp for both.
         snapshot["SnapshotCreateTime"] = iso_timestamp(now)
         snapshot["_lab"]["at"] = now.timestamp()

@@ -30,7 +30,7 @@ SNAPSHOT_CLUSTER_FIELDS = (
 """Fields that a snapshot copies from its cluster."""
 
 
-def build_snapshot_document(
+def build_cluster_snapshot(
     region: RegionState, identifier: str, cluster: Cluster, snapshot_type: str
 ) -> ClusterSnapshot:
     """Build the document of a `manual` or `automated` cluster snapshot, with the status `creating`."""
@@ -57,7 +57,7 @@ def build_snapshot_document(
     return document
 
 
-def build_snapshot_copy_document(
+def build_cluster_snapshot_copy(
     region: RegionState, identifier: str, source: ClusterSnapshot
 ) -> ClusterSnapshot:
     """Build the document of a manual copy, with the status `copying`. The source may be in another Region."""

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import region_down_error
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_available
+from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_cluster_available
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
-    build_snapshot_copy_document,
-    build_snapshot_document,
+    build_cluster_snapshot,
+    build_cluster_snapshot_copy,
     new_snapshot_folder_name,
 )
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags
@@ -40,10 +40,10 @@ from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 
 
-class SnapshotActions(Actions):
+class ClusterSnapshotActions(Actions):
     """The API actions for snapshots of Aurora DB clusters."""
 
     def create_db_cluster_snapshot(
@@ -51,12 +51,12 @@ class SnapshotActions(Actions):
     ) -> dict[str, Any]:
         """Start a snapshot that contains every commit before this call."""
         region = self.region
-        identifier = checked_name(DBClusterSnapshotIdentifier, "DBClusterSnapshotIdentifier")
+        identifier = normalize_identifier(DBClusterSnapshotIdentifier, "DBClusterSnapshotIdentifier")
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
-            require_available(cluster)
+            require_cluster_available(cluster)
             validation.require_volume(cluster, "A snapshot")
-            snapshot = store_manual_snapshot(region, identifier, cluster, Tags)
+            snapshot = store_manual_cluster_snapshot(region, identifier, cluster, Tags)
         start_cluster_snapshot(region, snapshot)
         return {"DBClusterSnapshot": format_snapshot(region, CLUSTER_SNAPSHOT_KIND, snapshot)}
 
@@ -79,7 +79,7 @@ class SnapshotActions(Actions):
             CLUSTER_SNAPSHOT_KIND,
             identifier=DBClusterSnapshotIdentifier,
             owner=DBClusterIdentifier,
-            resource=DbClusterResourceId,
+            owner_resource_id=DbClusterResourceId,
             snapshot_type=SnapshotType,
             filters=Filters,
             extra_filters={},
@@ -106,7 +106,9 @@ class SnapshotActions(Actions):
         # AWS uses the URL only in GovCloud. Clients generate it from SourceRegion, which they don't send.
         del PreSignedUrl, SourceRegion
         region = self.region
-        identifier = checked_name(TargetDBClusterSnapshotIdentifier, "TargetDBClusterSnapshotIdentifier")
+        identifier = normalize_identifier(
+            TargetDBClusterSnapshotIdentifier, "TargetDBClusterSnapshotIdentifier"
+        )
         source_region = _get_source_region(region, SourceDBClusterSnapshotIdentifier)
         # Read these first: a transaction must not read another Region's state (`state/global_databases.py`).
         source = get_cluster_snapshot(source_region, SourceDBClusterSnapshotIdentifier)
@@ -124,7 +126,7 @@ class SnapshotActions(Actions):
                 raise rules.invalid_parameter_value(
                     "Must specify new KMS key for cross region encrypted snapshot copy."
                 )
-            copy = build_snapshot_copy_document(region, identifier, source)
+            copy = build_cluster_snapshot_copy(region, identifier, source)
             if KmsKeyId:
                 copy["KmsKeyId"] = KmsKeyId
                 resolve_kms_key_param(region, copy)
@@ -184,14 +186,14 @@ def get_cluster_snapshot(region: RegionState, identifier: str) -> ClusterSnapsho
     return require_snapshot(region, CLUSTER_SNAPSHOT_KIND, identifier)
 
 
-def store_manual_snapshot(
+def store_manual_cluster_snapshot(
     region: RegionState, identifier: str, cluster: Cluster, tags: Sequence[Tag] | None
 ) -> ClusterSnapshot:
     """Store a new manual snapshot. Call this in a transaction, and call `start_cluster_snapshot` after it.
 
     Raise DBClusterSnapshotAlreadyExistsFault, SnapshotQuotaExceededFault or InvalidParameterValue.
     """
-    snapshot = build_snapshot_document(region, identifier, cluster, "manual")
+    snapshot = build_cluster_snapshot(region, identifier, cluster, "manual")
     snapshot["_lab"]["folder"] = new_snapshot_folder_name()
     store_new_snapshot(
         region,

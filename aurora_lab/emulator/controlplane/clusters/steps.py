@@ -12,7 +12,7 @@ from functools import partial
 
 from aurora_lab.emulator.controlplane.clusters.auto_pause import reconcile_auto_pause
 from aurora_lab.emulator.controlplane.clusters.backtracks import apply_backtrack
-from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_instance
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
 from aurora_lab.emulator.controlplane.clusters.failover import (
     PROMOTABLE_STATUSES,
     begin_failover,
@@ -21,11 +21,11 @@ from aurora_lab.emulator.controlplane.clusters.failover import (
 )
 from aurora_lab.emulator.controlplane.clusters.instance_deletion import (
     abort_obsolete_steps,
-    delete_all_instances,
     delete_instance,
+    delete_next_if_all_deleting,
 )
 from aurora_lab.emulator.controlplane.clusters.maintenance import apply_due_maintenance
-from aurora_lab.emulator.controlplane.clusters.stopping import apply_automatic_transition, stop_cluster
+from aurora_lab.emulator.controlplane.clusters.stopping import apply_key_loss_or_timeout, stop_cluster
 from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step
 from aurora_lab.emulator.controlplane.clusters.volume_steps import create_volume, delete_cluster
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
@@ -47,7 +47,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
-from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
+from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
 from aurora_lab.emulator.dataplane.types import MasterUser, NotReachableError, ParameterError
 from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
@@ -65,7 +65,7 @@ InstanceStep = Callable[[ClusterController, Cluster, Instance], bool]
 def reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     """Run the first step that the cluster's documents and servers require. Return False if there is none."""
     abort_obsolete_steps(controller, cluster)
-    if delete_all_instances(controller, cluster):
+    if delete_next_if_all_deleting(controller, cluster):
         return True
     step = {
         "creating": create_volume,
@@ -80,7 +80,7 @@ def reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     if step is not None and step(controller, cluster):
         return True
     return (
-        apply_automatic_transition(controller, cluster)
+        apply_key_loss_or_timeout(controller, cluster)
         or reconcile_auto_pause(controller, cluster)
         or _recover_writer(controller, cluster)
         or _apply_deferred_password(controller, cluster)
@@ -100,7 +100,7 @@ def reconcile_instances(controller: ClusterController, cluster: Cluster) -> bool
 def _start_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     writer = controller.writer(cluster)
     if writer is not None:
-        start_instance(controller, cluster, writer)
+        start_aurora_instance(controller, cluster, writer)
 
     def mark_started(item: Cluster) -> None:
         complete_transition(item)
@@ -134,9 +134,8 @@ def _apply_master_password(controller: ClusterController, cluster: Cluster) -> b
     def mark_modified(item: Cluster) -> None:
         if item["Status"] == "modifying":
             complete_transition(item)
-        # If no writer is running, `_create_instance` sets the password later. A cluster without instances doesn't
-        # show it as pending, because Terraform waits for pending values to clear before it creates the first
-        # instance.
+        # If no writer is running, the password is set later. A cluster without instances doesn't show it as pending,
+        # because Terraform waits for pending values to clear before it creates the first instance.
         is_applied = password_set and item["_lab"].get("new_password") == password
         if is_applied:
             item["_lab"]["master_password"] = item["_lab"].pop("new_password")
@@ -161,11 +160,11 @@ def _apply_deferred_password(controller: ClusterController, cluster: Cluster) ->
     return _apply_master_password(controller, cluster)
 
 
-def _discard_new_password(item: Cluster) -> None:
-    item["_lab"].pop("new_password", None)
-    item["PendingModifiedValues"].pop("MasterUserPassword", None)
-    if item["Status"] == "modifying":
-        complete_transition(item)
+def _discard_new_password(cluster: Cluster) -> None:
+    cluster["_lab"].pop("new_password", None)
+    cluster["PendingModifiedValues"].pop("MasterUserPassword", None)
+    if cluster["Status"] == "modifying":
+        complete_transition(cluster)
 
 
 def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
@@ -187,8 +186,8 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
     )
     if healthy or writer["DBInstanceStatus"] not in checked_statuses:
         return False
-    # After a restart, the region adopts or starts a server before it can consider it dead. An AZ that is down is the
-    # exception: nothing starts there, so the region would wait forever.
+    # After a restart of the region, a writer counts as dead only once it has been adopted or started. If its AZ is
+    # down, it can't be started, so the failover doesn't wait for that.
     target = (
         choose_failover_target(controller, cluster)
         if zone_down or resource_id in controller.started_servers
@@ -205,7 +204,7 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
         controller.plane.kill(resource_id)
     restarted = resource_id in controller.started_servers
     controller.set_serving(resource_id, False)
-    start_instance(controller, cluster, writer)
+    start_aurora_instance(controller, cluster, writer)
     if restarted:
         emit_rds_event(controller.region, "RDS-EVENT-0006", writer["DBInstanceIdentifier"])
     return True
@@ -272,9 +271,8 @@ def _start_reader_step(
             step(controller, cluster, instance)
         except Exception:
             current = controller.region.store.view(INSTANCE).get(instance["DBInstanceIdentifier"])
-            if (
-                current is None or current["DBInstanceStatus"] != "deleting"
-            ):  # Deletion aborts the step on purpose.
+            # Deletion aborts the step on purpose.
+            if current is None or current["DBInstanceStatus"] != "deleting":
                 raise
 
     return controller.background.start(resource_id, run)
@@ -302,9 +300,9 @@ def _create_instance(controller: ClusterController, cluster: Cluster, instance: 
 
 def _start_new_instance(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:
     try:
-        start_instance(controller, cluster, instance, "RDS-EVENT-0005", "RDS-EVENT-0385")
+        start_aurora_instance(controller, cluster, instance, "RDS-EVENT-0005", "RDS-EVENT-0385")
     except NotReachableError as error:
-        if WRONG_PASSWORD in str(error) and not _is_reader(cluster, instance):
+        if WRONG_PASSWORD_ERROR in str(error) and not _is_reader(cluster, instance):
             master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
             reset_bootstrap_record(
                 as_postgresql_plane(controller.plane).servers, master, cluster.get("DatabaseName")
@@ -329,7 +327,7 @@ def _restart_instance(controller: ClusterController, cluster: Cluster, instance:
         )
     events = ["RDS-EVENT-0006"] if instance["DBInstanceStatus"] == "rebooting" else []
     events += ["RDS-EVENT-0014"] if instance["_lab"].get("change") == "class" else []
-    start_instance(controller, cluster, instance, *events)
+    start_aurora_instance(controller, cluster, instance, *events)
     return True
 
 
@@ -337,18 +335,17 @@ def _recover_reader(controller: ClusterController, cluster: Cluster, instance: I
     resource_id = instance["DbiResourceId"]
     died = resource_id in controller.started_servers
     controller.set_serving(resource_id, False)
-    start_instance(controller, cluster, instance, *(["RDS-EVENT-0006"] if died else []))
+    start_aurora_instance(controller, cluster, instance, *(["RDS-EVENT-0006"] if died else []))
     return True
 
 
 def _sync_parameters(controller: ClusterController, cluster: Cluster) -> bool:
     """Apply the parameter groups' current values where they have changed, and update the groups' apply statuses."""
-    changes = controller.region.store.change_count
-    if changes == controller.parameters_written_at:
+    store_version = controller.region.store.change_count
+    if store_version == controller.parameters_change_count:
         return False
-    cluster = (
-        controller.cluster_copy() or cluster
-    )  # Its parameter group may have changed since this pass began.
+    # The cluster's parameter group may have changed since this pass began.
+    cluster = controller.load_cluster() or cluster
     for instance in controller.instances(cluster):
         if instance["DBInstanceStatus"] != "available" or pause_state(instance) is not None:
             continue
@@ -384,7 +381,7 @@ def _sync_parameters(controller: ClusterController, cluster: Cluster) -> bool:
                 partial(_record_parameter_state, state=state, status=instance_status),
             )
             return True
-    controller.parameters_written_at = changes
+    controller.parameters_change_count = store_version
     return False
 
 
@@ -397,9 +394,9 @@ def _has_pending_max_connections(cluster: Cluster, instance: Instance) -> bool:
     return serverless_max_connections(booted_cluster) != serverless_max_connections(cluster)
 
 
-def _record_parameter_state(item: Instance, state: InstancePrivate, status: str) -> None:
-    item["_lab"].update(state)
-    for group in item["DBParameterGroups"]:
+def _record_parameter_state(instance: Instance, state: InstancePrivate, status: str) -> None:
+    instance["_lab"].update(state)
+    for group in instance["DBParameterGroups"]:
         group["ParameterApplyStatus"] = status
 
 

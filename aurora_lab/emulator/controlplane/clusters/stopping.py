@@ -56,7 +56,7 @@ def stop_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     return True
 
 
-def apply_automatic_transition(controller: ClusterController, cluster: Cluster) -> bool:
+def apply_key_loss_or_timeout(controller: ClusterController, cluster: Cluster) -> bool:
     """Change the status if the KMS key is lost or a 7-day limit has expired. Return False if neither applies."""
     status, now = cluster["Status"], controller.region.now()
     if status in ("available", "stopped") and has_inaccessible_key(controller.region, cluster):
@@ -96,7 +96,7 @@ def _set_status(
         item.pop("AutomaticRestartTime", None)
 
     with controller.region.store.transaction():
-        current = controller.cluster_copy()
+        current = controller.load_cluster()
         if current is None or current["Status"] != cluster["Status"]:
             return True
         for instance in controller.instances(current):
@@ -109,9 +109,9 @@ def _set_status(
     return True
 
 
-def _mark_stopped(item: Instance, status: str) -> None:
-    complete_transition(item, status)
-    item["_lab"].pop("pause", None)
+def _mark_stopped(instance: Instance, status: str) -> None:
+    complete_transition(instance, status)
+    instance["_lab"].pop("pause", None)
 
 
 def _timestamp_after(controller: ClusterController, duration: timedelta) -> str:
@@ -122,7 +122,7 @@ def _timestamp_after(controller: ClusterController, duration: timedelta) -> str:
     )
 
 
-class KmsKeyHook(Component):
+class KmsKeyChangeHook(Component):
     """Wakes the controllers of encrypted clusters after each KMS call, since they don't poll their keys."""
 
     after_moto_hooks: ClassVar[Mapping[str, str]] = {

@@ -19,12 +19,15 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_instance
-from aurora_lab.emulator.controlplane.clusters.snapshots import start_cluster_snapshot, store_manual_snapshot
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
+from aurora_lab.emulator.controlplane.clusters.snapshots import (
+    start_cluster_snapshot,
+    store_manual_cluster_snapshot,
+)
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.parameters.actions import effective_parameters
+from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER_SNAPSHOT,
     INSTANCE,
@@ -42,7 +45,7 @@ from aurora_lab.emulator.dataplane.layout import volume_major_version
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.upgrade_checks import (
-    check_disk_space,
+    find_disk_space_problems,
     find_icu_usage,
     find_upgrade_blockers,
     list_logical_slots,
@@ -54,7 +57,7 @@ log = logging.getLogger(__name__)
 
 
 CANCEL_REASON = "its writer is being deleted"
-PREPARE_STEP = "upgrade"
+PREPARE_STEP_KEY = "upgrade"
 """The key of the background step that creates the new version's data directory."""
 UPGRADE_RETRY_LIMIT_SECONDS = 30.0
 """How long a failing step is retried while the writer is still running."""
@@ -107,12 +110,12 @@ def _change_version(
     ):
         assert writer is not None, "deleting the writer cancels the upgrade"
         if is_in_failed_zone(controller.region, writer):
-            raise UpgradeAbortedError("the Availability Zone of its writer is out")
+            raise UpgradeAbortedError("the Availability Zone of its writer is down")
         if controller.is_unresponsive(writer["DbiResourceId"]):
             controller.plane.kill(writer["DbiResourceId"])
         if not controller.plane.is_running(writer["DbiResourceId"]):
             # The writer or the region has died: `pg_upgrade` needs a server that was stopped cleanly.
-            start_instance(controller, cluster, writer)
+            start_aurora_instance(controller, cluster, writer)
             return True
         if controller.missed_last_measurement(writer["DbiResourceId"]):
             return False  # It will soon either respond or count as unresponsive.
@@ -120,13 +123,13 @@ def _change_version(
             _run_precheck(engine_upgrade, cluster, writer)
             _start_preupgrade_snapshot(controller, cluster, record)
             return True
-        prepared = _poll_prepared_directory(controller, record)
+        prepared_directory = _poll_prepared_directory(controller, record)
         snapshot = controller.region.store.get(CLUSTER_SNAPSHOT, record["snapshot"])
-        if prepared is None or (snapshot is not None and snapshot["Status"] == "creating"):
+        if prepared_directory is None or (snapshot is not None and snapshot["Status"] == "creating"):
             return False
         if snapshot is None or snapshot["Status"] != "available":
             raise UpgradeAbortedError(f"the snapshot {record['snapshot']} could not be made")
-        _upgrade_volume(engine_upgrade, cluster, writer["DbiResourceId"], prepared)
+        _upgrade_volume(engine_upgrade, cluster, writer["DbiResourceId"], prepared_directory)
     elif writer is not None:
         engine_upgrade.check_minor_upgrade(writer)
         _stop_writer(controller, cluster, writer["DbiResourceId"])
@@ -183,7 +186,7 @@ class EngineUpgrade:
             blockers += upgrade_checks.try_fetch_postgis(
                 servers, controller.region.engines.get_or_install(record["to"]).runtime
             )
-        return blockers + check_disk_space(servers, servers.layout.data_dir(resource_id))
+        return blockers + find_disk_space_problems(servers, servers.layout.data_dir(resource_id))
 
     def check_minor_upgrade(self, writer: Instance) -> None:
         """Check that the new version has all collations in use. Raise UpgradeAbortedError or NotReachableError."""
@@ -195,16 +198,16 @@ class EngineUpgrade:
         if blockers := find_icu_usage(as_postgresql_plane(controller.plane).servers, resource_id.lower()):
             raise UpgradeAbortedError(f"{'; '.join(blockers)}, and the lab's PostgreSQL {version} has none")
 
-    def prepare(self) -> Path:
+    def prepare_data_directory(self) -> Path:
         """Do the work that needs no downtime. Return the new data directory, which is in a separate parent folder."""
         installation = self.controller.region.engines.get_or_install(self.record["to"])
-        # Reads the server settings now, so that this doesn't add to the downtime.
+        # Read the server settings now, so that this doesn't add to the downtime.
         installation.template.ensure_data_dir()
         return upgrading.create_target_data_dir(
             as_postgresql_plane(self.controller.plane).servers, installation.runtime
         )
 
-    def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared: Path) -> None:
+    def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared_directory: Path) -> None:
         """Stop the writer, and convert the volume to the new version."""
         controller = self.controller
         servers, runtime = (
@@ -220,7 +223,7 @@ class EngineUpgrade:
         upgrading.run_pg_upgrade(
             servers,
             runtime,
-            prepared,
+            prepared_directory,
             resource_id.lower(),
             log_folder,
             is_canceled=is_canceled,
@@ -233,7 +236,7 @@ class EngineUpgrade:
         upgrading.switch_to_upgraded_volume(plane.servers, plane.nodes, plane.backup)
 
     def stop_writer(self, cluster: Cluster, resource_id: str) -> None:
-        # Forget the prepared folder: if the region is killed from here on, that folder is left half full.
+        # Forget the prepared directory: if the region is killed from here on, it is left half written.
         self.controller.update_cluster(lambda item: item["_lab"]["upgrade"].pop("prepared"))
         _stop_writer(self.controller, cluster, resource_id)
 
@@ -269,8 +272,8 @@ def _start_preupgrade_snapshot(controller: ClusterController, cluster: Cluster, 
     name = f"preupgrade-{cluster['DBClusterIdentifier']}-{versions[0]}-to-{versions[1]}-{now}"
     try:
         with region.store.transaction():
-            current = controller.cluster_copy() or cluster
-            snapshot = region.store.get(CLUSTER_SNAPSHOT, name) or store_manual_snapshot(
+            current = controller.load_cluster() or cluster
+            snapshot = region.store.get(CLUSTER_SNAPSHOT, name) or store_manual_cluster_snapshot(
                 region, name, current, None
             )
             controller.update_cluster(lambda item: item["_lab"]["upgrade"].update(snapshot=name))
@@ -297,9 +300,9 @@ def _poll_prepared_directory(controller: ClusterController, record: Document) ->
     """
     if (directory := record.get("prepared")) and Path(directory).is_dir():
         return Path(directory)
-    if controller.failures.failing_seconds(PREPARE_STEP) > UPGRADE_RETRY_LIMIT_SECONDS:
-        raise UpgradeAbortedError(controller.failures.last_cause(PREPARE_STEP))
-    controller.background.start(PREPARE_STEP, partial(_prepare_directory, controller, record["to"]))
+    if controller.failures.failing_seconds(PREPARE_STEP_KEY) > UPGRADE_RETRY_LIMIT_SECONDS:
+        raise UpgradeAbortedError(controller.failures.last_cause(PREPARE_STEP_KEY))
+    controller.background.start(PREPARE_STEP_KEY, partial(_prepare_directory, controller, record["to"]))
     return None
 
 
@@ -308,7 +311,7 @@ def _prepare_directory(controller: ClusterController, version: str) -> None:
     existing = cluster["_lab"].get("upgrade", {}).get("prepared") if cluster else None
     if existing and Path(existing).is_dir():
         return  # It was created after the controller read the document. Preparing another one would delete it.
-    directory = _load_engine_upgrade(controller, {"to": version}).prepare()
+    directory = _load_engine_upgrade(controller, {"to": version}).prepare_data_directory()
 
     def record_directory(item: Cluster) -> None:
         upgrade = item["_lab"].get("upgrade")
@@ -316,19 +319,19 @@ def _prepare_directory(controller: ClusterController, version: str) -> None:
             upgrade["prepared"] = str(directory)
 
     controller.update_cluster(record_directory)
-    cluster = controller.cluster_copy()
+    cluster = controller.load_cluster()
     if cluster is None or cluster["_lab"].get("upgrade", {}).get("prepared") != str(directory):
         controller.plane.servers.runtime.remove_tree(directory.parent)  # The upgrade was canceled meanwhile.
 
 
 def _upgrade_volume(
-    engine_upgrade: EngineUpgrade, cluster: Cluster, resource_id: str, prepared: Path
+    engine_upgrade: EngineUpgrade, cluster: Cluster, resource_id: str, prepared_directory: Path
 ) -> None:
     """Convert the volume. Raise UpgradeAbortedError if that fails after the writer has stopped."""
     try:
-        engine_upgrade.upgrade_volume(cluster, resource_id, prepared)
+        engine_upgrade.upgrade_volume(cluster, resource_id, prepared_directory)
     except (ClusterError, ServerStartError, ToolError, OSError) as error:
-        if "prepared" in (engine_upgrade.controller.cluster_copy() or cluster)["_lab"].get("upgrade", {}):
+        if "prepared" in (engine_upgrade.controller.load_cluster() or cluster)["_lab"].get("upgrade", {}):
             raise  # The writer hasn't stopped yet.
         if _is_canceled(engine_upgrade.controller):
             raise UpgradeAbortedError(CANCEL_REASON) from error
@@ -337,7 +340,7 @@ def _upgrade_volume(
 
 
 def _is_canceled(controller: ClusterController) -> bool:
-    cluster = controller.cluster_copy()
+    cluster = controller.load_cluster()
     writer = controller.writer(cluster) if cluster is not None else None
     return writer is None or writer["DBInstanceStatus"] == "deleting"
 

@@ -8,12 +8,10 @@ from __future__ import annotations
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.validation import (
-    resolve_cluster_parameter_group as cluster_group,
-)
-from aurora_lab.emulator.controlplane.clusters.validation import (
-    resolve_instance_parameter_group as instance_group,
+    resolve_cluster_parameter_group,
+    resolve_instance_parameter_group,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
@@ -51,35 +49,39 @@ def resolve_target_version(region: RegionState, cluster: Cluster, params: dict[s
 
 
 def build_upgrade_record(
-    region: RegionState, cluster: Cluster, target: str, params: dict[str, Any]
+    region: RegionState, cluster: Cluster, target_version: str, params: dict[str, Any]
 ) -> Document:
     """Validate an upgrade, and return its versions and parameter groups. Raise AwsError if it isn't possible."""
     current, name = cluster["EngineVersion"], cluster["DBClusterIdentifier"]
     if find_global_database(region, cluster) is not None:
         raise aws_error(
             "InvalidDBClusterStateFault",
-            f"DB cluster {name} is a part of a global cluster, and this local region upgrades none of these: remove it "
+            f"DB cluster {name} is a part of a global cluster, which this local region cannot upgrade: remove it "
             "from the global cluster first.",
         )
-    if not load_instances(region, cluster):
+    if not load_cluster_instances(region, cluster):
         raise aws_error("InvalidDBClusterStateFault", f"DB cluster {name} has no DB instance to upgrade.")
-    green = green_engine_version(region, cluster)
-    if green is not None and parse_version(target) > parse_version(green):
+    green_version = green_engine_version(region, cluster)
+    if green_version is not None and parse_version(target_version) > parse_version(green_version):
         raise aws_error(
             "InvalidDBClusterStateFault",
             f"DB cluster {name} is the blue one of a blue/green deployment, and can't have a higher engine version "
-            f"than its green one, {green}.",
+            f"than its green one, {green_version}.",
         )
-    upgrade: Document = {"from": current, "to": target, "groups": {}}
-    if major_version(target) == major_version(current):
+    upgrade: Document = {"from": current, "to": target_version, "groups": {}}
+    if major_version(target_version) == major_version(current):
         return upgrade
     if not params.get("AllowMajorVersionUpgrade"):
         raise rules.invalid_parameter_combination(
             "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version."
         )
     upgrade["groups"] = {
-        "cluster": _target_cluster_group(region, cluster, target, params.get(PARAMETER_GROUP_PARAMS[0])),
-        "instance": _target_instance_group(region, cluster, target, params.get(PARAMETER_GROUP_PARAMS[1])),
+        "cluster": _target_cluster_group(
+            region, cluster, target_version, params.get(PARAMETER_GROUP_PARAMS[0])
+        ),
+        "instance": _target_instance_group(
+            region, cluster, target_version, params.get(PARAMETER_GROUP_PARAMS[1])
+        ),
     }
     return upgrade
 
@@ -111,19 +113,23 @@ def schedule_upgrade(
         cluster["_lab"].pop("upgrade_later", None)
 
 
-def _target_cluster_group(region: RegionState, cluster: Cluster, target: str, name: str | None) -> str:
+def _target_cluster_group(
+    region: RegionState, cluster: Cluster, target_version: str, name: str | None
+) -> str:
     if name is None:
         _require_default_group(cluster["DBClusterParameterGroup"], "DB cluster parameter group")
-    return cluster_group(region, name, parameter_group_family(target))
+    return resolve_cluster_parameter_group(region, name, parameter_group_family(target_version))
 
 
-def _target_instance_group(region: RegionState, cluster: Cluster, target: str, name: str | None) -> str:
+def _target_instance_group(
+    region: RegionState, cluster: Cluster, target_version: str, name: str | None
+) -> str:
     if name is None:
-        for instance in load_instances(region, cluster):
+        for instance in load_cluster_instances(region, cluster):
             _require_default_group(
                 instance["DBParameterGroups"][0]["DBParameterGroupName"], "DB instance parameter group"
             )
-    return instance_group(region, target, name)
+    return resolve_instance_parameter_group(region, target_version, name)
 
 
 def _require_default_group(name: str, group_kind: str) -> None:

@@ -20,7 +20,6 @@ from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAME
 from aurora_lab.emulator.controlplane.managed_passwords import generate_password_if_managed
 from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
-from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group as option_group_of
 from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER_PARAMETER_GROUP,
@@ -50,7 +49,7 @@ DELETABLE_INSTANCE_STATUSES = KEY_INACCESSIBLE_STATUSES | {
 
 
 def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
-    """Validate the parts of CreateDBCluster that a restore takes from its source instead. Raise AwsError."""
+    """Validate the CreateDBCluster parameters that a restore doesn't have, such as the master user. Raise AwsError."""
     if engine in ("postgres", "mysql"):
         raise rules.invalid_parameter_combination(
             f"A Multi-AZ DB cluster (Engine {engine}) is not offered by this local region. For an Aurora cluster, use "
@@ -63,9 +62,8 @@ def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
             raise rules.invalid_parameter_value(
                 f"The parameter {name} must be provided and must not be blank."
             )
-    engine_rules = ENGINES.get(
-        engine, ENGINES[rules.AURORA_POSTGRESQL]
-    )  # An unknown engine is refused later.
+    # An unknown engine is refused later.
+    engine_rules = ENGINES.get(engine, ENGINES[rules.AURORA_POSTGRESQL])
     engine_rules.validate_master_username(params["MasterUsername"])
     if params.get("DatabaseName"):
         engine_rules.validate_database_name(params["DatabaseName"])
@@ -147,7 +145,7 @@ def validate_network_type(
 
 def aurora_option_group_name(version: str) -> str:
     """Return the name of the default option group, the only one that an Aurora version has."""
-    return option_group_of(version, get_engine(version).name)
+    return default_option_group(version, get_engine(version).name)
 
 
 def resolve_cluster_parameter_group(region: RegionState, name: str | None, family: str) -> str:
@@ -215,27 +213,27 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
             f"The only license model of {engine.name} is {engine.license}."
         )
     require_serverless_configuration(cluster, params.get("DBInstanceClass"))
-    monitoring = cluster.get("MonitoringInterval")
-    if monitoring and params.get("MonitoringInterval") not in (None, monitoring):
+    monitoring_interval = cluster.get("MonitoringInterval")
+    if monitoring_interval and params.get("MonitoringInterval") not in (None, monitoring_interval):
         raise rules.invalid_parameter_combination(
             "MonitoringInterval conflicts with cluster level parameter."
         )
-    # Templates repeat the cluster's setting on its instances, because linters require it there.
+    # Infrastructure templates repeat the cluster's setting on its instances, because their linters require it.
     if params.get("StorageEncrypted") not in (None, cluster["StorageEncrypted"]):
         raise rules.invalid_parameter_combination(
             "The requested DB Instance will be a member of a DB Cluster. Set storage encryption for the DB Cluster."
         )
-    storage = cluster.get("StorageType", "aurora")
-    if params.get("StorageType") not in (None, storage):
+    storage_type = cluster.get("StorageType", "aurora")
+    if params.get("StorageType") not in (None, storage_type):
         raise rules.invalid_parameter_combination(
-            f"Storage type {params['StorageType']} is not that of the DB Cluster, which has {storage}. "
+            f"Storage type {params['StorageType']} is not that of the DB Cluster, which has {storage_type}. "
             "Set the storage type for the DB Cluster."
         )
-    group = params.get("DBSubnetGroupName")
-    validate_network_type(region, group or cluster["DBSubnetGroup"], params.get("NetworkType"))
-    if group is not None and group.lower() != cluster["DBSubnetGroup"].lower():
+    subnet_group = params.get("DBSubnetGroupName")
+    validate_network_type(region, subnet_group or cluster["DBSubnetGroup"], params.get("NetworkType"))
+    if subnet_group is not None and subnet_group.lower() != cluster["DBSubnetGroup"].lower():
         raise rules.invalid_parameter_combination(
-            f"The DB subnet group {group} is not that of the DB Cluster, which is in {cluster['DBSubnetGroup']}."
+            f"The DB subnet group {subnet_group} is not that of the DB Cluster, which is in {cluster['DBSubnetGroup']}."
         )
     validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
     zone = params.get("AvailabilityZone")
@@ -257,7 +255,7 @@ def require_serverless_configuration(cluster: Cluster, class_name: str | None) -
 def validate_instance_class(class_name: str) -> None:
     if vcpus_and_memory(class_name) is None:
         raise rules.invalid_parameter_value(
-            f"Invalid DB Instance class: {class_name}. describe-orderable-db-instance-options lists those there are."
+            f"Invalid DB Instance class: {class_name}. describe-orderable-db-instance-options lists the valid ones."
         )
 
 

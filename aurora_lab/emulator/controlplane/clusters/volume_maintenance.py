@@ -29,7 +29,7 @@ SIZE_INTERVAL_SECONDS = 2.0
 """Real seconds between two measurements of a volume's size."""
 FULL_CHECK_SECONDS = 10.0
 """Real seconds after which the volume is checked even without new WAL."""
-REPAIR_LAB_SECONDS = 10.0
+NODE_REPAIR_LAB_SECONDS = 10.0
 """Lab seconds after which a destroyed storage node is rebuilt automatically (FACTS 2.3)."""
 
 
@@ -76,10 +76,10 @@ class VolumeMaintenance:
         # The backup has every acknowledged commit. Don't wait for the lock, which may be held for long.
         if archive.lock.acquire(blocking=False):
             try:
-                archive.extend_restore_window(wal_sample.at)
+                archive.extend_restore_window(wal_sample.measured_at)
             finally:
                 archive.lock.release()
-        self._record_size_metric(datetime.fromtimestamp(wal_sample.at, UTC))
+        self._record_size_metric(datetime.fromtimestamp(wal_sample.measured_at, UTC))
 
     def start(self) -> None:
         """Start one background step for the storage nodes and one for the backup."""
@@ -115,7 +115,7 @@ class VolumeMaintenance:
     def _repair_storage_nodes(self) -> bool:
         controller = self._controller
         for message in controller.plane.volume_monitor.reconcile(
-            controller.region.clock.to_real_seconds(REPAIR_LAB_SECONDS)
+            controller.region.clock.to_real_seconds(NODE_REPAIR_LAB_SECONDS)
         ):
             controller.emit_event(message)
         return True

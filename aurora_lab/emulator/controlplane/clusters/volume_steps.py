@@ -102,12 +102,14 @@ def delete_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     if final_snapshot is not None and final_snapshot["Status"] == "failed":
         _cancel_deletion(controller, final_snapshot)
         return True
-    for other in store.all(CLUSTER):
+    for other_cluster in store.all(CLUSTER):
         # A restore that has its image no longer needs the backup.
-        restores_from_cluster = (other["_lab"].get("restore") or {}).get("resource") == resource_id
+        restores_from_cluster = (other_cluster["_lab"].get("restore") or {}).get("resource") == resource_id
         if (
             restores_from_cluster
-            and not _restore_image_folder(controller).with_name(other["DbClusterResourceId"].lower()).exists()
+            and not _restore_image_folder(controller)
+            .with_name(other_cluster["DbClusterResourceId"].lower())
+            .exists()
         ):
             return False
     # A cluster whose restore was aborted has no backup yet.
@@ -159,9 +161,9 @@ def _cancel_deletion(controller: ClusterController, final_snapshot: ClusterSnaps
     controller.update_cluster(mark_available)
 
 
-def _finish_creation(item: Cluster, status: str = "available") -> None:
-    complete_transition(item, status)
-    item["_lab"].pop("restore", None)
+def _finish_creation(cluster: Cluster, status: str = "available") -> None:
+    complete_transition(cluster, status)
+    cluster["_lab"].pop("restore", None)
 
 
 def _restore_image_folder(controller: ClusterController) -> Path:

@@ -16,10 +16,10 @@ RETRY_DELAY_SECONDS = 1.0
 
 
 class BackgroundSteps:
-    """Runs each step in its own thread, at most one per key, and calls `done` with the key afterwards."""
+    """Runs each step in its own thread, at most one per key, and calls `on_done` with the key afterwards."""
 
-    def __init__(self, done: Callable[[str], None], failures: FailureTracker) -> None:
-        self._on_done = done
+    def __init__(self, on_done: Callable[[str], None], failures: FailureTracker) -> None:
+        self._on_done = on_done
         self._failures = failures
         self._lock = threading.Condition()
         self._running: set[str] = set()

@@ -6,8 +6,7 @@ are measured only once per real second. The resulting capacity goes to:
 - the instance's capacity curve in the state file (`capacity_log.py`).
 - CloudWatch, as `ServerlessDatabaseCapacity` in ACUs and `ACUUtilization` in percent of the maximum (FACTS 5.21).
   Each lab minute has one point with average, minimum and maximum.
-- the server, if the runtime can limit it. A container gets that much CPU and memory. An embedded server isn't
-  limited.
+- the server, if the runtime can limit it. Only containers get CPU and memory limits.
 """
 
 from __future__ import annotations
@@ -55,8 +54,7 @@ THROTTLED_FRACTION = 0.9
 class ServerlessScaler:
     """Sets the capacity of one cluster's serverless instances.
 
-    Any thread may call `current_acus`, `is_limit_enforced` and `capacity_log.curves`. Only the controller calls the
-    rest.
+    Only the controller may use it, except for `current_acus`, `is_limit_enforced` and `capacity_log.curves`.
     """
 
     def __init__(self, region: RegionState, resource_id: str) -> None:

@@ -101,35 +101,35 @@ class CapacityLog:
 
     def _start_document(self, resource_id: str, instance: str, at: float) -> Document:
         """Start a new document at time `at`, and end the previous one there."""
-        names = self._document_ids.setdefault(resource_id, [])
-        if names:
+        document_ids = self._document_ids.setdefault(resource_id, [])
+        if document_ids:
             self._newest[resource_id]["until"] = at
             self._write_newest(resource_id)
-        number = int(names[-1].rpartition("/")[2]) + 1 if names else 0
-        names.append(f"{resource_id}/{number:06d}")
-        new: Document = {
-            "id": names[-1],
+        number = int(document_ids[-1].rpartition("/")[2]) + 1 if document_ids else 0
+        document_ids.append(f"{resource_id}/{number:06d}")
+        document: Document = {
+            "id": document_ids[-1],
             "resource": resource_id,
             "instance": instance,
             "cluster": self._cluster,
             "points": [],
             "until": at,
         }
-        self._newest[resource_id] = new
-        while len(names) > MAX_DOCUMENTS_PER_INSTANCE:
-            self._drop_oldest(names.pop(0), names[0])
-        return new
+        self._newest[resource_id] = document
+        while len(document_ids) > MAX_DOCUMENTS_PER_INSTANCE:
+            self._drop_oldest(document_ids.pop(0), document_ids[0])
+        return document
 
-    def _drop_oldest(self, name: str, successor: str) -> None:
+    def _drop_oldest(self, oldest_id: str, next_id: str) -> None:
         oldest, next_document = (
-            self._store.get(CAPACITY_CURVE, name),
-            self._store.get(CAPACITY_CURVE, successor),
+            self._store.get(CAPACITY_CURVE, oldest_id),
+            self._store.get(CAPACITY_CURVE, next_id),
         )
         if oldest is not None and next_document is not None:
             next_document["forgotten"] = _build_curve([oldest]).acu_seconds()
             with self._store.transaction():
-                self._store.put(CAPACITY_CURVE, successor, next_document)
-                self._store.delete(CAPACITY_CURVE, name)
+                self._store.put(CAPACITY_CURVE, next_id, next_document)
+                self._store.delete(CAPACITY_CURVE, oldest_id)
 
     def _write_newest(self, resource_id: str) -> None:
         newest = self._newest[resource_id]
@@ -161,5 +161,5 @@ def _stored_documents(store: Store, cluster: str) -> list[tuple[str, Document]]:
 def _build_curve(documents: list[Document]) -> CapacityCurve:
     points = tuple(CapacityPoint(*point) for document in documents for point in document["points"])
     last = documents[-1]
-    forgotten = documents[0].get("forgotten", 0.0)
-    return CapacityCurve(last["resource"], last["instance"], points, last["until"], forgotten)
+    dropped_acu_seconds = documents[0].get("forgotten", 0.0)
+    return CapacityCurve(last["resource"], last["instance"], points, last["until"], dropped_acu_seconds)

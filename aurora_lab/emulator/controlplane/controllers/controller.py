@@ -86,7 +86,7 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         self.metrics_collector = MetricsCollector(region, resource_id)
         self.started_servers: set[str] = set()
         """Resource ids of the servers that this controller has started or adopted."""
-        self.parameters_written_at = -1
+        self.parameters_change_count = -1
         """The value of `Store.change_count` when all instances last had the parameters that their documents require."""
         self._serving: frozenset[str] = frozenset()
         self._serving_lock = threading.Lock()
@@ -122,7 +122,7 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         """Return the resource ids of all servers, readers before the writer."""
 
     @abstractmethod
-    def server_metrics(self, instance: Instance, measurement: Measurement, usage: CpuUsage) -> None:
+    def handle_measurement(self, instance: Instance, measurement: Measurement, usage: CpuUsage) -> None:
         """Handle a full measurement of an instance."""
 
     def can_serve(self, _instance: Instance, _measurement: Measurement) -> bool:
@@ -360,7 +360,7 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
                     else self.plane.measure(resource, brief=not measure_fully)
                 )
                 if measure_fully:
-                    self.server_metrics(
+                    self.handle_measurement(
                         server, measurement, self.metrics_collector.record_measurement(resource, measurement)
                     )
                 # Clear the values that aren't measured every time, so that they don't flicker in the status.

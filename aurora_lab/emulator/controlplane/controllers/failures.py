@@ -113,7 +113,7 @@ class FailureTracker:
 
     def _record_and_report(self, server: str, error: Exception) -> bool:
         failure = self._failures.setdefault(server, _Failure(monotonic()))
-        before, failure.cause = failure.cause, self._describe_error(error)
+        previous_cause, failure.cause = failure.cause, self._describe_error(error)
         signature = _VARYING_TEXT.sub("", failure.cause)
         is_persistent = (
             isinstance(error, IMMEDIATELY_REPORTED_ERRORS)
@@ -123,7 +123,7 @@ class FailureTracker:
             failure.reported.add(signature)
             self._controller.emit_event(failure.cause, "failure")
             self._controller.region.publish_changes()
-        return signature != _VARYING_TEXT.sub("", before)
+        return signature != _VARYING_TEXT.sub("", previous_cause)
 
     def __bool__(self) -> bool:
         return bool(self._failures)
@@ -173,15 +173,17 @@ def describe_failure(error: Exception, server: str, log_hint: str = "") -> str:
 def _extract_fatal_message(text: str) -> str:
     """Return PostgreSQL's reason for exiting, from the server log lines in an error's text."""
     entries = [match.groups() for line in text.split(" / ") if (match := _SERVER_LOG_LINE.search(line))]
-    last = max(
+    fatal_index = max(
         (number for number, (level, _) in enumerate(entries) if level in ("FATAL", "PANIC")), default=None
     )
-    if last is None:
+    if fatal_index is None:
         return ""
     # A configuration file's error is logged before the FATAL line. Details come after it.
-    first = last - 1 if "contains errors" in entries[last][1] and last else last
-    details = [message for level, message in entries[last + 1 :] if level in ("DETAIL", "HINT")]
-    return "; ".join([message for _, message in entries[first : last + 1]] + details)
+    start_index = (
+        fatal_index - 1 if "contains errors" in entries[fatal_index][1] and fatal_index else fatal_index
+    )
+    details = [message for level, message in entries[fatal_index + 1 :] if level in ("DETAIL", "HINT")]
+    return "; ".join([message for _, message in entries[start_index : fatal_index + 1]] + details)
 
 
 def failure_cause(region: RegionState, document: Cluster | Instance) -> str:

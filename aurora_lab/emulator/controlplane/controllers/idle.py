@@ -20,7 +20,7 @@ IDLE_VOLUME_CHECK_SECONDS = 300.0
 
 
 class IdleDetector:
-    """Any thread may call `mark_active`. Only the controller calls the rest."""
+    """Tracks when a cluster was last active. Only the controller may use it, except for `mark_active`."""
 
     def __init__(self) -> None:
         self.last_active = monotonic()

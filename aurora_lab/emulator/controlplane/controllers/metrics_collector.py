@@ -24,7 +24,7 @@ from time import monotonic
 from typing import Final, TypeVar
 
 from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
-from aurora_lab.emulator.controlplane.parameters.effects import instance_host
+from aurora_lab.emulator.controlplane.parameters.effects import instance_host_spec
 from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -161,7 +161,7 @@ def instance_dimensions(cluster: Cluster | None, instance: Instance) -> list[dic
 
 def effective_vcpus(cluster: Cluster | None, instance: Instance) -> float:
     """Return the vCPUs of the instance's class (serverless: at maximum capacity), capped at the machine's."""
-    vcpus: float = instance_host(cluster, instance).vcpus
+    vcpus: float = instance_host_spec(cluster, instance).vcpus
     if cluster is not None and is_serverless(instance):
         vcpus = cluster["ServerlessV2ScalingConfiguration"]["MaxCapacity"] * VCPUS_PER_ACU
     return min(vcpus, os.cpu_count() or 1)

@@ -15,9 +15,9 @@ from aurora_lab.emulator.controlplane.store import DocumentChange, Store
 class ControllerRegistry:
     """All controllers of a Region, by resource id. Thread-safe."""
 
-    def __init__(self, make: Callable[[str], Controller[Any]]) -> None:
-        """`make` returns an unstarted controller for a resource id."""
-        self._create = make
+    def __init__(self, create_controller: Callable[[str], Controller[Any]]) -> None:
+        """`create_controller` returns an unstarted controller for a resource id."""
+        self._create = create_controller
         self._controllers: dict[str, Controller[Any]] = {}
         self._lock = threading.Lock()
         """The innermost lock. Never access the state file while holding it."""
@@ -35,7 +35,7 @@ class ControllerRegistry:
         """Return the controller of a cluster or replication group, creating and starting it if necessary."""
         if (existing := self.find(resource_id)) is not None:
             return existing
-        # Create it outside the lock: this reads the state file, whose holder may be waiting for the lock.
+        # Create it outside the lock: this reads the state file, and an open transaction may be waiting for the lock.
         created = self._create(resource_id)
         with self._lock:
             controller = self._controllers.setdefault(resource_id, created)

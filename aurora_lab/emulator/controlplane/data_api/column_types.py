@@ -94,7 +94,7 @@ def format_type_name(name: str) -> str:
 
 
 def build_column_metadata(
-    column: ResultColumn, column_type: ColumnType, table: str, *, is_required: bool, is_auto_increment: bool
+    column: ResultColumn, column_type: ColumnType, table: str, *, is_not_null: bool, is_auto_increment: bool
 ) -> dict[str, Any]:
     """Return the API's ColumnMetadata. `is_auto_increment` means that a sequence provides the values."""
     precision, scale = _precision_and_scale(column_type, column.modifier)
@@ -108,7 +108,7 @@ def build_column_metadata(
         "typeName": f"_{name}" if column_type.is_array else name,
         "tableName": table,
         "schemaName": "",
-        "nullable": 0 if is_required else 1,
+        "nullable": 0 if is_not_null else 1,
         "precision": precision,
         "scale": scale,
         "isAutoIncrement": is_auto_increment,

@@ -24,30 +24,30 @@ from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 
-def open_session(
+def open_data_api_session(
     region: RegionState,
     cluster_arn: str,
     secret_arn: str,
     database: str | None,
     *,
-    timeout: float = STATEMENT_TIMEOUT_SECONDS,
+    timeout_seconds: float = STATEMENT_TIMEOUT_SECONDS,
 ) -> DataApiSession:
     """Open an autocommit session on a cluster's writer, as the user in the secret. Raises AwsError.
 
-    `timeout` limits each statement, in seconds; 0 means no limit.
+    `timeout_seconds` limits each statement; 0 means no limit.
     """
     cluster = _require_usable_cluster(region, cluster_arn)
     user, password = _read_credentials(region, secret_arn)
     host, port = region.router_address
     engine = get_engine(cluster)
-    # The server speaks first, so the router can't read a host name. The endpoint has its own address or port.
+    # A MySQL server speaks first, so the router can't read a host name. The endpoint has its own address or port.
     if engine.server_speaks_first:
         host, port = region.router.socket_addresses()[cluster["Endpoint"]]
     elif cluster["Port"] in region.router.ports():
         port = cluster["Port"]
     database = database or cluster.get("DatabaseName") or engine.default_database
     session: DataApiSession = resolve_name(engine.data_api_session_class)(
-        ConnectionParams(cluster["Endpoint"], host, port, user, password, database), timeout
+        ConnectionParams(cluster["Endpoint"], host, port, user, password, database), timeout_seconds
     )
     return session
 

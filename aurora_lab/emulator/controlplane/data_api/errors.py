@@ -13,7 +13,7 @@ RESULT_TOO_LARGE_MESSAGE = (
 
 
 def validation_error(message: str) -> AwsError:
-    """Return the error for an invalid request, of which nothing has run."""
+    """Return the error for a request that is rejected before any SQL runs."""
     return AwsError("ValidationException", message)
 
 

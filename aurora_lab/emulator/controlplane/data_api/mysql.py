@@ -130,7 +130,7 @@ class MySqlStatement(Statement):
                 pieces.append(self.sql[end:start])
                 values.append(values_by_name[name])
                 end = start + 1 + len(name)
-            elif not (self._has_body and name.lower() in LABELED_KEYWORDS):
+            elif not (self._has_routine_body and name.lower() in LABELED_KEYWORDS):
                 raise validation_error(f"Cannot find parameter: {name}")
         return " %s".join(piece.replace("%", "%%") for piece in (*pieces, self.sql[end:])), values
 
@@ -138,11 +138,11 @@ class MySqlStatement(Statement):
 class MySqlSession(DataApiSession):
     statement_class = MySqlStatement
 
-    def __init__(self, login: ConnectionParams, timeout_seconds: float) -> None:
-        super().__init__(login, timeout_seconds)
+    def __init__(self, connection_params: ConnectionParams, timeout_seconds: float) -> None:
+        super().__init__(connection_params, timeout_seconds)
         self._in_transaction = False
         try:
-            self._connection = _connect(login)
+            self._connection = _connect(connection_params)
         except pymysql.Error as error:
             if error.args[0] >= CR.CR_ERROR_FIRST and not getattr(error, "sqlstate", None):
                 raise aws_error("DatabaseUnavailableException", str(error.args[-1]), SERVICE) from error
@@ -151,7 +151,7 @@ class MySqlSession(DataApiSession):
     def execute(
         self, text: str, values: Sequence[ParameterValue], *, is_read_only: bool = False
     ) -> StatementResult:
-        sql, began = text % tuple(map(self._format_literal, values)), monotonic()
+        sql, started_at = text % tuple(map(self._format_literal, values)), monotonic()
         # MySQL's timeout applies only to SELECT, so use the read timeout. PyMySQL has no public way to change it.
         vars(self._connection).update(_read_timeout=self.timeout_seconds or None)
         try:
@@ -159,7 +159,7 @@ class MySqlSession(DataApiSession):
                 sql, can_abort=is_read_only and not self._in_transaction
             ).validate_size()
         except pymysql.Error as error:
-            if self.closed and self.timeout_seconds and monotonic() - began >= self.timeout_seconds:
+            if self.closed and self.timeout_seconds and monotonic() - started_at >= self.timeout_seconds:
                 self._kill_statement()
                 raise statement_timeout_error() from error
             if error.args[0] == ER.LOCK_DEADLOCK:
@@ -211,7 +211,7 @@ class MySqlSession(DataApiSession):
 
     def _kill_statement(self) -> None:
         """Kill the closed connection's statement, which MySQL would otherwise complete and commit."""
-        with suppress(pymysql.Error), _connect(self.login) as connection:
+        with suppress(pymysql.Error), _connect(self.connection_params) as connection:
             connection.query(f"KILL {self._connection.thread_id()}")  # type: ignore[no-untyped-call]
 
     def format_records(self, result: StatementResult, options: Mapping[str, str]) -> list[Row]:
@@ -232,7 +232,7 @@ class MySqlSession(DataApiSession):
             )
         return records
 
-    def metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+    def column_metadata(self, result: StatementResult) -> list[dict[str, Any]]:
         return [_describe_column(column) for column in result.columns or ()]
 
     def begin(self) -> None:
@@ -257,16 +257,16 @@ class MySqlSession(DataApiSession):
             self._connection.close()
 
 
-def _connect(login: ConnectionParams) -> Connection[Any]:
+def _connect(connection_params: ConnectionParams) -> Connection[Any]:
     """Open a connection that returns values as bytes. Raises pymysql.Error."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the region connects to itself
     return pymysql.connect(
-        host=login.address,
-        port=login.port,
-        user=login.user,
-        password=login.password.encode(),
-        database=login.database or None,
+        host=connection_params.address,
+        port=connection_params.port,
+        user=connection_params.user,
+        password=connection_params.password.encode(),
+        database=connection_params.database or None,
         ssl=context,
         connect_timeout=CONNECT_TIMEOUT_SECONDS,
         read_timeout=CONNECT_TIMEOUT_SECONDS,

@@ -53,16 +53,16 @@ Connection = psycopg.Connection[Any]
 
 
 class PostgreSqlSession(DataApiSession):
-    def __init__(self, login: ConnectionParams, timeout_seconds: float) -> None:
-        super().__init__(login, timeout_seconds)
+    def __init__(self, connection_params: ConnectionParams, timeout_seconds: float) -> None:
+        super().__init__(connection_params, timeout_seconds)
         try:
             self._connection = psycopg.connect(
-                host=login.endpoint,
-                hostaddr=login.address,
-                port=login.port,
-                user=login.user,
-                password=login.password,
-                dbname=login.database,
+                host=connection_params.endpoint,
+                hostaddr=connection_params.address,
+                port=connection_params.port,
+                user=connection_params.user,
+                password=connection_params.password,
+                dbname=connection_params.database,
                 sslmode="require",
                 connect_timeout=CONNECT_TIMEOUT_SECONDS,
                 application_name="rds-data-api",
@@ -110,7 +110,7 @@ class PostgreSqlSession(DataApiSession):
             _column_types(self._connection, result.columns or ()), result.rows
         )
 
-    def metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+    def column_metadata(self, result: StatementResult) -> list[dict[str, Any]]:
         columns = result.columns or ()
         return _describe_columns(self._connection, columns, _column_types(self._connection, columns))
 
@@ -165,12 +165,12 @@ def _describe_columns(
     )
     descriptions = []
     for column, column_type in zip(columns, types, strict=True):
-        table, is_required, is_auto_increment = column_info.get(
+        table, is_not_null, is_auto_increment = column_info.get(
             (column.table_oid, column.column_number), ("", False, False)
         )
         descriptions.append(
             build_column_metadata(
-                column, column_type, table, is_required=is_required, is_auto_increment=is_auto_increment
+                column, column_type, table, is_not_null=is_not_null, is_auto_increment=is_auto_increment
             )
         )
     return descriptions
@@ -185,7 +185,7 @@ def _stream_results(
         text.encode(),
         [value.data for value in values],
         param_types=[value.oid for value in values],
-        param_formats=[value.is_binary for value in values],
+        param_formats=[value.libpq_format for value in values],
     )
     pgconn.set_single_row_mode()
     # libpq's blocking calls would hold the GIL, which other threads on the path to the server may need (see

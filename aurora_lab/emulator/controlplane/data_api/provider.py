@@ -1,7 +1,4 @@
-"""The actions of the RDS Data API, and the two RDS actions that enable and disable it for a cluster.
-
-The `RequestRules` below say how each request parameter is treated.
-"""
+"""The actions of the RDS Data API, and the two RDS actions that enable and disable it for a cluster."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.data_api.connect import open_session
+from aurora_lab.emulator.controlplane.data_api.connect import open_data_api_session
 from aurora_lab.emulator.controlplane.data_api.errors import (
     bad_request_error,
     statement_timeout_error,
@@ -35,6 +32,23 @@ Response = dict[str, Any]
 
 PRODUCT = "the Data API"
 _COMMON_PARAMS = "resourceArn secretArn database"
+
+
+_data_api_rules = partial(
+    RequestRules,
+    service="rds-data",
+    refused={"schema": "AWS refuses it, too; name the schema in the statement"},
+)
+
+EXECUTE_RULES = _data_api_rules(
+    "ExecuteStatement",
+    applied=f"{_COMMON_PARAMS} sql parameters transactionId includeResultMetadata continueAfterTimeout "
+    "resultSetOptions formatRecordsAs",
+)
+BATCH_EXECUTE_RULES = _data_api_rules(
+    "BatchExecuteStatement", applied=f"{_COMMON_PARAMS} sql parameterSets transactionId"
+)
+BEGIN_TRANSACTION_RULES = _data_api_rules("BeginTransaction", applied=_COMMON_PARAMS)
 
 
 class DataApiProvider(Actions):
@@ -73,7 +87,7 @@ class DataApiProvider(Actions):
                     ),
                 }
             if includeResultMetadata:
-                response["columnMetadata"] = session.metadata(result)
+                response["columnMetadata"] = session.column_metadata(result)
             return {**response, "records": records}
 
         arns = resourceArn, secretArn
@@ -81,7 +95,7 @@ class DataApiProvider(Actions):
             with self._acquire_session(arns, database, transactionId) as session:
                 return execute(session)
         return _execute_in_background(
-            self._acquire_session(arns, database, transactionId, timeout=0), execute
+            self._acquire_session(arns, database, transactionId, timeout_seconds=0), execute
         )
 
     def batch_execute_statement(
@@ -113,7 +127,7 @@ class DataApiProvider(Actions):
         self, *, resourceArn: str, secretArn: str, database: str | None = None, schema: str | None = None
     ) -> Response:
         _reject_schema_param(schema)
-        session = open_session(self.region, resourceArn, secretArn, database)
+        session = open_data_api_session(self.region, resourceArn, secretArn, database)
         session.begin()
         return {
             "transactionId": self.region.component(DataApiTransactions).register(
@@ -134,7 +148,7 @@ class DataApiProvider(Actions):
         return {"transactionStatus": "Rollback Complete"}
 
     def _parse_statement(self, sql: str, cluster_arn: str, transaction_id: str | None) -> Statement:
-        """Parse `sql` in the dialect of the cluster's engine. `open_session` reports an unknown cluster later."""
+        """Parse `sql` in the dialect of the cluster's engine. An unknown cluster is reported later, on connecting."""
         session_class = self.region.component(DataApiTransactions).session_class(transaction_id)
         if session_class is None:
             cluster = self.region.store.get(
@@ -151,67 +165,23 @@ class DataApiProvider(Actions):
         arns: tuple[str, str],
         database: str | None,
         transaction_id: str | None,
-        timeout: float = STATEMENT_TIMEOUT_SECONDS,
+        timeout_seconds: float = STATEMENT_TIMEOUT_SECONDS,
     ) -> Iterator[DataApiSession]:
         """Yield the transaction's session, or a new one for this call. Raises AwsError.
 
         `arns` are the ARNs of the cluster and the secret.
         """
         if not transaction_id:
-            with closing(open_session(self.region, *arns, database, timeout=timeout)) as session:
+            with closing(
+                open_data_api_session(self.region, *arns, database, timeout_seconds=timeout_seconds)
+            ) as session:
                 yield session
             return
         with self.region.component(DataApiTransactions).acquire_session(transaction_id, arns) as session:
-            if database not in (None, "", session.login.database):
+            if database not in (None, "", session.connection_params.database):
                 raise bad_request_error("Database name is not the same as transaction database name")
-            with nullcontext() if timeout else session.without_timeout():
+            with nullcontext() if timeout_seconds else session.without_timeout():
                 yield session
-
-
-def _reject_schema_param(name: str | None) -> None:
-    if name:
-        raise validation_error("The schema parameter isn't supported. Name the schema in the statement.")
-
-
-def _execute_in_background(
-    session_context: AbstractContextManager[DataApiSession], execute: Callable[[DataApiSession], Response]
-) -> Response:
-    """Run a statement in a thread and return its response. Raises AwsError.
-
-    If the call times out, the statement keeps running (`continueAfterTimeout`).
-    """
-    future: Future[Response] = Future()
-
-    def run() -> None:
-        try:
-            with session_context as session:
-                response = execute(session)
-            future.set_result(response)
-        except Exception as error:  # the API server distinguishes internal errors from the caller's
-            future.set_exception(error)
-
-    threading.Thread(target=run, name="statement of the Data API", daemon=True).start()
-    try:
-        return future.result(STATEMENT_TIMEOUT_SECONDS)
-    except TimeoutError:
-        raise statement_timeout_error() from None
-
-
-_data_api_rules = partial(
-    RequestRules,
-    service="rds-data",
-    refused={"schema": "AWS refuses it, too; name the schema in the statement"},
-)
-
-EXECUTE_RULES = _data_api_rules(
-    "ExecuteStatement",
-    applied=f"{_COMMON_PARAMS} sql parameters transactionId includeResultMetadata continueAfterTimeout "
-    "resultSetOptions formatRecordsAs",
-)
-BATCH_EXECUTE_RULES = _data_api_rules(
-    "BatchExecuteStatement", applied=f"{_COMMON_PARAMS} sql parameterSets transactionId"
-)
-BEGIN_TRANSACTION_RULES = _data_api_rules("BeginTransaction", applied=_COMMON_PARAMS)
 
 
 class HttpEndpointActions(Actions):
@@ -242,3 +212,32 @@ class HttpEndpointActions(Actions):
             cluster["HttpEndpointEnabled"] = enabled
             region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
         return {"ResourceArn": cluster["DBClusterArn"], "HttpEndpointEnabled": enabled}
+
+
+def _reject_schema_param(name: str | None) -> None:
+    if name:
+        raise validation_error("The schema parameter isn't supported. Name the schema in the statement.")
+
+
+def _execute_in_background(
+    session_context: AbstractContextManager[DataApiSession], execute: Callable[[DataApiSession], Response]
+) -> Response:
+    """Run a statement in a thread and return its response. Raises AwsError.
+
+    If the call times out, the statement keeps running (`continueAfterTimeout`).
+    """
+    future: Future[Response] = Future()
+
+    def run() -> None:
+        try:
+            with session_context as session:
+                response = execute(session)
+            future.set_result(response)
+        except Exception as error:  # the API server distinguishes internal errors from the caller's
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="statement of the Data API", daemon=True).start()
+    try:
+        return future.result(STATEMENT_TIMEOUT_SECONDS)
+    except TimeoutError:
+        raise statement_timeout_error() from None

@@ -1,4 +1,4 @@
-"""The Data API's interface to a database connection. Each engine names its subclass in `Engine.data_api_kind`."""
+"""The Data API's interface to a database connection. `Engine.data_api_session_class` names each subclass."""
 
 from __future__ import annotations
 
@@ -76,9 +76,9 @@ class DataApiSession(ABC):
 
     statement_class: ClassVar[type[Statement]] = Statement
 
-    def __init__(self, login: ConnectionParams, timeout_seconds: float) -> None:
+    def __init__(self, connection_params: ConnectionParams, timeout_seconds: float) -> None:
         """`timeout_seconds` limits each statement; 0 means no limit."""
-        self.login, self.timeout_seconds = login, timeout_seconds
+        self.connection_params, self.timeout_seconds = connection_params, timeout_seconds
 
     @abstractmethod
     def execute(
@@ -91,8 +91,8 @@ class DataApiSession(ABC):
         """Return a result's rows in the API's format. `options` are the request's resultSetOptions."""
 
     @abstractmethod
-    def metadata(self, result: StatementResult) -> list[dict[str, Any]]:
-        """Return a result's columnMetadata."""
+    def column_metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+        """Return the API's ColumnMetadata for each column of a result."""
 
     @abstractmethod
     def begin(self) -> None: ...

@@ -32,7 +32,7 @@ class ParameterValue(NamedTuple):
     data: bytes | None
 
     @property
-    def is_binary(self) -> int:
+    def libpq_format(self) -> int:
         """The format of `data` for libpq: 1 is binary, 0 is text."""
         return int(self.oid == BYTEA)
 
@@ -46,8 +46,8 @@ class Statement:
         words = [token.value for token in self._tokens if token.value != "("]
         if not words or words == [";"]:
             raise validation_error("SQL is empty")
-        self._has_body = self._defines_routine(words)
-        if not self._has_body and any(
+        self._has_routine_body = self._defines_routine(words)
+        if not self._has_routine_body and any(
             _is_symbol(";", token) and not _is_symbol(";", next_token)
             for token, next_token in pairwise(self._tokens)
         ):

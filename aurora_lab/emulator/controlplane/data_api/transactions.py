@@ -109,11 +109,11 @@ class DataApiTransactions(ReconcilingComponent):
 
     def reconcile(self) -> float | None:
         """Roll back transactions that were unused for three minutes, or open for a day."""
-        to_real, now = self.region.clock.to_real_seconds, monotonic()
+        to_real_seconds, now = self.region.clock.to_real_seconds, monotonic()
         for transaction_id, transaction in list(self._open.items()):
-            is_expired = now - transaction.last_used > to_real(
+            is_expired = now - transaction.last_used > to_real_seconds(
                 MAX_IDLE_SECONDS
-            ) or now - transaction.began_at > to_real(MAX_TRANSACTION_SECONDS)
+            ) or now - transaction.began_at > to_real_seconds(MAX_TRANSACTION_SECONDS)
             if is_expired and transaction.lock.acquire(blocking=False):
                 self._open.pop(transaction_id, None)
                 transaction.session.close()

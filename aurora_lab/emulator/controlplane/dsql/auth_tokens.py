@@ -35,7 +35,7 @@ def validate_auth_token(token: str, host: str, region: str, user: str, now: date
     if not parsed.is_scoped_to(region, SERVICE):
         raise _access_denied_error(f"Credential should be scoped to a valid region: {region}.")
     try:
-        issued_at, lifetime = parsed.validity()
+        issued_at, lifetime = parsed.validity_period()
     except ValueError:
         raise _access_denied_error("The token has no valid expiration time.") from None
     if lifetime > MAX_TOKEN_LIFETIME:

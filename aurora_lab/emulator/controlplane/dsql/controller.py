@@ -141,7 +141,7 @@ class DsqlComponent(Component):
         with self._lock:
             self._closed, controller = True, self._controller
         if controller is not None:
-            controller.stop_all_servers(stop_servers)
+            controller.stop_and_close(stop_servers)
 
     def server_ports(self) -> dict[str, int]:
         return {
@@ -267,37 +267,37 @@ class _DsqlController(Reconciler):
         messages = self._failure_messages.get(identifier, [])
         return messages[-1] if len(messages) > 1 else ""
 
-    def stop_all_servers(self, stop_servers: bool) -> None:
+    def stop_and_close(self, stop_servers: bool) -> None:
         """Stop the thread, the relay and, with `stop_servers`, the servers."""
         self.shut_down()
         self.relay.close()
-        for name, plane in self._planes.items():
+        for server_id, plane in self._planes.items():
             if stop_servers:
-                plane.stop(name)
+                plane.stop(server_id)
             plane.close()
 
     def _get_data_plane(self, cluster: DsqlCluster) -> RdsInstancePlane:
-        name = server_resource_id(cluster["identifier"])
-        if name not in self._planes:
-            plane = self._region.build_data_plane(name)
+        server_id = server_resource_id(cluster["identifier"])
+        if server_id not in self._planes:
+            plane = self._region.build_data_plane(server_id)
             assert isinstance(plane, RdsInstancePlane)
-            self._planes[name] = plane
-        return self._planes[name]
+            self._planes[server_id] = plane
+        return self._planes[server_id]
 
     def _is_running(self, cluster: DsqlCluster) -> bool:
         return self._get_data_plane(cluster).is_running(server_resource_id(cluster["identifier"]))
 
     def _start_server(self, cluster: DsqlCluster) -> None:
         identifier, lab_fields = cluster["identifier"], cluster["_lab"]
-        plane, name = self._get_data_plane(cluster), server_resource_id(identifier)
+        plane, server_id = self._get_data_plane(cluster), server_resource_id(identifier)
         if "restore" in lab_fields and not self._try_restore(cluster):
             return
         # Do this even if a server is running, because a killed region may have left the volume unfinished.
         plane.create_volume(MasterUser(MASTER_USER, lab_fields["password"]))
         if not self._is_running(cluster):
-            plane.set_synchronous_standby(name, None)
+            plane.set_synchronous_standby(server_id, None)
         try:
-            plane.start_writer(InstanceSpec(identifier, name, lab_fields["port"], SERVER_PARAMETERS))
+            plane.start_writer(InstanceSpec(identifier, server_id, lab_fields["port"], SERVER_PARAMETERS))
         except ServerStartError:
             # Another program may have taken its port meanwhile.
             port = self._region.allocate_port()
@@ -306,13 +306,15 @@ class _DsqlController(Reconciler):
             )
             raise
         if cluster["status"] == "CREATING" and "restore" not in lab_fields:
-            with plane.connect(name, dbname=ADMIN_DATABASE) as administrator:
-                has_builtin_locale = administrator.info.server_version >= 170000
-                provider = "LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C.UTF-8'" if has_builtin_locale else ""
+            with plane.connect(server_id, dbname=ADMIN_DATABASE) as admin_connection:
+                has_builtin_locale = admin_connection.info.server_version >= 170000
+                locale_provider = (
+                    "LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C.UTF-8'" if has_builtin_locale else ""
+                )
                 for statement in _RECREATE_DATABASE_SQL:
-                    administrator.execute(statement.format(provider=provider).encode())
-            plane.drop_aurora_functions(name)
-        with plane.connect(name) as connection:
+                    admin_connection.execute(statement.format(provider=locale_provider).encode())
+            plane.drop_aurora_functions(server_id)
+        with plane.connect(server_id) as connection:
             for script in SETUP_SCRIPTS:
                 connection.execute(Path(__file__).with_name(script).read_bytes())
         # Start the backup before the cluster becomes active, so that every commit can be recovered.

@@ -40,6 +40,10 @@ class DsqlCluster(GetClusterOutput):
 DSQL_CLUSTER: Final = Kind[DsqlCluster]("DsqlCluster")
 
 
+DELETED_DSQL_CLUSTER: Final = Kind[DsqlCluster]("DeletedDsqlCluster")
+"""Deleted clusters that can still be recovered."""
+
+
 def server_resource_id(identifier: str) -> str:
     return f"dsql-{identifier}"
 
@@ -57,7 +61,3 @@ def server_owner_arn(cluster: DsqlCluster) -> str:
 def owns_server(cluster: DsqlCluster) -> bool:
     """Return whether the cluster runs a server, rather than using a peer's or waiting for its peers."""
     return cluster["status"] != "PENDING_SETUP" and server_owner_arn(cluster) == cluster["arn"]
-
-
-DELETED_DSQL_CLUSTER: Final = Kind[DsqlCluster]("DeletedDsqlCluster")
-"""Deleted clusters that can still be recovered."""

@@ -81,8 +81,8 @@ def _build_properties(
         raise validation_error(
             f"Each cluster and the witness need a Region of their own, not {', '.join(region_names)}."
         )
-    if missing := [name for name in region_names if name not in LINKABLE_REGIONS]:
-        raise validation_error(f"There are no multi-Region clusters in {', '.join(missing)}.")
+    if unsupported_regions := [name for name in region_names if name not in LINKABLE_REGIONS]:
+        raise validation_error(f"There are no multi-Region clusters in {', '.join(unsupported_regions)}.")
     properties: MultiRegionProperties = {"clusters": [arn, *peers]}
     return {"witnessRegion": witness, **properties} if witness else properties
 
@@ -102,7 +102,7 @@ def _validate_peer(region: RegionState, arn: str, witness: str | None) -> str:
         raise cluster_not_found_error(arn)
     if peer["status"] != "PENDING_SETUP":
         raise validation_error(
-            f"Cluster {arn} is {peer['status']}: only one that is PENDING_SETUP can be linked."
+            f"Cluster {arn} is {peer['status']}: only a cluster that is PENDING_SETUP can be linked."
         )
     if peer["multiRegionProperties"].get("witnessRegion") != witness:
         raise validation_error(f"Cluster {arn} has another witness Region, or none.")

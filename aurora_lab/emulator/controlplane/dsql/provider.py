@@ -31,7 +31,7 @@ from aurora_lab.emulator.controlplane.dsql.recovery import (
 from aurora_lab.emulator.controlplane.dsql.request_rules import (
     CREATE_CLUSTER_RULES,
     UPDATE_CLUSTER_RULES,
-    without_default_key,
+    without_default_kms_key,
 )
 from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
@@ -70,7 +70,7 @@ class DsqlProvider:
         **other_params: Any,
     ) -> dict[str, Any]:
         """Create a cluster, empty or from a `source`. A repeated client token returns the cluster that it created."""
-        CREATE_CLUSTER_RULES.reject_unsupported(without_default_key(other_params))
+        CREATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
         region, store, component = self.region, self.region.store, self.region.component(DsqlComponent)
         with component.link_lock:
             clusters = store.all(DSQL_CLUSTER)
@@ -154,7 +154,7 @@ class DsqlProvider:
         **other_params: Any,
     ) -> dict[str, Any]:
         """Update a cluster, or set the peers of one that is PENDING_SETUP."""
-        UPDATE_CLUSTER_RULES.reject_unsupported(without_default_key(other_params))
+        UPDATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
         component = self.region.component(DsqlComponent)
         with component.link_lock:
             if cached := self._cached_responses.get(("update", identifier, clientToken or "")):
@@ -235,10 +235,10 @@ class DsqlProvider:
             raise cluster_not_found_error(identifier)
         return cluster
 
-    def _cache_response(self, operation: str, cluster: DsqlCluster, token: str | None) -> None:
+    def _cache_response(self, operation: str, cluster: DsqlCluster, client_token: str | None) -> None:
         """Cache the response, so that a retry with the same client token doesn't repeat the change."""
-        if token:
-            self._cached_responses[operation, cluster["identifier"], token] = _cluster_summary(cluster)
+        if client_token:
+            self._cached_responses[operation, cluster["identifier"], client_token] = _cluster_summary(cluster)
             while len(self._cached_responses) > MAX_CLIENT_TOKENS:
                 del self._cached_responses[next(iter(self._cached_responses))]
 

@@ -134,32 +134,36 @@ class DsqlBackups:
 
     def reconcile(self, cluster: DsqlCluster) -> None:
         """Update a running cluster's backup, or delete the backup if the recovery period is 0."""
-        backup, name = self._get_backup(cluster), cluster["identifier"]
+        backup, cluster_id = self._get_backup(cluster), cluster["identifier"]
         if recovery_period_days(cluster):
             earliest = (datetime.now(UTC) - _real_recovery_period(self._region, cluster)).timestamp()
-            backup.reconcile(server_resource_id(name), earliest)
+            backup.reconcile(server_resource_id(cluster_id), earliest)
             # The warning goes to the log, because DSQL's API has no events.
-            backup.archive.emit_shrink_event(earliest, partial(log.warning, "DSQL cluster %s: %s", name))
+            backup.archive.emit_shrink_event(
+                earliest, partial(log.warning, "DSQL cluster %s: %s", cluster_id)
+            )
         elif backup.archive.folder.exists():
-            backup.delete([server_resource_id(name)])
+            backup.delete([server_resource_id(cluster_id)])
 
     def restore(self, cluster: DsqlCluster) -> None:
         """Create a new cluster's volume from its source cluster's backup. Raises BackupError."""
         request, region, plane = cluster["_lab"]["restore"], self._region, self._get_data_plane(cluster)
         if plane.has_volume():
             return
-        name, until = request["source"], request["until"]
+        source_id, target_time = request["source"], request["until"]
         image = region.home.bucket / "dsql-restores" / server_resource_id(cluster["identifier"])
         region.runtime.make_folder(image.parent)
         try:
-            if (source := region.store.get(DSQL_CLUSTER, name)) is not None:
-                self._get_backup(source).export_image(image, server_resource_id(name), until)
-            elif (deleted := region.store.get(DELETED_DSQL_CLUSTER, name)) is not None:
-                BackupArchive(region.runtime, _backup_folder(region, deleted)).export_image(image, until)
+            if (source := region.store.get(DSQL_CLUSTER, source_id)) is not None:
+                self._get_backup(source).export_image(image, server_resource_id(source_id), target_time)
+            elif (deleted := region.store.get(DELETED_DSQL_CLUSTER, source_id)) is not None:
+                BackupArchive(region.runtime, _backup_folder(region, deleted)).export_image(
+                    image, target_time
+                )
             else:
-                raise BackupError(f"The cluster {name} is gone, and its backup with it.")
+                raise BackupError(f"The source cluster {source_id} and its backup no longer exist.")
             plane.restore_volume(
-                RestoreSource(image, until), MasterUser(MASTER_USER, cluster["_lab"]["password"])
+                RestoreSource(image, target_time), MasterUser(MASTER_USER, cluster["_lab"]["password"])
             )
             # Restoring also creates a backup for storage nodes, which a DSQL cluster doesn't have.
             plane.backup.archive.delete()
@@ -168,18 +172,18 @@ class DsqlBackups:
 
     def finalize_backup(self, cluster: DsqlCluster) -> None:
         """Seal the backup before a cluster's server is removed, or delete it if the recovery period is 0."""
-        name = cluster["identifier"]
+        cluster_id = cluster["identifier"]
         backup = self._get_backup(cluster)
         if not recovery_period_days(cluster):
             backup.archive.delete()
         else:
             try:
-                backup.archive_and_flush(server_resource_id(name))
+                backup.archive_and_flush(server_resource_id(cluster_id))
             except Exception:
                 # A cluster with damaged files must be deletable, too. Its recovery window just ends earlier.
-                log.exception("the backup of DSQL cluster %s lacks its last commits", name)
+                log.exception("the backup of DSQL cluster %s lacks its last commits", cluster_id)
                 cluster["_lab"]["backed_up_until"] = backup.archive.manifest().latest
-        del self._backups[name]
+        del self._backups[cluster_id]
 
     def delete_expired(self) -> None:
         """Remove the documents and backups of deleted clusters whose recovery period is over."""
@@ -191,15 +195,19 @@ class DsqlBackups:
                 self._region.store.delete(DELETED_DSQL_CLUSTER, cluster["identifier"])
 
     def _get_backup(self, cluster: DsqlCluster) -> RdsWalArchiver:
-        name = cluster["identifier"]
-        if name not in self._backups:
+        cluster_id = cluster["identifier"]
+        if cluster_id not in self._backups:
             folder = _backup_folder(self._region, cluster)
-            self._backups[name] = RdsWalArchiver(self._region.runtime, self._get_data_plane(cluster), folder)
-            self._backups[name].archive.has_pending_restore = partial(self._is_restore_source, name)
-        return self._backups[name]
+            self._backups[cluster_id] = RdsWalArchiver(
+                self._region.runtime, self._get_data_plane(cluster), folder
+            )
+            self._backups[cluster_id].archive.has_pending_restore = partial(
+                self._is_restore_source, cluster_id
+            )
+        return self._backups[cluster_id]
 
-    def _is_restore_source(self, name: str) -> bool:
+    def _is_restore_source(self, cluster_id: str) -> bool:
         """Return whether a cluster that is being created needs this cluster's backup."""
         clusters = self._region.store.view(DSQL_CLUSTER).values()
         restores = (cluster["_lab"].get("restore") for cluster in clusters if cluster["status"] == "CREATING")
-        return any(restore is not None and restore["source"] == name for restore in restores)
+        return any(restore is not None and restore["source"] == cluster_id for restore in restores)

@@ -27,7 +27,7 @@ from aurora_lab.emulator.dataplane.connections import Address
 
 MAX_CONNECTION_SECONDS = 3600.0
 """In lab seconds (FACTS 10.13)."""
-INTERNAL_ERROR_MESSAGE = "The local Aurora region failed while it answered. Its log says why."
+INTERNAL_ERROR_MESSAGE = "The local Aurora region had an internal error. See the region's log."
 MAX_OUTCOMES = 1000
 """The number of transaction outcomes that are kept for each cluster."""
 
@@ -99,7 +99,7 @@ class DsqlRelay(PostgresListener):
     def _run_session(self, channel: Channel, backend: BackendConnection, host: str) -> None:
         cancel_key = secrets.token_bytes(8)
         send_login_success(channel, backend.parameters, cancel_key)
-        began = monotonic()
+        connected_at = monotonic()
         preempt_sessions = partial(self._preempt_sessions, backend.address)
         transaction = Transaction(
             backend, self._max_transaction_seconds, preempt_sessions, partial(self._record_outcome, host)
@@ -108,7 +108,7 @@ class DsqlRelay(PostgresListener):
         with self._lock:
             self._sessions[cancel_key] = backend, session
         try:
-            session.serve(lambda: began + self._to_real_seconds(MAX_CONNECTION_SECONDS))
+            session.serve(lambda: connected_at + self._to_real_seconds(MAX_CONNECTION_SECONDS))
         except (ClosedError, OSError):
             raise
         except Exception:
@@ -134,8 +134,8 @@ class DsqlRelay(PostgresListener):
         with self._lock:
             self._outcomes.setdefault(host, deque(maxlen=MAX_OUTCOMES)).append(outcome)
 
-    def cancel_statement(self, key: bytes) -> None:
+    def cancel_statement(self, cancel_key: bytes) -> None:
         with self._lock:
-            entry = self._sessions.get(key)
+            entry = self._sessions.get(cancel_key)
         if entry is not None:
             entry[0].cancel()

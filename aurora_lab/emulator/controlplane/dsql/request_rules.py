@@ -14,8 +14,8 @@ AWS_OWNED_KEY = "AWS_OWNED_KMS_KEY"
 _KMS_KEY_REASON = (
     f"its clusters have the key that AWS owns ({AWS_OWNED_KEY}), and their files are not encrypted"
 )
-_POLICY_REASON = "its clusters have no policies, and whoever has a token may connect"
-_METRICS_REASON = "it measures no single queries"
+_POLICY_REASON = "its clusters have no policies, and anyone with a token may connect"
+_METRICS_REASON = "it collects no metrics for individual queries"
 _dsql_rules = partial(RequestRules, service="dsql")
 CREATE_CLUSTER_RULES = _dsql_rules(
     "CreateCluster",
@@ -49,6 +49,6 @@ ALL_RULES = (
 """The rules for each action of `DsqlProvider`."""
 
 
-def without_default_key(params: Mapping[str, Any]) -> dict[str, Any]:
+def without_default_kms_key(params: Mapping[str, Any]) -> dict[str, Any]:
     """Return `params` without the default KMS key, which every cluster has anyway."""
     return {name: value for name, value in params.items() if value != AWS_OWNED_KEY}

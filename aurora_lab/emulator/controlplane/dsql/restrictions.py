@@ -48,7 +48,7 @@ _UNSUPPORTED_STATEMENTS: tuple[tuple[str, ...], ...] = (
     (
         r"create( unique)? index (?!async)",
         "unsupported mode. please use CREATE INDEX ASYNC.",
-        "CREATE INDEX ASYNC returns a job_id; sys.jobs shows how far it is.",
+        "CREATE INDEX ASYNC returns a job_id; sys.jobs shows the job's status.",
     ),
     (r"(set|reset)( local| session)? (role|session authorization)\b", "unsupported statement: SetRole"),
     (r"(listen|unlisten|notify)\b", "unsupported statement: Listen"),
@@ -81,11 +81,11 @@ def validate_statement(statement: Statement) -> None:
         and statement.tokens[-1].value.strip("'").lower() != "repeatable read"
     ):
         raise _isolation_level_error(statement.tokens[-1].value.strip("'"))
-    if statement.kind is StatementKind.DEFINITION:
+    if statement.kind is StatementKind.DDL:
         _validate_ddl(statement)
     if statement.words[:1] == ("prepare",) and statement.kind in (StatementKind.WRITE, StatementKind.LOCK):
         raise _not_implemented_error(
-            "PREPARE of a statement that writes", "Have the driver prepare it, or run it as it is."
+            "PREPARE of a statement that writes", "Let the driver prepare it, or run it without PREPARE."
         )
     for schema, *_ in (target for target in statement.written_tables if len(target) > 1):
         if schema in READ_ONLY_SCHEMAS:
@@ -126,20 +126,22 @@ def _validate_sequence_cache(statement: Statement) -> None:
 
 
 def _validate_create_function(statement: Statement) -> None:
-    if language := next(
+    if language_position := next(
         (position for position, word in enumerate(statement.words) if word == "language"), None
     ):
-        name = (
-            statement.tokens[language + 1].value.strip("'").lower()
-            if language + 1 < len(statement.tokens)
+        language = (
+            statement.tokens[language_position + 1].value.strip("'").lower()
+            if language_position + 1 < len(statement.tokens)
             else ""
         )
-        if name == "plpgsql":
+        if language == "plpgsql":
             raise _not_implemented_error(
                 "CREATE FUNCTION with language plpgsql", "Write it in SQL, or in your program."
             )
-        if name != "sql":
-            raise RefusedError(FEATURE_NOT_SUPPORTED, f"CREATE FUNCTION with language {name} not supported")
+        if language != "sql":
+            raise RefusedError(
+                FEATURE_NOT_SUPPORTED, f"CREATE FUNCTION with language {language} not supported"
+            )
     bodies = [_BODY_QUOTES.sub("", token.value) for token in statement.tokens if token.kind == "string"]
     body_statements = [candidate for body in bodies for candidate in split_statements(body)]
     if statement.has_phrase("begin", "atomic"):
@@ -148,7 +150,7 @@ def _validate_create_function(statement: Statement) -> None:
         candidate.kind in (StatementKind.WRITE, StatementKind.LOCK)
         for candidate in [*body_statements, statement]
     ):
-        raise _not_implemented_error("A function that writes", "Send its statements by themselves.")
+        raise _not_implemented_error("A function that writes", "Send its statements directly.")
 
 
 def _isolation_level_error(name: str) -> RefusedError:

@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.pgwire import messages as wire
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, encode_cstring
 
 UNNAMED_STATEMENT_ALIAS = "lab"
-CONNECTION_EXPIRED_MESSAGE = "terminating connection: it has lasted for 60 minutes"
+CONNECTION_EXPIRED_MESSAGE = "terminating connection: it has reached the limit of 60 minutes"
 CLOSE_TIMEOUT_SECONDS = 5.0
 PREEMPT_WAIT_SECONDS = 0.1
 MAX_PREEMPT_ATTEMPTS = 20
@@ -262,22 +262,22 @@ class DsqlSession:
         tag = ""
         error: RefusedError | None = None
         while True:
-            response, content = self._backend.read_message()
-            if response == b"E":
-                error = _ServerError(content)
+            response_kind, response_body = self._backend.read_message()
+            if response_kind == b"E":
+                error = _ServerError(response_body)
                 if final_kind != b"Z":
                     raise error
-            elif response == b"C":
-                tag = wire.read_cstring(content)[0]
-            elif response == b"G":
-                self._client.queue_message(response, content)
+            elif response_kind == b"C":
+                tag = wire.read_cstring(response_body)[0]
+            elif response_kind == b"G":
+                self._client.queue_message(response_kind, response_body)
                 self._forward_copy_data()
-            elif response != b"Z":
-                self._client.queue_message(response, content)
+            elif response_kind != b"Z":
+                self._client.queue_message(response_kind, response_body)
             if (
-                response == final_kind
-                or (final_kind == b"C" and response in (b"I", b"s"))
-                or (final_kind == b"T" and response == b"n")
+                response_kind == final_kind
+                or (final_kind == b"C" and response_kind in (b"I", b"s"))
+                or (final_kind == b"T" and response_kind == b"n")
             ):
                 break
         if error is not None:
@@ -300,10 +300,10 @@ class DsqlSession:
         final_kind = final_kind or _COMPLETION_MESSAGES[kind]
         self._backend.send_and_flush(kind, body)
         while True:
-            response, content = self._backend.read_message()
-            if response == b"E":
-                raise _ServerError(content)
-            if response == final_kind:
+            response_kind, response_body = self._backend.read_message()
+            if response_kind == b"E":
+                raise _ServerError(response_body)
+            if response_kind == final_kind:
                 return
 
     def _report_error(self, error: RefusedError) -> None:

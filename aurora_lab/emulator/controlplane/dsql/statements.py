@@ -27,8 +27,7 @@ class StatementKind(StrEnum):
     BEGIN = "begin"
     COMMIT = "commit"
     ROLLBACK = "rollback"
-    DEFINITION = "definition"
-    """DDL."""
+    DDL = "definition"
     WRITE = "write"
     """DML: it changes rows."""
     LOCK = "lock"
@@ -59,7 +58,7 @@ class Statement:
         if first in ("rollback", "abort"):
             return StatementKind.ROLLBACK
         if first in DDL_KEYWORDS:
-            return StatementKind.DEFINITION
+            return StatementKind.DDL
         if self.written_tables:
             return StatementKind.WRITE
         return StatementKind.LOCK if self._has_locking_clause() else StatementKind.OTHER

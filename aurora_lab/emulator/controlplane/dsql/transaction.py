@@ -164,7 +164,7 @@ class Transaction:
                 ),
                 "COMMIT first.",
             )
-        if statement.kind is StatementKind.DEFINITION:
+        if statement.kind is StatementKind.DDL:
             self._before_ddl(statement)
         elif statement.kind is StatementKind.WRITE:
             self._before_dml()
@@ -191,7 +191,7 @@ class Transaction:
             self._altered_tables |= self._existing_relations(statement)
             self._backend.execute("ROLLBACK TO SAVEPOINT lab")
             self._is_ddl_dry_run, self._deferred_ddl = False, (statement, server_sql)
-        elif statement.kind is StatementKind.DEFINITION:
+        elif statement.kind is StatementKind.DDL:
             self._defer_foreign_keys(statement)
         elif statement.kind is StatementKind.WRITE and (match := _ROW_COUNT_TAG.match(tag)):
             self._changed_rows += int(match[1])
@@ -244,7 +244,7 @@ class Transaction:
             self.is_implicit = False
             if self._backend.status != IDLE:
                 self._backend.execute("COMMIT" if commit else "ROLLBACK")
-            self._record_outcome("committed" if commit else "rolled back", block=False)
+            self._record_outcome("committed" if commit else "rolled back", is_block=False)
 
     def mark_failed(self) -> None:
         """Fail the client's block, as a server error would, after the relay rejects a statement."""
@@ -252,14 +252,14 @@ class Transaction:
             with suppress(RefusedError):
                 self._backend.execute("SELECT 1/0")
 
-    def _record_outcome(self, outcome: str, *, block: bool = True) -> None:
+    def _record_outcome(self, outcome: str, *, is_block: bool = True) -> None:
         if not self._is_recorded:
             self._is_recorded = True
-            block = block and not self.is_implicit
+            is_block = is_block and not self.is_implicit
             ended = iso_timestamp()
             self._on_outcome(
                 TransactionOutcome(
-                    self._began_at, ended, outcome, self._changed_rows, self._has_row_locks, block
+                    self._began_at, ended, outcome, self._changed_rows, self._has_row_locks, is_block
                 )
             )
 

@@ -56,7 +56,7 @@ class Engine(ABC):
     reserved_databases: ClassVar[frozenset[str]]
     reserved_user_prefixes: ClassVar[tuple[str, ...]] = ()
     passes_only_user_parameters: ClassVar[bool] = False
-    """Whether a server gets only the parameters that users have set. A table in the lab then describes them."""
+    """Whether a server gets only the parameters that users have set. A built-in table then describes the parameters."""
 
     # Unsupported features.
 
@@ -84,7 +84,7 @@ class Engine(ABC):
     # Versions.
 
     @abstractmethod
-    def has_version(self, version: str) -> bool:
+    def owns_version(self, version: str) -> bool:
         """Return whether a version number belongs to this engine."""
 
     @abstractmethod
@@ -116,7 +116,9 @@ class Engine(ABC):
 
     @abstractmethod
     def _install(self, version_manager: VersionManager, version: str) -> str:
-        """Install an offered version, unless its first server does that. Return the version that will actually run."""
+        """Install an offered version, unless that happens when its first server starts. Return the version that
+        runs.
+        """
 
     @abstractmethod
     def effective_version(self, version_manager: VersionManager, version: str) -> str:
@@ -152,14 +154,14 @@ class Engine(ABC):
 
     @abstractmethod
     def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> Any:
-        """Return the template for the volume in `folder`, which also has the runtime for its servers."""
+        """Return the template for the volume in `folder`. The template also holds the runtime for its servers."""
 
     def create_data_plane(
         self,
         version_manager: VersionManager,
         version: str,
         folder: Path,
-        backup: Path,
+        backup_folder: Path,
         secrets: tuple[Path, Path, str],
     ) -> ClusterPlane:
         """Create the data plane of a cluster or RDS instance.
@@ -170,7 +172,7 @@ class Engine(ABC):
             self.volume_template(version_manager, version, folder),
             resolve_name(self.data_plane_class),
         )
-        data_plane: ClusterPlane = plane_class(template.runtime, folder, template, *secrets, backup)
+        data_plane: ClusterPlane = plane_class(template.runtime, folder, template, *secrets, backup_folder)
         return data_plane
 
     def open_archive(self, runtime: Runtime, folder: Path) -> BackupArchive:
@@ -187,11 +189,11 @@ class Engine(ABC):
         return folder / "instances" / f"{resource_id}.log"
 
     @abstractmethod
-    def list_log_files(self, log: Path) -> Mapping[str, Path] | None:
+    def list_log_files(self, log_path: Path) -> Mapping[str, Path] | None:
         """Return a server's log files by their RDS names, or None if RDS splits its log into hourly files."""
 
     @abstractmethod
-    def exportable_logs(self, log: Path) -> Mapping[str, Path]:
+    def exportable_logs(self, log_path: Path) -> Mapping[str, Path]:
         """Return the log files that can be exported to CloudWatch Logs, by log type."""
 
     # Validation that is common to all engines.

@@ -81,11 +81,11 @@ class AuroraMySql(Engine):
     passes_only_user_parameters = True
     unsupported_locally: ClassVar[Mapping[str, str]] = {
         **({} if sys.platform == "linux" else {"EnableIAMDatabaseAuthentication": "its plugin is for Linux"}),
-        "GlobalClusterIdentifier": "global databases are of Aurora PostgreSQL here",
+        "GlobalClusterIdentifier": "this local region has global databases only for Aurora PostgreSQL",
         "RDS Proxy": "proxies speak to PostgreSQL here",
         "a branch": "this local region makes none of Aurora MySQL",
         "a deployment": "this local region makes none of Aurora MySQL",
-        "another version": "upgrade the cluster when it is restored",
+        "another version": "upgrade the cluster after the restore",
         "storage nodes": "has no storage nodes in the lab",
     }
     data_plane_class = "aurora_lab.emulator.dataplane.mysql.plane:MySqlPlane"
@@ -112,7 +112,7 @@ FROM (
 ) AS sessions
 """
 
-    def has_version(self, version: str) -> bool:
+    def owns_version(self, version: str) -> bool:
         return version.startswith("8.")
 
     def major_version(self, version: str) -> str:
@@ -198,16 +198,16 @@ FROM (
             else super().server_log_path(folder, resource_id)
         )
 
-    def list_log_files(self, log: Path) -> Mapping[str, Path]:
+    def list_log_files(self, log_path: Path) -> Mapping[str, Path]:
         """Return the error log, which is next to the data directory, and the other logs, which are inside it."""
-        files = {ERROR_LOG: log}
-        for file in log.with_suffix("").glob("*.log"):  # MySQL names these after the host.
+        files = {ERROR_LOG: log_path}
+        for file in log_path.with_suffix("").glob("*.log"):  # MySQL names these after the host.
             files[SLOW_QUERY_LOG if file.stem.endswith("-slow") else GENERAL_LOG] = file
-        files |= {f"audit/{name}": log.with_suffix("") / name for name in AUDIT_LOGS}
+        files |= {f"audit/{name}": log_path.with_suffix("") / name for name in AUDIT_LOGS}
         return {name: file for name, file in files.items() if file.is_file()}
 
-    def exportable_logs(self, log: Path) -> Mapping[str, Path]:
-        return {name.partition("/")[0]: file for name, file in self.list_log_files(log).items()}
+    def exportable_logs(self, log_path: Path) -> Mapping[str, Path]:
+        return {name.partition("/")[0]: file for name, file in self.list_log_files(log_path).items()}
 
 
 def _major_and_aurora_version(version: str) -> tuple[str, str]:

@@ -67,8 +67,8 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
         ("SyncRep", "IPC"): ("XactSync", "IO")
     }
 
-    def has_version(self, version: str) -> bool:
-        """Return False only for 8.x, which is MySQL's: PostgreSQL 8 is older than Aurora."""
+    def owns_version(self, version: str) -> bool:
+        """Return whether the version is not 8.x. Those versions are MySQL's, since PostgreSQL 8 predates Aurora."""
         return not version.startswith("8.")
 
     def major_version(self, version: str) -> str:
@@ -125,11 +125,11 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
             version = version_manager.latest_minor_version(data_major) or data_major
         return version_manager.get_or_default(version).template
 
-    def list_log_files(self, log: Path) -> None:
+    def list_log_files(self, log_path: Path) -> None:
         """Return None, because RDS splits PostgreSQL's log into hourly files."""
 
-    def exportable_logs(self, log: Path) -> Mapping[str, Path]:
-        return {"postgresql": log}
+    def exportable_logs(self, log_path: Path) -> Mapping[str, Path]:
+        return {"postgresql": log_path}
 
 
 class RdsPostgreSql(AuroraPostgreSql):

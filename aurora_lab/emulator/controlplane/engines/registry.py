@@ -24,13 +24,13 @@ AURORA_ENGINE_NAMES: Final = tuple(name for name, engine in ENGINES.items() if e
 def get_engine(document_or_version: str | Mapping[str, Any]) -> Engine:
     """Return a document's engine, or the Aurora engine with this version. Their version numbers don't overlap."""
     if isinstance(document_or_version, str):
-        return next(engine for engine in ENGINES.values() if engine.has_version(document_or_version))
+        return next(engine for engine in ENGINES.values() if engine.owns_version(document_or_version))
     return ENGINES[document_or_version["Engine"]]
 
 
 def engines_with_version(version: str) -> list[Engine]:
     """Return the engines that have this version, Aurora first."""
-    return [engine for engine in ENGINES.values() if engine.has_version(version)]
+    return [engine for engine in ENGINES.values() if engine.owns_version(version)]
 
 
 def get_engine_by_family(family: str) -> Engine:

@@ -57,7 +57,7 @@ class VersionManager:
     """Finds and installs PostgreSQL versions. Thread-safe."""
 
     def __init__(self, runtime: Runtime, template: PostgreSqlTemplate) -> None:
-        """`runtime` and `template` belong to the default version for new clusters."""
+        """Set up the default version for new clusters from its `runtime` and `template`."""
         self.default = InstalledVersion(runtime, template)
         self._installed: dict[str, InstalledVersion] = {}
         self._retry_at: dict[str, float] = {}

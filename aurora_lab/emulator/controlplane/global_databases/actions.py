@@ -10,7 +10,11 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.actions import ClusterActions
-from aurora_lab.emulator.controlplane.clusters.documents import format_cluster, get_cluster, require_available
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    format_cluster,
+    get_cluster,
+    require_cluster_available,
+)
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
 from aurora_lab.emulator.controlplane.global_databases.links import propagate_global_change
 from aurora_lab.emulator.controlplane.global_databases.members import (
@@ -36,7 +40,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
 )
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
@@ -70,7 +74,7 @@ class GlobalClusterActions(Actions):
     ) -> dict[str, Any]:
         """Create a global database, either empty or from a cluster in this Region."""
         region = self.region
-        identifier = checked_name(GlobalClusterIdentifier, "GlobalClusterIdentifier")
+        identifier = normalize_identifier(GlobalClusterIdentifier, "GlobalClusterIdentifier")
         validation.validate_lifecycle_support(EngineLifecycleSupport)
         params = {
             "Engine": Engine,
@@ -79,7 +83,7 @@ class GlobalClusterActions(Actions):
             "StorageEncrypted": StorageEncrypted,
         }
         if SourceDBClusterIdentifier is not None:
-            source = _validate_source_request(region, SourceDBClusterIdentifier, params)
+            source = _resolve_source_cluster(region, SourceDBClusterIdentifier, params)
         else:
             source = None
             _validate_standalone_request(region, params)
@@ -137,7 +141,7 @@ class GlobalClusterActions(Actions):
         if EngineVersion not in (None, global_database["EngineVersion"]):
             raise validation.unsupported_error("An upgrade of a global cluster")
         old_name = global_database["GlobalClusterIdentifier"]
-        new_name = checked_name(NewGlobalClusterIdentifier or old_name, "NewGlobalClusterIdentifier")
+        new_name = normalize_identifier(NewGlobalClusterIdentifier or old_name, "NewGlobalClusterIdentifier")
         with first_region.store.transaction():
             global_database = get_global_database(region, old_name)
             if new_name != old_name and first_region.store.get(GLOBAL_DATABASE, new_name) is not None:
@@ -176,7 +180,7 @@ def _member_arns(response: dict[str, Any]) -> list[str]:
     return [item["DBClusterArn"] for item in response["GlobalClusterMembers"]]
 
 
-def _validate_source_request(region: RegionState, identifier: str, params: dict[str, Any]) -> Cluster:
+def _resolve_source_cluster(region: RegionState, identifier: str, params: dict[str, Any]) -> Cluster:
     """Return the source cluster of a new global database. Raise AwsError if the request or the cluster is invalid."""
     for parameter, name in SOURCE_CLUSTER_FIELDS.items():
         if params[parameter] is not None:
@@ -205,7 +209,7 @@ def _get_source_cluster(region: RegionState, identifier: str) -> Cluster:
     """Return the cluster that will become the primary. Raise DBClusterNotFoundFault or InvalidDBClusterStateFault."""
     cluster = get_cluster(region, identifier)
     get_engine(cluster).require_feature("GlobalClusterIdentifier")
-    require_available(cluster)
+    require_cluster_available(cluster)
     if find_global_database(region, cluster) is not None:
         raise aws_error(
             "InvalidDBClusterStateFault",
@@ -263,7 +267,7 @@ class GlobalAwareClusterActions(ClusterActions):
         region, create_cluster = self.region, super().create_db_cluster
         if GlobalClusterIdentifier is None:
             return create_cluster(DBClusterIdentifier=DBClusterIdentifier, Engine=Engine, **params)
-        checked_name(DBClusterIdentifier, "DBClusterIdentifier")
+        normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         global_database = prepare_global_join(region, GlobalClusterIdentifier, Engine, params)
         with region.store.transaction():
             create_cluster(DBClusterIdentifier=DBClusterIdentifier, Engine=Engine, **params)

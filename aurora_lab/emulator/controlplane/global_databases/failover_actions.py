@@ -8,7 +8,10 @@ from __future__ import annotations
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances, require_available
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    load_cluster_instances,
+    require_cluster_available,
+)
 from aurora_lab.emulator.controlplane.global_databases.links import modify_global_database
 from aurora_lab.emulator.controlplane.global_databases.members import (
     format_global_database,
@@ -79,7 +82,7 @@ class GlobalFailoverActions(Actions):
                     f"Cluster {cluster['DBClusterArn']} was the primary, and has none of the new primary's data yet: "
                     "it can be removed once it is resynchronized.",
                 )
-            require_available(cluster)
+            require_cluster_available(cluster)
             _set_status(member_region, cluster, "promoting")
 
         def remove_member(item: GlobalDatabase) -> None:
@@ -108,9 +111,9 @@ class GlobalFailoverActions(Actions):
             raise aws_error(
                 "InvalidGlobalClusterStateFault", f"Cluster {cluster['DBClusterArn']} is the primary already."
             )
-        require_available(cluster)
+        require_cluster_available(cluster)
         if is_region_down(target_region) or not any(
-            item["DBInstanceStatus"] == "available" for item in load_instances(target_region, cluster)
+            item["DBInstanceStatus"] == "available" for item in load_cluster_instances(target_region, cluster)
         ):
             raise aws_error(
                 "InvalidDBClusterStateFault",
@@ -120,10 +123,10 @@ class GlobalFailoverActions(Actions):
             if is_region_down(primary_region):
                 raise aws_error(
                     "InvalidGlobalClusterStateFault",
-                    f"The primary Region {primary_region.name} does not answer: a switchover needs both. "
-                    "A failover with AllowDataLoss does not.",
+                    f"The primary Region {primary_region.name} does not answer: a switchover needs both Regions. "
+                    "Use a failover with AllowDataLoss instead.",
                 )
-            require_available(primary)
+            require_cluster_available(primary)
             _set_status(primary_region, primary, "modifying")
         _set_status(target_region, cluster, "promoting")
 

@@ -81,7 +81,7 @@ class GlobalLagMonitor:
 
     def _enforce_rpo(self, controller: ClusterController, lags_ms: list[int]) -> None:
         """Block commits while every secondary lags by more than `rds.global_db_rpo` (FACTS 9.12)."""
-        cluster, plane = controller.cluster_copy(), controller.plane
+        cluster, plane = controller.load_cluster(), controller.plane
         writer = controller.writer(cluster) if cluster is not None else None
         assert isinstance(plane, GlobalPlane)
         if writer is None:
@@ -92,21 +92,24 @@ class GlobalLagMonitor:
             controller.emit_event(
                 f"Commits wait: every secondary cluster lags more than {rpo_seconds} s (rds.global_db_rpo)."
                 if block_commits
-                else "Commits go on: a secondary cluster is near enough again, or need not be."
+                else (
+                    "Commits resume: a secondary cluster is within rds.global_db_rpo again, or the limit no longer "
+                    "applies."
+                )
             )
 
     def _secondary_status(
         self, storage_id: str, feedback: dict[str, tuple[int, float, int]]
     ) -> dict[str, Any]:
-        lag = 0.0
+        durability_lag = 0.0
         if storage_id in feedback:
-            lsn, lag, xmin = feedback[storage_id]
+            lsn, durability_lag, xmin = feedback[storage_id]
             self._last_feedback[storage_id] = (lsn, xmin)
         lsn, xmin = self._last_feedback.get(storage_id, (0, 0))
         rpo_lag = self._wal_history.lag_ms(lsn)
         return {
             "lsn": lsn,
-            "durable": round(max(lag, rpo_lag)),
+            "durable": round(max(durability_lag, rpo_lag)),
             "rpo": round(rpo_lag),
             "at": iso_timestamp(),
             "xmin": xmin,

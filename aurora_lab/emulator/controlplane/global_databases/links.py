@@ -69,14 +69,14 @@ class ReplicationLinks(Component):
 
     def apply_lag_and_faults(self) -> None:
         """Set the lag of every link, and block the links that a fault has cut."""
-        lag = get_global_lag_ms(self.region.regions.first) / 1000
+        lag_seconds = get_global_lag_ms(self.region.regions.first) / 1000
         with self._lock:
             links = dict(self._links)
         for region in self.region.regions.all():
             for cluster in region.store.all(CLUSTER):
                 link = links.get((secondary_storage_server(cluster) or {}).get("resource", ""))
                 if link is not None:
-                    link.lag = lag if self._is_link_up(region, cluster) else None
+                    link.lag = lag_seconds if self._is_link_up(region, cluster) else None
 
     def _is_link_up(self, region: RegionState, cluster: Cluster) -> bool:
         global_database = find_global_database(region, cluster)
@@ -114,8 +114,8 @@ class ReplicationLinks(Component):
         return global_dns_records(self.region)
 
     def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - the controllers stop them
-        for storage in list(self._links):
-            self.close_link(storage)
+        for storage_id in list(self._links):
+            self.close_link(storage_id)
 
 
 def get_replication_links(region: RegionState) -> ReplicationLinks:

@@ -26,13 +26,13 @@ from __future__ import annotations
 import logging
 from datetime import UTC, datetime
 
-from aurora_lab.emulator.controlplane.clusters import steps as lifecycle
+from aurora_lab.emulator.controlplane.clusters import steps as cluster_steps
 from aurora_lab.emulator.controlplane.clusters.backups import delete_backup_documents
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.failover import choose_failover_target
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
-    build_snapshot_document,
+    build_cluster_snapshot,
     new_snapshot_folder_name,
 )
 from aurora_lab.emulator.controlplane.clusters.steps import reconcile_instances
@@ -71,10 +71,10 @@ FAILOVER_SNAPSHOT_PREFIX = "rds:unplanned-global-failover-"
 """The name prefix of the snapshot that preserves the old primary's volume after a failover."""
 
 
-def reconcile_global_or_local(controller: ClusterController, cluster: Cluster) -> bool:
+def reconcile_cluster_with_global_steps(controller: ClusterController, cluster: Cluster) -> bool:
     """Run the first step that the cluster's global database requires, or else an ordinary step of the cluster."""
     result = _run_global_step(controller, cluster)
-    return lifecycle.reconcile_cluster(controller, cluster) if result is None else result
+    return cluster_steps.reconcile_cluster(controller, cluster) if result is None else result
 
 
 def _run_global_step(controller: ClusterController, cluster: Cluster) -> bool | None:
@@ -166,14 +166,14 @@ def _replicate_from_primary(
         return False
     plane.replicate_from_primary(spec, source.as_replication_source(link))
     controller.watch_server(spec.resource_id)
-    # Have the instances repointed from the previous storage server to this one.
+    # Make the controller repoint the instances from the previous storage server to this one.
     for instance in controller.instances(cluster):
         controller.started_servers.discard(instance["DbiResourceId"])
     created = cluster["Status"] == "creating"
     controller.update_cluster(complete_transition)
     if created:
         emit_rds_event(region, "RDS-EVENT-0170", cluster["DBClusterIdentifier"])
-    _finish_change(controller, cluster, global_database)
+    _finish_primary_change(controller, cluster, global_database)
     return True
 
 
@@ -184,7 +184,7 @@ def _promote_secondary(controller: ClusterController, cluster: Cluster) -> None:
     # Choose now: once the volume is open, there is nothing to compare the readers with.
     target = choose_failover_target(controller, cluster) or next(iter(controller.instances(cluster)), None)
     get_replication_links(region).close_link(storage.resource_id)
-    get_global_plane(controller).promote_storage(storage)
+    get_global_plane(controller).promote_storage_server(storage)
     controller.started_servers.discard(storage.resource_id)
 
     def mark_promoted(item: Cluster) -> None:
@@ -244,7 +244,7 @@ def _become_primary(
     def set_primary(item: GlobalDatabase) -> None:
         item["_lab"]["primary"] = cluster["DbClusterResourceId"]
         if change["loss"]:
-            _clear_change(item)
+            _clear_primary_change(item)
         else:
             item["_lab"]["change"]["phase"] = "following"
 
@@ -265,15 +265,15 @@ def _drain_primary(controller: ClusterController, cluster: Cluster, global_datab
     if target is None or writer is None or secondary_storage_server(target[1]) is None:
         return _cancel_switchover(controller, cluster, global_database)
     target_region, target_cluster = target
-    plane, storage_id = (
+    target_plane, storage_id = (
         get_global_plane(get_cluster_controller(target_region, target_cluster)),
         storage_server_spec(target_cluster).resource_id,
     )
-    resource_id, lag = writer["DbiResourceId"], get_global_lag_ms(region.regions.first) / 1000
+    resource_id, lag_seconds = writer["DbiResourceId"], get_global_lag_ms(region.regions.first) / 1000
 
     def is_nearly_caught_up() -> bool:
         try:
-            received_lsn, streaming = plane.wal_receiver_status(storage_id)
+            received_lsn, streaming = target_plane.wal_receiver_status(storage_id)
             return (
                 streaming
                 and controller.plane.measure(resource_id, brief=True).lsn - received_lsn
@@ -282,22 +282,26 @@ def _drain_primary(controller: ClusterController, cluster: Cluster, global_datab
         except ClusterError:
             return False
 
-    if not wait_until(is_nearly_caught_up, CATCH_UP_TIMEOUT_LAB_SECONDS / region.clock.scale + lag, 0.05):
+    if not wait_until(
+        is_nearly_caught_up, CATCH_UP_TIMEOUT_LAB_SECONDS / region.clock.scale + lag_seconds, 0.05
+    ):
         return _cancel_switchover(controller, cluster, global_database)
     controller.background.wait_for_all()
     controller.set_serving(resource_id, False)
     controller.started_servers.discard(resource_id)
     try:
-        final_lsn = get_global_plane(controller).stop_writer(resource_id, FINAL_WAL_TIMEOUT_SECONDS + 2 * lag)
-        complete = wait_until(
-            lambda: plane.wal_receiver_status(storage_id)[0] > final_lsn,
-            FINAL_WAL_TIMEOUT_SECONDS + lag,
+        final_lsn = get_global_plane(controller).stop_writer(
+            resource_id, FINAL_WAL_TIMEOUT_SECONDS + 2 * lag_seconds
+        )
+        has_all_wal = wait_until(
+            lambda: target_plane.wal_receiver_status(storage_id)[0] > final_lsn,
+            FINAL_WAL_TIMEOUT_SECONDS + lag_seconds,
             0.02,
         )
     except (ClusterError, ToolError):
         log.exception("the switchover to %s failed", target_region.name)
-        complete = False
-    if not complete:
+        has_all_wal = False
+    if not has_all_wal:
         return _cancel_switchover(controller, cluster, global_database)
     identifier = cluster["DBClusterIdentifier"]
     emit_rds_event(region, "RDS-EVENT-0182", identifier, name=identifier, region=region.name)
@@ -318,13 +322,13 @@ def _cancel_switchover(
             member_region.update_document(CLUSTER, member["DBClusterIdentifier"], complete_transition)
     name, region_name = change["name"], change["region"]
     emit_rds_event(region, "RDS-EVENT-0186", cluster["DBClusterIdentifier"], name=name, region=region_name)
-    modify_global_database(region, global_database, _clear_change)
+    modify_global_database(region, global_database, _clear_primary_change)
     return True
 
 
-def _clear_change(item: GlobalDatabase) -> None:
+def _clear_primary_change(global_database: GlobalDatabase) -> None:
     """Record that no switchover or failover is in progress."""
-    item["_lab"]["change"], item["Status"] = None, "available"
+    global_database["_lab"]["change"], global_database["Status"] = None, "available"
 
 
 def _demote_primary(controller: ClusterController, cluster: Cluster, data_lost: bool) -> None:
@@ -359,7 +363,7 @@ def _ensure_failover_snapshot(controller: ClusterController, cluster: Cluster) -
     snapshot = store.get(CLUSTER_SNAPSHOT, name or "")
     if snapshot is None and name is None:
         name = f"{FAILOVER_SNAPSHOT_PREFIX}{cluster['DBClusterIdentifier']}-{datetime.now(UTC):%Y-%m-%d-%H-%M-%S}"
-        snapshot = build_snapshot_document(region, name, cluster, "manual")
+        snapshot = build_cluster_snapshot(region, name, cluster, "manual")
         snapshot["_lab"]["folder"] = new_snapshot_folder_name()
         with store.transaction():
             store.put(CLUSTER_SNAPSHOT, name, snapshot)
@@ -371,7 +375,9 @@ def _ensure_failover_snapshot(controller: ClusterController, cluster: Cluster) -
     return snapshot is None or snapshot["Status"] != "creating"
 
 
-def _finish_change(controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase) -> None:
+def _finish_primary_change(
+    controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
+) -> None:
     """Finish a switchover or failover, now that the old primary replicates from the new one."""
     region, change = controller.region, global_database["_lab"]["change"]
     identifier = cluster["DBClusterIdentifier"]
@@ -384,5 +390,5 @@ def _finish_change(controller: ClusterController, cluster: Cluster, global_datab
         emit_rds_event(region, "RDS-EVENT-0241", identifier, name=identifier, region=region.name)
     if change is None or change["old"] != cluster["DbClusterResourceId"] or change["phase"] != "following":
         return
-    modify_global_database(region, global_database, _clear_change)
+    modify_global_database(region, global_database, _clear_primary_change)
     emit_rds_event(region, "RDS-EVENT-0185", identifier, name=change["name"], region=change["region"])

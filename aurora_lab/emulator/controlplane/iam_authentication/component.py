@@ -80,12 +80,12 @@ class IamAuthentication(Component):
     def redirect_dns_records(self, records: Mapping[str, Record]) -> Mapping[str, Record]:
         """Return the records, with the instances that use IAM authentication repointed to their listeners."""
         instances = self.region.store.all(INSTANCE)
-        self._close_stale_listeners({item["DbiResourceId"] for item in instances})
+        self._close_stale_listeners({instance["DbiResourceId"] for instance in instances})
         self._sync_token_servers()
         listeners = {
-            (item["DBInstanceIdentifier"], item["_lab"]["port"]): self._ensure_listener(item)
-            for item in instances
-            if self._is_enabled(item) and not get_engine(item).server_speaks_first
+            (instance["DBInstanceIdentifier"], instance["_lab"]["port"]): self._ensure_listener(instance)
+            for instance in instances
+            if self._is_enabled(instance) and not get_engine(instance).server_speaks_first
         }
         if not listeners:
             return records
@@ -113,16 +113,19 @@ class IamAuthentication(Component):
             token_server.close()
 
     def _sync_token_servers(self) -> None:
-        """Start a token server for each Aurora MySQL cluster that accepts tokens.
-
-        The server runs until the cluster is deleted.
+        """Start a token server for each Aurora MySQL cluster that accepts tokens, and close those of deleted
+        clusters.
         """
-        clusters = {item["DbClusterResourceId"]: item for item in self.region.store.view(CLUSTER).values()}
+        clusters = {
+            cluster["DbClusterResourceId"]: cluster for cluster in self.region.store.view(CLUSTER).values()
+        }
         with self._lock:
             for resource_id in set(self._token_servers) - set(clusters):
                 self._token_servers.pop(resource_id).close()
-            for resource_id, item in clusters.items():
-                is_needed = item["IAMDatabaseAuthenticationEnabled"] and get_engine(item).server_speaks_first
+            for resource_id, cluster in clusters.items():
+                is_needed = (
+                    cluster["IAMDatabaseAuthenticationEnabled"] and get_engine(cluster).server_speaks_first
+                )
                 if is_needed and resource_id not in self._token_servers and not self._closed:
                     from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (  # noqa: PLC0415 - rarely needed
                         TokenValidationServer,
@@ -131,19 +134,19 @@ class IamAuthentication(Component):
                     folder = self.region.home.data / "clusters" / resource_id.lower()
                     with suppress(OSError):  # the volume may be missing; the next change retries
                         self._token_servers[resource_id] = TokenValidationServer(
-                            folder, partial(self._mysql_token_error, resource_id)
+                            folder, partial(self._mysql_rejection_reason, resource_id)
                         )
 
-    def _mysql_token_error(self, resource_id: str, token: str, user: str) -> str:
+    def _mysql_rejection_reason(self, resource_id: str, token: str, user: str) -> str:
         cluster = find_cluster(self.region.store, resource_id)
         if cluster is None or not cluster["IAMDatabaseAuthenticationEnabled"]:
             return "IAM database authentication is not enabled."
-        return self._token_error(resource_id, cluster["DBClusterIdentifier"], token, user)
+        return self._token_rejection_reason(resource_id, cluster["DBClusterIdentifier"], token, user)
 
-    def _close_stale_listeners(self, existing: set[str]) -> None:
+    def _close_stale_listeners(self, existing_ids: set[str]) -> None:
         """Close the listeners of deleted instances."""
         with self._lock:
-            stale = [self._listeners.pop(resource_id) for resource_id in set(self._listeners) - existing]
+            stale = [self._listeners.pop(resource_id) for resource_id in set(self._listeners) - existing_ids]
         for listener in stale:
             listener.close()
 
@@ -167,7 +170,7 @@ class IamAuthentication(Component):
                 callbacks = InstanceCallbacks(
                     lambda: self._server_address(resource_id),
                     lambda user: self._needs_token(resource_id, user),
-                    lambda token, user: self._instance_token_error(resource_id, token, user),
+                    lambda token, user: self._instance_rejection_reason(resource_id, token, user),
                     lambda user: self._lease_password(resource_id, user),
                     lambda *details: self._log_refusal(resource_id, *details),
                 )
@@ -179,7 +182,7 @@ class IamAuthentication(Component):
             return self._listeners[resource_id]
 
     def _require_instance(self, resource_id: str) -> Instance:
-        """Raise RefusedError if the instance was deleted."""
+        """Return the instance. Raise RefusedError if it was deleted."""
         if (instance := find_instance(self.region.store, resource_id)) is None:
             raise _unavailable_error("the DB instance was deleted")
         return instance
@@ -187,17 +190,17 @@ class IamAuthentication(Component):
     def _server_address(self, resource_id: str) -> Address:
         return "127.0.0.1", self._require_instance(resource_id)["_lab"]["port"]
 
-    def _instance_token_error(self, resource_id: str, token: str, user: str) -> str:
-        return self._token_error(
+    def _instance_rejection_reason(self, resource_id: str, token: str, user: str) -> str:
+        return self._token_rejection_reason(
             resource_id, self._require_instance(resource_id).get("DBClusterIdentifier"), token, user
         )
 
-    def _token_error(self, resource_id: str, cluster: str | None, token: str, user: str) -> str:
+    def _token_rejection_reason(self, resource_id: str, cluster_id: str | None, token: str, user: str) -> str:
         instance_names = {
             item["DBInstanceIdentifier"]
             for item in self.region.store.all(INSTANCE)
             if item["DbiResourceId"] == resource_id
-            or (cluster and item.get("DBClusterIdentifier") == cluster)
+            or (cluster_id and item.get("DBClusterIdentifier") == cluster_id)
         }
 
         def accepts_host(host: str) -> bool:

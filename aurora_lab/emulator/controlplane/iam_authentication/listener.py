@@ -29,10 +29,10 @@ POST_LOGIN_MESSAGES = (b"S", b"N", b"K", b"Z")
 class InstanceCallbacks:
     """The operations that a listener needs on its instance. Each may raise RefusedError."""
 
-    address: Callable[[], Address]
+    get_server_address: Callable[[], Address]
     needs_token: Callable[[str], bool]
     """Return whether a user is a member of `rds_iam`."""
-    token_error: Callable[[str, str], str]
+    token_rejection_reason: Callable[[str, str], str]
     """Given a token and a user, return why the token is rejected, or "" if it is valid."""
     lease_password: Callable[[str], AbstractContextManager[str]]
     """Give a user a temporary password that is valid inside the `with` block."""
@@ -57,15 +57,15 @@ class IamAuthListener(PostgresListener):
         """Authenticate a client, then forward data between it and the server."""
         try:
             server = self._authenticate(channel, options)
-        except RefusedError as refused:
-            channel.send_fatal_error(refused)
+        except RefusedError as error:
+            channel.send_fatal_error(error)
             return
         with closing(server.connection):
             forward_until_closed(channel, server)
 
-    def cancel_statement(self, key: bytes) -> None:
+    def cancel_statement(self, cancel_key: bytes) -> None:
         """Forward the request, because clients hold the server's real keys."""
-        send_cancel_request(self._callbacks.address(), key)
+        send_cancel_request(self._callbacks.get_server_address(), cancel_key)
 
     def _authenticate(self, channel: Channel, options: dict[str, str]) -> Channel:
         """Return the server connection for a client's session. Raise RefusedError or ClosedError."""
@@ -83,11 +83,11 @@ class IamAuthListener(PostgresListener):
             raise self._log_and_refuse(
                 user, database, f"pg_hba.conf rejects connection for {client_description}", hint
             )
-        if hint := self._callbacks.token_error(request_auth_token(channel), user):
+        if hint := self._callbacks.token_rejection_reason(request_auth_token(channel), user):
             raise self._log_and_refuse(user, database, f'PAM authentication failed for user "{user}"', hint)
         with self._callbacks.lease_password(user) as password:
             try:
-                server, messages = open_session(self._callbacks.address(), options, password)
+                server, messages = open_session(self._callbacks.get_server_address(), options, password)
             except OSError as error:
                 raise _unavailable_error(error) from error
         channel.queue_message(b"R", AUTH_OK)
@@ -103,7 +103,7 @@ class IamAuthListener(PostgresListener):
 
     def _connect_backend(self, *, encrypted: bool) -> Channel:
         try:
-            return connect_to_server(self._callbacks.address(), encrypted=encrypted)
+            return connect_to_server(self._callbacks.get_server_address(), encrypted=encrypted)
         except OSError as error:
             raise _unavailable_error(error) from error
 

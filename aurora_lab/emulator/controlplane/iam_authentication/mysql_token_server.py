@@ -20,9 +20,9 @@ class TokenValidationServer(ThreadingUnixStreamServer):
     daemon_threads = True
     request_queue_size = 128
 
-    def __init__(self, folder: Path, token_error: Callable[[str, str], str]) -> None:
-        """`token_error(token, user)` returns why a token is rejected, or "". Raise OSError."""
-        self.token_error = token_error
+    def __init__(self, folder: Path, token_rejection_reason: Callable[[str, str], str]) -> None:
+        """`token_rejection_reason(token, user)` returns why a token is rejected, or "". Raise OSError."""
+        self.token_rejection_reason = token_rejection_reason
         (folder / SOCKET_NAME).unlink(missing_ok=True)
         folder_fd = os.open(folder, os.O_RDONLY)  # the folder's path may be too long for a socket address
         try:
@@ -42,10 +42,10 @@ class _TokenRequestHandler(StreamRequestHandler):
     timeout = 20.0
 
     def handle(self) -> None:
-        with suppress(OSError):  # the server has died
+        with suppress(OSError):  # the MySQL server has died
             user, _, token = self.rfile.read(MAX_REQUEST_BYTES).decode("utf-8", "replace").partition("\0")
             response = "+"
-            if reason := self.server.token_error(token, user):
+            if reason := self.server.token_rejection_reason(token, user):
                 timestamp = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
                 response = " ".join(
                     f"{timestamp} 0 [Warning] IAM authentication failed for {user}: {reason}".split()

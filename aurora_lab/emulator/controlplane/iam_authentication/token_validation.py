@@ -17,7 +17,7 @@ EARLIEST_TIME = datetime.min.replace(tzinfo=UTC)
 MAX_TOKEN_LIFETIME = timedelta(minutes=15)
 """On the lab clock. AWS accepts no token for longer, whatever the token says."""
 MIN_TOKEN_LIFETIME = timedelta(seconds=10)
-"""In real time, for labs with a fast clock. A program needs time to connect, and tokens count whole seconds."""
+"""In real time, for labs with a fast clock. A program needs time to connect, and token times are whole seconds."""
 NEW_TOKEN_HINT = (
     "Make a new one: generate_db_auth_token of boto3's client, or `aws rds generate-db-auth-token`."
 )
@@ -44,7 +44,7 @@ def build_token_audience(region: RegionState, accepts_host: Callable[[str], bool
 
 
 def expire_tokens(region: RegionState) -> None:
-    """Expire all tokens signed so far. This takes up to a second, because tokens count whole seconds."""
+    """Expire all tokens signed so far. This takes up to a second, because token times are whole seconds."""
     end = int(time.time()) + 1
     region.store.put(REGION, EXPIRED_TOKENS_KEY, {"before": end})
     time.sleep(max(0.0, end - time.time()))
@@ -57,12 +57,12 @@ def token_rejection_reason(
     parsed = parse_auth_token(token)
     if not parsed.is_auth_token:
         return f"{user} signs in with an authentication token, not with a password. {NEW_TOKEN_HINT}"
-    return _scope_error(parsed, user, audience) or _expiry_or_signature_error(
+    return _scope_rejection_reason(parsed, user, audience) or _validity_rejection_reason(
         parsed, audience, now or datetime.now(UTC)
     )
 
 
-def _scope_error(parsed: AuthToken, user: str, audience: TokenAudience) -> str:
+def _scope_rejection_reason(parsed: AuthToken, user: str, audience: TokenAudience) -> str:
     if parsed.params["Action"] != TOKEN_ACTION or not parsed.is_scoped_to(audience.region, TOKEN_SERVICE):
         return f"The token is not for a DB instance in {audience.region}. {NEW_TOKEN_HINT}"
     if (token_user := parsed.params.get("DBUser")) != user:
@@ -72,11 +72,11 @@ def _scope_error(parsed: AuthToken, user: str, audience: TokenAudience) -> str:
     return ""
 
 
-def _expiry_or_signature_error(parsed: AuthToken, audience: TokenAudience, now: datetime) -> str:
+def _validity_rejection_reason(parsed: AuthToken, audience: TokenAudience, now: datetime) -> str:
     try:
-        signed_at, lifetime = parsed.validity()
+        signed_at, lifetime = parsed.validity_period()
     except ValueError:
-        return f"The token does not say until when it is good. {NEW_TOKEN_HINT}"
+        return f"The token has no valid expiration time. {NEW_TOKEN_HINT}"
     lifetime = min(lifetime, MAX_TOKEN_LIFETIME)
     is_expired = (
         signed_at

@@ -87,7 +87,7 @@ def filter_sessions(samples: Iterable[SessionSample], required: Mapping[str, str
     ]
 
 
-def compute_load(
+def compute_db_load(
     samples: Sequence[SessionSample], group_by: Sequence[str], statistic: str = "avg"
 ) -> Counter[tuple[str, ...]]:
     """Return the load for each combination of values of the dimensions `group_by`.

@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.insights.db_load import (
     DIMENSION_GROUPS,
     STATISTICS,
     SessionSample,
-    compute_load,
+    compute_db_load,
     filter_sessions,
     group_by_period,
 )
@@ -26,7 +26,7 @@ METRIC_DESCRIPTIONS = {
     "db.sampledload": "Sessions that were active when the samples were taken, on average",
 }
 METRICS = tuple(METRIC_DESCRIPTIONS)
-"""Requests append one of STATISTICS to the name, as in `db.compute_load.avg`."""
+"""Requests append one of STATISTICS to the name, as in `db.load.avg`."""
 METRIC_TYPES = ("os", "db", "db.sql.stats", "db.sql_tokenized.stats")
 VALID_PERIOD_SECONDS = (1, 60, 300, 3600, 86400)
 MAX_DEFAULT_POINTS = 200
@@ -38,7 +38,7 @@ DEFAULT_KEY_LIMIT = 10
 
 
 class InsightsProvider(Actions):
-    """One method per action. Missing actions get a "not implemented" error."""
+    """The Performance Insights API, with one method for each supported action."""
 
     def get_resource_metrics(
         self,
@@ -57,34 +57,41 @@ class InsightsProvider(Actions):
         metric_list = []
         for query in MetricQueries:
             metric, statistic = _parse_metric(query["Metric"], STATISTICS)
-            selected = filter_sessions(
+            matching_samples = filter_sessions(
                 _samples_between(samples, begin, end), _parse_filter(query.get("Filter"))
             )
-            periods = group_by_period(selected, begin, period)
+            periods = group_by_period(matching_samples, begin, period)
             keys: list[tuple[str, ...]] = [()]
-            names, limit = _parse_group(query.get("GroupBy"))
-            if names:
-                keys += [key for key, _ in compute_load(selected, names, statistic).most_common(limit)]
+            dimensions, limit = _parse_group_by(query.get("GroupBy"))
+            if dimensions:
+                keys += [
+                    key
+                    for key, _ in compute_db_load(matching_samples, dimensions, statistic).most_common(limit)
+                ]
             series = {
-                number: {
-                    **compute_load(period_samples, (), statistic),
-                    **(compute_load(period_samples, names, statistic) if names else {}),
+                period_index: {
+                    **compute_db_load(period_samples, (), statistic),
+                    **(compute_db_load(period_samples, dimensions, statistic) if dimensions else {}),
                 }
-                for number, period_samples in periods.items()
+                for period_index, period_samples in periods.items()
             }
             offset = period if PeriodAlignment == "END_TIME" else 0
             metric_list += [
                 {
                     "Key": {
                         "Metric": f"{metric}.{statistic}",
-                        **({"Dimensions": dict(zip(names, key, strict=True))} if key else {}),
+                        **({"Dimensions": dict(zip(dimensions, key, strict=True))} if key else {}),
                     },
                     "DataPoints": [
                         {
-                            "Timestamp": _to_datetime(begin + number * period + offset),
-                            **({"Value": float(series[number].get(key, 0.0))} if number in series else {}),
+                            "Timestamp": _to_datetime(begin + period_index * period + offset),
+                            **(
+                                {"Value": float(series[period_index].get(key, 0.0))}
+                                if period_index in series
+                                else {}
+                            ),
                         }
-                        for number in range(int(end - begin) // period)
+                        for period_index in range(int(end - begin) // period)
                     ],
                 }
                 for key in keys
@@ -112,37 +119,43 @@ class InsightsProvider(Actions):
         """Return the load in a time range by the keys of a group, the largest first."""
         _parse_metric(Metric)
         begin, end, _ = _align_to_period(StartTime, EndTime, PeriodInSeconds)
-        selected = filter_sessions(
+        matching_samples = filter_sessions(
             _samples_between(self._require_samples(ServiceType, Identifier), begin, end),
             _parse_filter(Filter),
         )
-        names, limit = _parse_group(GroupBy)
-        partition_names, partition_limit = _parse_group(PartitionBy)
+        dimensions, limit = _parse_group_by(GroupBy)
+        partition_dimensions, partition_limit = _parse_group_by(PartitionBy)
         partitions = (
-            [key for key, _ in compute_load(selected, partition_names).most_common(partition_limit)]
-            if partition_names
+            [
+                key
+                for key, _ in compute_db_load(matching_samples, partition_dimensions).most_common(
+                    partition_limit
+                )
+            ]
+            if partition_dimensions
             else []
         )
-        partitioned_load = compute_load(selected, (*names, *partition_names))
+        partitioned_load = compute_db_load(matching_samples, (*dimensions, *partition_dimensions))
         keys = [
             {
-                "Dimensions": dict(zip(names, key, strict=True)),
+                "Dimensions": dict(zip(dimensions, key, strict=True)),
                 "Total": float(total),
                 **(
                     {"Partitions": [float(partitioned_load[*key, *partition]) for partition in partitions]}
-                    if partition_names
+                    if partition_dimensions
                     else {}
                 ),
             }
-            for key, total in compute_load(selected, names).most_common(limit)
+            for key, total in compute_db_load(matching_samples, dimensions).most_common(limit)
         ]
         partition_keys = [
-            {"Dimensions": dict(zip(partition_names, partition, strict=True))} for partition in partitions
+            {"Dimensions": dict(zip(partition_dimensions, partition, strict=True))}
+            for partition in partitions
         ]
         return {
             "AlignedStartTime": _to_datetime(begin),
             "AlignedEndTime": _to_datetime(end),
-            **({"PartitionKeys": partition_keys} if partition_names else {}),
+            **({"PartitionKeys": partition_keys} if partition_dimensions else {}),
             "Keys": keys,
         }
 
@@ -235,17 +248,17 @@ def _parse_metric(name: str, statistics: Sequence[str] = ("avg",)) -> tuple[str,
     return metric, statistic
 
 
-def _parse_group(group_by: Mapping[str, Any] | None) -> tuple[tuple[str, ...], int]:
+def _parse_group_by(group_by: Mapping[str, Any] | None) -> tuple[tuple[str, ...], int]:
     """Return a group's dimensions, and the number of keys to return."""
     if group_by is None:
         return (), 0
     group = group_by["Group"]
     if group not in DIMENSION_GROUPS:
         raise _invalid_argument_error(f"Unknown group {group}. Valid groups: {', '.join(DIMENSION_GROUPS)}.")
-    names = tuple(group_by.get("Dimensions") or DIMENSION_GROUPS[group])
-    if unknown := set(names) - set(DIMENSION_GROUPS[group]):
+    dimensions = tuple(group_by.get("Dimensions") or DIMENSION_GROUPS[group])
+    if unknown := set(dimensions) - set(DIMENSION_GROUPS[group]):
         raise _invalid_argument_error(f"Group {group} has no {', '.join(sorted(unknown))}.")
-    return names, group_by.get("Limit") or DEFAULT_KEY_LIMIT
+    return dimensions, group_by.get("Limit") or DEFAULT_KEY_LIMIT
 
 
 def _parse_filter(requested: Mapping[str, str] | None) -> Mapping[str, str]:
@@ -275,7 +288,7 @@ def _align_to_period(start: datetime, end: datetime, period: int | None) -> tupl
         )
     if (until - begin) / period > MAX_POINTS:
         raise _invalid_argument_error(
-            f"That would be more than {MAX_POINTS:,} points: ask for a longer PeriodInSeconds."
+            f"The result would have more than {MAX_POINTS:,} points. Use a longer PeriodInSeconds."
         )
     return math.floor(begin / period) * period, math.ceil(until / period) * period, period
 

@@ -27,27 +27,32 @@ class SessionSampler(ReconcilingComponent):
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "performance insights", RETRY_SECONDS)
         self.samples: dict[str, deque[SessionSample]] = {}
-        self._sleeping = True
+        self._is_sleeping = True
 
     def wake_if_sleeping(self) -> None:
         """Start sampling, because an instance has Performance Insights enabled."""
-        if self._sleeping:  # Waking a running sampler would add an extra sample.
+        if self._is_sleeping:  # Waking a running sampler would add an extra sample.
             self.wake()
 
     def reconcile(self) -> float | None:
-        started_at, self._sleeping = time.monotonic(), True
-        enabled = [
-            item
-            for item in self.region.store.view(INSTANCE).values()
-            if item.get("PerformanceInsightsEnabled")
+        started_at, self._is_sleeping = time.monotonic(), True
+        enabled_instances = [
+            instance
+            for instance in self.region.store.view(INSTANCE).values()
+            if instance.get("PerformanceInsightsEnabled")
         ]
-        resource_ids, self._sleeping = {item["DbiResourceId"] for item in enabled}, not enabled
+        resource_ids, self._is_sleeping = (
+            {instance["DbiResourceId"] for instance in enabled_instances},
+            not enabled_instances,
+        )
         for removed in self.samples.keys() - resource_ids:
             del self.samples[removed]
-        for item in enabled:
-            if item["DBInstanceStatus"] == "available" and pause_state(item) is None:
-                self._sample_instance(item)
-        return max(0.1, SAMPLE_INTERVAL_SECONDS - (time.monotonic() - started_at)) if enabled else None
+        for instance in enabled_instances:
+            if instance["DBInstanceStatus"] == "available" and pause_state(instance) is None:
+                self._sample_instance(instance)
+        return (
+            max(0.1, SAMPLE_INTERVAL_SECONDS - (time.monotonic() - started_at)) if enabled_instances else None
+        )
 
     def _sample_instance(self, instance: Instance) -> None:
         plane = instance_controller(self.region, instance).plane

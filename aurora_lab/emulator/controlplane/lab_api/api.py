@@ -81,8 +81,8 @@ class LabApi:
         self._region = region
         self._find_region_api = find_region_api
         self._runtime_reason = runtime_reason
-        self._version = version
-        self._stop = stop
+        self._get_version = version
+        self._request_stop = stop
         self._live_view = LiveView(region)
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
@@ -104,7 +104,7 @@ class LabApi:
             )
             status, payload = (
                 500,
-                {"error": disk_full_reason or "The region failed while it answered. Its log says why."},
+                {"error": disk_full_reason or "The region had an internal error. See its log."},
             )
         if isinstance(payload, bytes):
             response = HttpResponse(status, payload, {"Content-Type": "application/x-pem-file"})
@@ -120,7 +120,7 @@ class LabApi:
         region_name = query.get("region", self._region.name)
         if region_name != self._region.name:
             return self._require_region_api(region_name)._answer(request)
-        region, name = self._region, path.removeprefix("/_lab/")
+        region, route = self._region, path.removeprefix("/_lab/")
         if request.method == "GET":
             get_routes: dict[str, Callable[[], Any]] = {
                 "status": self.status,
@@ -149,11 +149,11 @@ class LabApi:
                     )
                 },
             }
-            if name in get_routes:
-                return 200, get_routes[name]()
+            if route in get_routes:
+                return 200, get_routes[route]()
             return 404, {"error": f"There is nothing at {path}."}
         token, presented_token = self._region.identity.token, request.header(TOKEN_HEADER.lower())
-        valid_tokens = [token, derive_fault_key(token)] if name in ("fault", "global-lag") else [token]
+        valid_tokens = [token, derive_fault_key(token)] if route in ("fault", "global-lag") else [token]
         if not any(
             hmac.compare_digest(presented_token.encode(), valid_token.encode())
             for valid_token in valid_tokens
@@ -170,7 +170,7 @@ class LabApi:
             "expire-tokens": self._expire_tokens,
             "mysql": self._install_mysql,
         }
-        if request.method != "POST" or name not in post_routes:
+        if request.method != "POST" or route not in post_routes:
             return 404, {"error": f"There is nothing at {path} for {request.method}."}
         try:
             body = json.loads(request.body)
@@ -179,7 +179,7 @@ class LabApi:
         if not isinstance(body, dict):
             raise LabError("The body must be a JSON object.")
         try:
-            return 200, post_routes[name](body)
+            return 200, post_routes[route](body)
         finally:
             for other_region in region.regions.all():
                 other_region.component(ControllerRegistry).mark_all_active()
@@ -200,7 +200,7 @@ class LabApi:
         return {
             "region": region.name,
             "regions": [other_region.name for other_region in region.regions.all()],
-            "version": self._version(),
+            "version": self._get_version(),
             "releases": recorded_releases(region.regions.first.store),
             "pid": os.getpid(),
             "runtime": region.runtime.name,
@@ -239,7 +239,7 @@ class LabApi:
 
     def _stop_region(self, _body: dict[str, Any]) -> dict[str, Any]:
         # Delay the stop, so that the response is sent before the process exits.
-        threading.Timer(0.05, self._stop).start()
+        threading.Timer(0.05, self._request_stop).start()
         return {"stopping": True}
 
     def _set_clock_scale(self, body: dict[str, Any]) -> dict[str, Any]:
@@ -294,7 +294,7 @@ class LabApi:
         controller = instance_controller(self._region, instance)
         server = controller.plane.find_server(self._target_server_id(instance, body))
         if server is None:
-            raise LabError(f"The server of {instance['DBInstanceIdentifier']} does not run.")
+            raise LabError(f"The server of {instance['DBInstanceIdentifier']} is not running.")
         actions = {"kill": server.kill, "freeze": server.freeze, "thaw": server.thaw}
         if body.get("action") not in actions:
             raise LabError(f"The action must be one of {', '.join(actions)}.")

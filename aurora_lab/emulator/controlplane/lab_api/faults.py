@@ -124,13 +124,13 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) 
 def _apply_dns_fault(region: RegionState, cluster: Cluster, action: str) -> None:
     if action not in (KEEP, UNDO):
         raise FaultError(f"The action of a DNS fault must be {KEEP} or {UNDO}.")
-    label = (region.dns_id, region.name)
+    name_parts = (region.dns_id, region.name)
     identifier = cluster["DBClusterIdentifier"]
-    names = [cluster_endpoint(identifier, *label), reader_endpoint(identifier, *label)]
+    hosts = [cluster_endpoint(identifier, *name_parts), reader_endpoint(identifier, *name_parts)]
     if action == KEEP:
-        region.frontend.resolver.pin_answers(names)
+        region.frontend.resolver.pin_answers(hosts)
     else:
-        region.frontend.resolver.unpin_answers(names)
+        region.frontend.resolver.unpin_answers(hosts)
 
 
 def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
@@ -194,9 +194,9 @@ def _apply_to_storage_nodes(controller: ClusterController, nodes: list[str], act
 def _apply_to_rds_instance(region: RegionState, instance: Instance, zone: str, action: str) -> None:
     """Apply a fault to the servers that an RDS instance has in an AZ: the primary or the standby."""
     controller = instance_controller(region, instance)
-    for server in instance_server_ports(instance):
-        if server_zone(instance, server) == zone:
-            _apply_to_server(controller, server, action)
+    for server_id in instance_server_ports(instance):
+        if server_zone(instance, server_id) == zone:
+            _apply_to_server(controller, server_id, action)
     controller.wake()
 
 
@@ -207,7 +207,7 @@ def _apply_instance_fault(region: RegionState, instance: Instance, action: str) 
         )
     controller = instance_controller(region, instance)
     if action != UNDO and not controller.plane.is_running(active_server_id(instance)):
-        raise FaultError(f"The server of {instance['DBInstanceIdentifier']} does not run.")
+        raise FaultError(f"The server of {instance['DBInstanceIdentifier']} is not running.")
     if action == VANISH:
         region.router.blackhole(instance["DBInstanceIdentifier"])
         action = "kill"
@@ -217,14 +217,14 @@ def _apply_instance_fault(region: RegionState, instance: Instance, action: str) 
     controller.wake()
 
 
-def _apply_to_server(controller: Controller[Any], resource: str, action: str) -> None:
+def _apply_to_server(controller: Controller[Any], server_id: str, action: str) -> None:
     if action == UNDO:
-        controller.plane.thaw(resource)
+        controller.plane.thaw(server_id)
     elif action == "kill":
-        controller.set_serving(resource, False)
-        controller.plane.kill(resource)
+        controller.set_serving(server_id, False)
+        controller.plane.kill(server_id)
     else:
-        controller.plane.freeze(resource)
+        controller.plane.freeze(server_id)
 
 
 def _network_target_kind(region: RegionState, name: str) -> str:
@@ -262,4 +262,4 @@ def _require_cluster(region: RegionState, name: object) -> Cluster:
     names = ", ".join(cluster["DBClusterIdentifier"] for cluster in clusters) or "none"
     if name is not None:
         raise FaultError(f"There is no cluster {name!r}. There are: {names}.")
-    raise FaultError(f"Say which cluster you mean (--cluster; in Python cluster=...). There are: {names}.")
+    raise FaultError(f"Specify a cluster (--cluster, or cluster=... in Python). There are: {names}.")

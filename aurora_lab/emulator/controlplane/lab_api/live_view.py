@@ -50,14 +50,14 @@ class LiveView:
         self._lock = threading.Lock()
         self._thread: threading.Thread | None = None
         self._last_request_at = self._last_refresh_at = float("-inf")
-        self._servers: dict[str, Measurement] = {}
+        self._server_measurements: dict[str, Measurement] = {}
         self._volumes: dict[str, VolumeStatus | None] = {}
 
     def snapshot(self) -> dict[str, Any]:
         """Return clusters and RDS instances as `LabApi.status` does, without memory use, plus the latest events."""
         region = self._region
         self._refresh_if_due()
-        cached = _CachedMetrics(self._servers, self._volumes, region.router.statistics().open)
+        cached = _CachedMetrics(self._server_measurements, self._volumes, region.router.statistics().open)
         return {
             "region": region.name,
             "runtime": region.runtime.name,
@@ -95,21 +95,21 @@ class LiveView:
                 controller = get_cluster_controller(self._region, cluster)
                 volumes[controller.resource_id] = controller.plane.volume_monitor.status(with_memory=False)
             for instance in self._region.store.view(INSTANCE).values():
-                for resource in instance_server_ports(instance):
-                    self._measure_server(instance_controller(self._region, instance), resource, servers)
+                for server_id in instance_server_ports(instance):
+                    self._measure_server(instance_controller(self._region, instance), server_id, servers)
         except Exception:
             # A cluster is being created or deleted. The next request measures again.
             log.debug("measuring for the live map failed", exc_info=True)
         else:
-            self._servers, self._volumes = servers, volumes
+            self._server_measurements, self._volumes = servers, volumes
 
     def _measure_server(
-        self, controller: Controller[Any], resource: str, servers: dict[str, Measurement]
+        self, controller: Controller[Any], server_id: str, servers: dict[str, Measurement]
     ) -> None:
-        if resource not in controller.serving_servers() or not controller.plane.is_running(resource):
+        if server_id not in controller.serving_servers() or not controller.plane.is_running(server_id):
             return
         try:
-            servers[resource] = controller.plane.measure(resource, brief=True)
+            servers[server_id] = controller.plane.measure(server_id, brief=True)
         except (ClusterError, ToolError):
             return
 
@@ -126,10 +126,10 @@ class _CachedMetrics:
         self._servers, self._volumes, self._open_connections = servers, volumes, open_connections
 
     def server_metrics(
-        self, controller: Controller[Any], resource: str, identifier: str, running: bool, _frozen: bool
+        self, controller: Controller[Any], server_id: str, identifier: str, is_running: bool, _is_frozen: bool
     ) -> dict[str, Any]:
-        measurement = self._servers.get(resource) or controller.measurements.get(resource)
-        return format_server_metrics(measurement, running, self._open_connections.get(identifier, 0))
+        measurement = self._servers.get(server_id) or controller.measurements.get(server_id)
+        return format_server_metrics(measurement, is_running, self._open_connections.get(identifier, 0))
 
     def volume_status(self, controller: ClusterController) -> VolumeStatus | None:
         return self._volumes.get(controller.resource_id)

@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from aurora_lab.emulator.controlplane.clusters.auto_pause import find_pause_blockers
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.failures import displayed_status, failure_cause
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import read_billed_io
@@ -38,7 +38,7 @@ class MetricsSource(Protocol):
     """Provides the measurements of servers and volumes for a status summary."""
 
     def server_metrics(
-        self, controller: Controller[Any], resource: str, identifier: str, running: bool, frozen: bool
+        self, controller: Controller[Any], server_id: str, identifier: str, is_running: bool, is_frozen: bool
     ) -> dict[str, Any]:
         """Return a server's "lag_ms", "lsn", "connections" and "memory_bytes"."""
 
@@ -50,25 +50,27 @@ class DirectMetrics:
     """A `MetricsSource` that queries the servers on every call. It is exact, but slow if a server hangs."""
 
     def server_metrics(
-        self, controller: Controller[Any], resource: str, _identifier: str, running: bool, frozen: bool
+        self, controller: Controller[Any], server_id: str, _identifier: str, is_running: bool, is_frozen: bool
     ) -> dict[str, Any]:
         """Measure a server now. "connections" is the count that the server itself reports."""
-        measurement = controller.measurements.get(resource)
-        if running and not frozen:
+        measurement = controller.measurements.get(server_id)
+        if is_running and not is_frozen:
             with contextlib.suppress(NotReachableError):
-                measurement = controller.plane.measure(resource)
-        return format_server_metrics(measurement, running, measurement.connections if measurement else 0)
+                measurement = controller.plane.measure(server_id)
+        return format_server_metrics(measurement, is_running, measurement.connections if measurement else 0)
 
     def volume_status(self, controller: ClusterController) -> VolumeStatus | None:
         return controller.plane.volume_monitor.status()
 
 
-def format_server_metrics(measurement: Measurement | None, running: bool, connections: int) -> dict[str, Any]:
+def format_server_metrics(
+    measurement: Measurement | None, is_running: bool, connections: int
+) -> dict[str, Any]:
     return {
-        "lag_ms": measurement.lag_ms if measurement and running else None,
+        "lag_ms": measurement.lag_ms if measurement and is_running else None,
         "lsn": measurement.lsn if measurement else None,
-        "connections": connections if running else 0,
-        "memory_bytes": measurement.memory if measurement and running else 0,
+        "connections": connections if is_running else 0,
+        "memory_bytes": measurement.memory if measurement and is_running else 0,
     }
 
 
@@ -114,7 +116,7 @@ def _summarize_cluster(
         ],
         "instances": [
             _summarize_aurora_instance(region, metrics_source, cluster, item)
-            for item in load_instances(region, cluster)
+            for item in load_cluster_instances(region, cluster)
         ],
         # A global database's secondary cluster has a single storage server instead of a volume.
         "volume": None
@@ -130,12 +132,12 @@ def _summarize_volume(
     volume = metrics_source.volume_status(controller)
     if volume is None:
         return None
-    used, counted_to = controller.plane.volume_monitor.bytes_used()
-    billed = read_billed_io(region, controller.resource_id)
+    bytes_used, counted_to = controller.plane.volume_monitor.bytes_used()
+    billed_io = read_billed_io(region, controller.resource_id)
     return {
-        "bytes_used": used,
-        "billed_reads": billed["reads"],
-        "billed_writes": billed["writes"],
+        "bytes_used": bytes_used,
+        "billed_reads": billed_io["reads"],
+        "billed_writes": billed_io["writes"],
         "bytes_counted_to": counted_to,
         "epoch": volume.epoch,
         "write_quorum": volume.has_write_quorum,
@@ -149,7 +151,7 @@ def _summarize_volume(
                 "az": storage_node_zone(region, node.name),
                 "state": node.state,
                 "scl": node.scl,
-                "memory_bytes": node.memory,
+                "memory_bytes": node.memory_bytes,
             }
             for node in volume.nodes
         ],
@@ -160,9 +162,9 @@ def _summarize_aurora_instance(
     region: RegionState, metrics_source: MetricsSource, cluster: Cluster, instance: Instance
 ) -> dict[str, Any]:
     controller = get_cluster_controller(region, cluster)
-    resource, identifier = instance["DbiResourceId"], instance["DBInstanceIdentifier"]
-    running = controller.plane.is_running(resource)
-    frozen = running and resource not in controller.serving_servers() and pause_state(instance) is None
+    server_id, identifier = instance["DbiResourceId"], instance["DBInstanceIdentifier"]
+    is_running = controller.plane.is_running(server_id)
+    is_frozen = is_running and server_id not in controller.serving_servers() and pause_state(instance) is None
     endpoint = (instance.get("Endpoint") or {}).get("Address")
     return {
         "id": identifier,
@@ -177,9 +179,9 @@ def _summarize_aurora_instance(
         "leads_to": resolve_to_instances(region, endpoint) if endpoint else [],
         "server_port": instance["_lab"]["port"],
         "server": "frozen"
-        if frozen
+        if is_frozen
         else "running"
-        if running
+        if is_running
         else "paused"
         if is_paused(instance)
         else "stopped",
@@ -188,7 +190,7 @@ def _summarize_aurora_instance(
             if is_serverless(instance)
             else {}
         ),
-        **metrics_source.server_metrics(controller, resource, identifier, running, frozen),
+        **metrics_source.server_metrics(controller, server_id, identifier, is_running, is_frozen),
     }
 
 
@@ -200,16 +202,16 @@ def _summarize_serverless(
     "pause" is pausing, paused, resuming, or None while the instance runs. "idle_lab_seconds" counts from the last
     connection. "enforced" says whether the server is limited to its capacity.
     """
-    scaling, resource = cluster.get("ServerlessV2ScalingConfiguration", {}), instance["DbiResourceId"]
+    scaling, server_id = cluster.get("ServerlessV2ScalingConfiguration", {}), instance["DbiResourceId"]
     return {
-        "acus": controller.scaling.current_acus(resource),
+        "acus": controller.scaling.current_acus(server_id),
         "min": scaling.get("MinCapacity"),
         "max": scaling.get("MaxCapacity"),
         "pause": pause_state(instance),
         "pauses_after_lab_seconds": scaling.get("SecondsUntilAutoPause"),
         "idle_lab_seconds": round(controller.idle_times.idle_lab_seconds(instance), 1),
         "not_paused_because": find_pause_blockers(controller, cluster, instance),
-        "enforced": controller.scaling.is_limit_enforced(resource),
+        "enforced": controller.scaling.is_limit_enforced(server_id),
     }
 
 
@@ -260,15 +262,19 @@ def _summarize_rds_instance(
 
 
 def _summarize_rds_server(
-    region: RegionState, metrics_source: MetricsSource, instance: Instance, server: str, port: int
+    region: RegionState, metrics_source: MetricsSource, instance: Instance, server_id: str, port: int
 ) -> dict[str, Any]:
     controller = instance_controller(region, instance)
-    running = controller.plane.is_running(server)
-    frozen = running and server in controller.started_servers and server not in controller.serving_servers()
+    is_running = controller.plane.is_running(server_id)
+    is_frozen = (
+        is_running
+        and server_id in controller.started_servers
+        and server_id not in controller.serving_servers()
+    )
     return {
         "server_port": port,
-        "server": "frozen" if frozen else "running" if running else "stopped",
+        "server": "frozen" if is_frozen else "running" if is_running else "stopped",
         **metrics_source.server_metrics(
-            controller, server, instance["DBInstanceIdentifier"], running, frozen
+            controller, server_id, instance["DBInstanceIdentifier"], is_running, is_frozen
         ),
     }

@@ -25,7 +25,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.store import Document
 
 DEFAULT_AUTHORITY = "rds-ca-rsa2048-g1"
-"""Since 2024-01-26 (FACTS 3.23)."""
+"""AWS's default CA since 2024-01-26 (FACTS 3.23)."""
 # FACTS 3.23; validity: the AWS CLI's documented output of describe-certificates.
 AUTHORITIES: Final = (
     ("rds-ca-ecc384-g1", "2021-05-24T22:06:59Z", "2121-05-24T23:06:59Z"),

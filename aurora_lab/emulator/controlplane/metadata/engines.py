@@ -66,8 +66,9 @@ def offered_engine_versions(region: RegionState) -> list[tuple[Engine, str]]:
 
 
 def resolve_engine_version(region: RegionState, engine: str, version: str | None) -> str:
-    """Return the full version of an Aurora engine. Raises InvalidParameterValue, and as
-    `Engine.resolve_and_install`.
+    """Return the full version of an Aurora engine, and install it if necessary.
+
+    Raises InvalidParameterValue, and the errors of `Engine.resolve_and_install`.
     """
     require_aurora_engine(engine)
     return ENGINES[engine].resolve_and_install(region.engines, version)

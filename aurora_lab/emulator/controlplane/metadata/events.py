@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.state.events import EVENT_CATEGORIES
 from aurora_lab.emulator.controlplane.store import Document
 
 DEFAULT_DURATION = timedelta(minutes=60)
-"""API `DescribeEvents.Duration`."""
+"""The default of `DescribeEvents.Duration` in AWS's API."""
 EVENT_RETENTION = timedelta(days=14)
 """Older events can't be requested (API `DescribeEvents`)."""
 RESPONSE_FIELDS = ("SourceIdentifier", "SourceType", "Message", "EventCategories", "SourceArn")

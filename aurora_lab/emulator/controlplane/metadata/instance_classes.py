@@ -102,7 +102,7 @@ def require_plausible_version(engine: str, version: str | None) -> None:
         raise invalid_parameter_combination(f"Cannot find version {version} for {engine}")
 
 
-class OrderableActions(Actions):
+class OrderableOptionActions(Actions):
     def describe_orderable_db_instance_options(
         self,
         *,
@@ -122,14 +122,14 @@ class OrderableActions(Actions):
             return {"OrderableDBInstanceOptions": []}
         if not engine.passes_only_user_parameters:
             require_plausible_version(Engine, EngineVersion)
-        offered = (
+        matches_filters = (
             LicenseModel in (None, engine.license)
             and AvailabilityZoneGroup in (None, self.region.name)
             and Vpc is not False
         )
         options = [
             option
-            for version in (engine.offered_versions(self.region.engines) if offered else ())
+            for version in (engine.offered_versions(self.region.engines) if matches_filters else ())
             if EngineVersion in (None, version)
             for option in self._orderable_options(engine, version)
             if DBInstanceClass in (None, option["DBInstanceClass"])

@@ -36,7 +36,7 @@ DEFAULT_GROUP_PREFIX = "default:"
 MAX_NAME_LENGTH = 255
 
 
-def default_option_group(version: str, engine: str = ENGINE) -> str:
+def default_option_group_name(version: str, engine: str = ENGINE) -> str:
     """Return the name of an engine version's default option group, such as `default:aurora-mysql-8-4`."""
     return f"{DEFAULT_GROUP_PREFIX}{engine}-{major_version(version).replace('.', '-')}"
 
@@ -45,7 +45,7 @@ def get_option_group(region: RegionState, name: str) -> OptionGroup:
     """Return a custom or default option group by name or ARN. Raises OptionGroupNotFoundFault."""
     group_name = resolve_resource_name(region, "og", name)
     for engine, version in offered_engine_versions(region):
-        if group_name == default_option_group(version, engine.name):
+        if group_name == default_option_group_name(version, engine.name):
             major = major_version(version)
             return _build_option_group(
                 region, group_name, engine.name, major, f"Default option group for {engine.name} {major}"
@@ -131,7 +131,7 @@ class OptionGroupActions(Actions):
                 "If MajorEngineVersion is specified, EngineName must be specified too."
             )
         names = {
-            default_option_group(version, engine.name)
+            default_option_group_name(version, engine.name)
             for version in engine_versions_in_use(region)
             for engine in engines_with_version(version)
         }

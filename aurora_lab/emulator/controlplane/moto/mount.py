@@ -52,24 +52,27 @@ class MotoMount:
         account: str = ACCOUNT,
         region: str = DEFAULT_REGION,
         alarms: Callable[[], Sequence[ScalingAlarm]] = tuple,
-        beside: MotoMount | None = None,
+        share_lock_with: MotoMount | None = None,
         *,
-        before: Mapping[str, Callable[[Any], None]] | None = None,
-        after: Mapping[str, Callable[[Any], None]] | None = None,
-        holds: LongPollSlots | None = None,
+        before_hooks: Mapping[str, Callable[[Any], None]] | None = None,
+        after_hooks: Mapping[str, Callable[[Any], None]] | None = None,
+        long_poll_slots: LongPollSlots | None = None,
     ) -> None:
         """Create the mount of one Region.
 
-        `metrics` and `alarms` are the region's own, and are published to CloudWatch before each of its requests.
-        `before` and `after` map a service to a hook that is called with moto's backend around each request.
-        `beside` is another Region's mount whose lock is shared, because moto serves one request at a time.
-        `holds` limits how many long polls may wait for a message at once.
+        `metrics` and `alarms` are the region's own, and are published before each CloudWatch request. `before_hooks`
+        and `after_hooks` map a service to a function that is called with moto's backend around each request.
+
+        `share_lock_with` is another Region's mount, because moto serves one request at a time in all Regions.
+        `long_poll_slots` limits how many long polls may wait for a message at once.
         """
         self._metrics, self._account, self._region, self._alarms = metrics, account, region, alarms
-        self._before, self._after = before or {}, after or {}
+        self._before_hooks, self._after_hooks = before_hooks or {}, after_hooks or {}
         self._published_alarms: set[str] = set()
-        self._holds = holds or LongPollSlots()
-        self._lock: threading.Condition = beside._lock if beside is not None else threading.Condition()
+        self._long_poll_slots = long_poll_slots or LongPollSlots()
+        self._lock: threading.Condition = (
+            share_lock_with._lock if share_lock_with is not None else threading.Condition()
+        )
         """Notified after each request, so that long polls check for a message again."""
         self._apps: dict[str, WSGIApplication] = {}
 
@@ -112,11 +115,11 @@ class MotoMount:
             if service == "cloudwatch" and self._metrics is not None:
                 self._publish_metrics(self._metrics.drain())
                 self._publish_alarms(self._alarms())
-            if service in self._before:
-                self._before[service](self._get_backend(service))
+            if service in self._before_hooks:
+                self._before_hooks[service](self._get_backend(service))
             yield app
-            if service in self._after:
-                self._after[service](self._get_backend(service))
+            if service in self._after_hooks:
+                self._after_hooks[service](self._get_backend(service))
             self._lock.notify_all()
 
     def _publish_metrics(self, samples: list[MetricSample]) -> None:
@@ -160,7 +163,7 @@ class MotoMount:
             elif service == "cloudwatch":
                 patch_cloudwatch(self._get_backend("cloudwatch"))
             elif service == "sqs":
-                patch_sqs(self._get_backend("sqs"), self._lock, self._holds)
+                patch_sqs(self._get_backend("sqs"), self._lock, self._long_poll_slots)
             elif service == "sns":
                 patch_sns(self._get_backend("sns"))
             elif service == "events":
@@ -175,13 +178,13 @@ class MotoMount:
 
 
 def _metric_value_fields(sample: MetricSample) -> dict[str, Any]:
-    if (spread := sample.statistics) is None:
+    if (summary := sample.statistics) is None:
         return {"Value": sample.value}
     statistics = {
-        "Sum": spread.total,
-        "Minimum": spread.minimum,
-        "Maximum": spread.maximum,
-        "SampleCount": spread.count,
+        "Sum": summary.total,
+        "Minimum": summary.minimum,
+        "Maximum": summary.maximum,
+        "SampleCount": summary.count,
     }
     return {"StatisticValues": statistics}
 
@@ -231,8 +234,10 @@ def create_wsgi_app(
     as a dict or raises AwsError.
 
     `fallback` handles the other services and defaults to moto. `lab` handles paths below `/_lab/`. `held_answers`
-    limits how many responses may be held at once. The HTTP server needs more threads than that.
+    limits how many long polls may wait at once. The HTTP server needs more threads than that.
     """
-    holds = LongPollSlots(held_answers)
-    fallback = fallback or MotoMount(holds=holds)
-    return ApiApplication(providers, fallback, lab, region=region, account=account, long_poll_slots=holds)
+    long_poll_slots = LongPollSlots(held_answers)
+    fallback = fallback or MotoMount(long_poll_slots=long_poll_slots)
+    return ApiApplication(
+        providers, fallback, lab, region=region, account=account, long_poll_slots=long_poll_slots
+    )

@@ -30,8 +30,8 @@ class _KeysByIdOrArn(dict[str, Any]):
     """KMS keys that can also be looked up by ARN. Without this, moto can't disable, enable or delete a key by ARN."""
 
     def __missing__(self, name: str) -> Any:
-        _, arn, identifier = name.partition(":key/")
-        if not arn:
+        _, separator, identifier = name.partition(":key/")
+        if not separator:
             raise KeyError(name)
         return self[identifier]
 
@@ -95,7 +95,7 @@ def patch_cloudwatch(backend: Any) -> None:
     )
 
 
-def patch_sqs(backend: Any, lock: threading.Condition, holds: LongPollSlots) -> None:
+def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPollSlots) -> None:
     """Make an SQS long poll release moto's `lock` while it waits, so that other requests can send it a message.
 
     A poll returns immediately if too many are already waiting. It takes no message after its client disconnects.
@@ -111,11 +111,11 @@ def patch_sqs(backend: Any, lock: threading.Condition, holds: LongPollSlots) -> 
             return messages
         deadline = time.monotonic() + wait_seconds_timeout
         is_disconnected = flask.request.environ.get("waitress.client_disconnected", lambda: False)
-        with holds.try_acquire() as granted:
+        with long_poll_slots.try_acquire() as granted:
             while (
                 granted
                 and not messages
-                and not holds.closed
+                and not long_poll_slots.closed
                 and (remaining := deadline - time.monotonic()) > 0
             ):
                 # Poll as well, because nothing notifies when a delayed or undeleted message becomes visible.
@@ -189,7 +189,7 @@ def _with_aws_alarm_state(backend: Any, put_metric_alarm: Callable[..., Any]) ->
     return put
 
 
-def _validate_alarm(params: dict[str, Any], error: type[Exception]) -> None:
+def _validate_alarm(params: dict[str, Any], error_class: type[Exception]) -> None:
     """Reject an alarm that AWS would not accept, or that could never fire here."""
     for name, feature in (
         ("rule", "The operation PutCompositeAlarm"),
@@ -201,32 +201,34 @@ def _validate_alarm(params: dict[str, Any], error: type[Exception]) -> None:
     for name in ("namespace", "metric_name", "statistic", "period", "threshold"):
         if params.get(name) is None:
             title = "".join(map(str.capitalize, name.split("_")))
-            raise error(f"The parameter {title} is required for an alarm on a metric.")
+            raise error_class(f"The parameter {title} is required for an alarm on a metric.")
     if params["comparison_operator"] not in COMPARISON_OPERATORS:
         raise not_implemented_error(f"The comparison {params['comparison_operator']} of an alarm")
-    _validate_period(params["period"], (10, 20, 30), error)
+    _validate_period(params["period"], (10, 20, 30), error_class)
     periods, datapoints = params["evaluation_periods"], params.get("datapoints_to_alarm")
     if periods < 1 or not 1 <= (datapoints or periods) <= periods:
-        raise error(
+        raise error_class(
             "EvaluationPeriods must be at least 1, and DatapointsToAlarm from 1 to EvaluationPeriods."
         )
     if params.get("treat_missing_data") not in (None, *MISSING_DATA_TREATMENTS):
-        raise error(f"The parameter TreatMissingData must be one of {', '.join(MISSING_DATA_TREATMENTS)}.")
+        raise error_class(
+            f"The parameter TreatMissingData must be one of {', '.join(MISSING_DATA_TREATMENTS)}."
+        )
     for actions in ("alarm_actions", "ok_actions", "insufficient_data_actions"):
         for arn in params.get(actions) or ():
             if not arn.startswith("arn:aws:sns:"):
                 raise not_implemented_error(f"The action {arn} (alarms act by SNS topics only)")
 
 
-def _validate_statistic(name: str, error: type[Exception]) -> None:
+def _validate_statistic(name: str, error_class: type[Exception]) -> None:
     if EXTENDED_STATISTIC_PATTERN.fullmatch(name):
         raise not_implemented_error(f"The statistic {name} of GetMetricData")
     if name not in STATISTICS:
-        raise error(f"The value {name} for parameter Stat is not supported.")
+        raise error_class(f"The value {name} for parameter Stat is not supported.")
 
 
-def _validate_period(period: int, sub_minute_periods: tuple[int, ...], error: type[Exception]) -> None:
+def _validate_period(period: int, sub_minute_periods: tuple[int, ...], error_class: type[Exception]) -> None:
     if period not in sub_minute_periods and (period < 1 or period % 60):
-        raise error(
+        raise error_class(
             f"The parameter Period must be {', '.join(map(str, sub_minute_periods))} or a multiple of 60."
         )

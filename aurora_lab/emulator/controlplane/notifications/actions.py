@@ -33,11 +33,6 @@ from aurora_lab.emulator.controlplane.store import Document, pick_fields
 SUBSCRIPTION_NAME_PATTERN = re.compile(r"[A-Za-z0-9-]{1,254}")
 
 
-def _require_source_type(subscription: EventSubscription) -> None:
-    if subscription["EventCategoriesList"] and not subscription["SourceType"]:
-        raise invalid_parameter_combination("If SourceType is null, Categories must also be null.")
-
-
 class SubscriptionActions(Actions):
     """A new subscription is active at once. Changes apply only to later events."""
 
@@ -52,7 +47,9 @@ class SubscriptionActions(Actions):
         Enabled: bool = True,
         Tags: Sequence[Tag] | None = None,
     ) -> Document:
-        """Raises SubscriptionAlreadyExist, EventSubscriptionQuotaExceeded, SNSInvalidTopic, SNSTopicArnNotFound,
+        """Subscribe an SNS topic to RDS events.
+
+        Raises SubscriptionAlreadyExist, EventSubscriptionQuotaExceeded, SNSInvalidTopic, SNSTopicArnNotFound,
         SubscriptionCategoryNotFound, SourceNotFound, InvalidParameterValue and InvalidParameterCombination.
         """
         region = self.region
@@ -73,7 +70,7 @@ class SubscriptionActions(Actions):
             "Enabled": Enabled,
         }
         _require_source_type(subscription)
-        self._validate(subscription)
+        self._validate_subscription(subscription)
         for source in SourceIds or ():
             self._add_source(subscription, source)
         with region.store.transaction():
@@ -133,7 +130,7 @@ class SubscriptionActions(Actions):
             # Earlier releases stored categories without a type, and such a subscription must remain modifiable.
             if changed.keys() & {"SourceType", "EventCategoriesList"}:
                 _require_source_type(subscription)
-            self._validate(subscription)
+            self._validate_subscription(subscription)
             return self._save_modified(subscription)
 
     def delete_event_subscription(self, *, SubscriptionName: str) -> Document:
@@ -188,7 +185,7 @@ class SubscriptionActions(Actions):
         if source.lower() not in subscription["SourceIdsList"]:
             subscription["SourceIdsList"].append(source.lower())
 
-    def _validate(self, subscription: EventSubscription) -> None:
+    def _validate_subscription(self, subscription: EventSubscription) -> None:
         source_type, topic = subscription["SourceType"], subscription["SnsTopicArn"]
         if source_type is not None and source_type not in SOURCE_TYPES:
             raise invalid_parameter_value(
@@ -211,3 +208,8 @@ class SubscriptionActions(Actions):
                 "SNSTopicArnNotFoundFault",
                 f"There is no SNS topic {topic} in this Region. `aws sns create-topic` makes one.",
             )
+
+
+def _require_source_type(subscription: EventSubscription) -> None:
+    if subscription["EventCategoriesList"] and not subscription["SourceType"]:
+        raise invalid_parameter_combination("If SourceType is null, Categories must also be null.")

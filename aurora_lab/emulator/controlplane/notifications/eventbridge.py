@@ -49,7 +49,7 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
     ) -> None:
         for target in targets:
             arn = parse_arn(target["Arn"])
-            if arn is None or arn.service not in SENDERS:
+            if arn is None or arn.service not in SENDERS_BY_SERVICE:
                 raise not_implemented_error(
                     f"The target {target['Arn']} (events reach SQS queues, SNS topics and log groups only)"
                 )
@@ -117,7 +117,7 @@ def _send_to_targets(rule: Any, get_backend: BackendLookup, raw_event: Mapping[s
         arn = parse_arn(target["Arn"])
         assert arn is not None, target
         try:
-            SENDERS[arn.service](
+            SENDERS_BY_SERVICE[arn.service](
                 get_backend(arn.service), target, arn.name, render_target_input(target, event, rule_variables)
             )
         except Exception as error:
@@ -140,7 +140,7 @@ def _send_to_log_group(logs: Any, _target: Mapping[str, Any], name: str, text: s
     logs.put_log_events(group, stream, [{"timestamp": int(time.time() * 1000), "message": text}])
 
 
-SENDERS: Mapping[str, Callable[[Any, Mapping[str, Any], str, str], None]] = {
+SENDERS_BY_SERVICE: Mapping[str, Callable[[Any, Mapping[str, Any], str, str], None]] = {
     "sqs": _send_to_queue,
     "sns": _send_to_topic,
     "logs": _send_to_log_group,

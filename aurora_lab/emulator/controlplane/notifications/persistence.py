@@ -1,6 +1,6 @@
-"""Copies resources from moto to the state file and back, because moto loses them when its process ends.
+"""Persists moto's SNS, SQS and EventBridge resources in the state file, because moto keeps them only in memory.
 
-This module does so for SNS, SQS and EventBridge. Queued messages are still lost when the region stops.
+Queued messages are still lost when the region stops.
 """
 
 from __future__ import annotations
@@ -53,12 +53,12 @@ def persist_moto_resources(persisters: tuple[MotoPersister, ...], region: Region
     for persister in persisters:
         before, after = backend.persisted[persister.kind], dict(persister.dump(backend))
         if after != before:
-            store_changes(region.store, persister.kind, before, after)
+            store_document_changes(region.store, persister.kind, before, after)
             backend.persisted[persister.kind] = after
             region.component(EventPublisher).wake()
 
 
-def store_changes(
+def store_document_changes(
     store: Store, kind: Kind[Document], before: Mapping[str, Document], after: Mapping[str, Document]
 ) -> None:
     """Apply the difference between `before` and `after`, both by id, to the stored documents of a kind."""

@@ -21,7 +21,10 @@ from aurora_lab.emulator.controlplane.notifications.messages import (
     build_eventbridge_event,
     build_sns_message,
 )
-from aurora_lab.emulator.controlplane.notifications.subscriptions import EVENT_RULE, matches_event
+from aurora_lab.emulator.controlplane.notifications.subscriptions import (
+    EVENT_RULE,
+    subscription_matches_event,
+)
 from aurora_lab.emulator.controlplane.resources.documents import SUBSCRIPTION
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -87,7 +90,7 @@ class EventPublisher(ReconcilingComponent):
                 topics = [
                     subscription["SnsTopicArn"]
                     for subscription in subscriptions
-                    if matches_event(subscription, event)
+                    if subscription_matches_event(subscription, event)
                 ]
                 if topics or rules:
                     self._enqueue_event(event, topics, bool(rules))

@@ -44,7 +44,7 @@ def event_categories(source_type: str | None) -> set[str]:
     }
 
 
-def matches_event(subscription: EventSubscription, event: Document) -> bool:
+def subscription_matches_event(subscription: EventSubscription, event: Document) -> bool:
     """Return whether a subscription matches an event. An unset criterion matches every event."""
     categories: Sequence[str] = subscription["EventCategoriesList"]
     return bool(

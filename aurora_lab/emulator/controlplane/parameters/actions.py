@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.parameters.groups import (
     CLUSTER_GROUP,
     INSTANCE_GROUP,
@@ -36,8 +35,6 @@ from aurora_lab.emulator.controlplane.state.common import (
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.store import Document
-
-__all__ = ["ParameterActions", "effective_parameters"]
 
 Parameters = Sequence[Mapping[str, Any]]
 Tags = Sequence[Tag]
@@ -233,7 +230,7 @@ class ParameterActions(Actions):
     ) -> Document:
         stored_family = normalize_family_name(self.region, kind, family_name)
         definitions = family_parameters(self.region, kind, stored_family).values()
-        parameters = [item.to_response(cluster=kind.is_cluster, in_group=False) for item in definitions]
+        parameters = [item.to_response(is_cluster=kind.is_cluster, in_group=False) for item in definitions]
         return {
             "EngineDefaults": {
                 "DBParameterGroupFamily": stored_family,

@@ -30,11 +30,11 @@ from aurora_lab.emulator.controlplane.parameters.aurora import (
 from aurora_lab.emulator.controlplane.parameters.catalogue import DATA_TYPES, force_ssl_default
 from aurora_lab.emulator.controlplane.parameters.formulas import (
     FormulaError,
-    Host,
+    HostSpec,
     evaluate_formula,
     is_formula,
 )
-from aurora_lab.emulator.controlplane.parameters.mysql.effects import server_options
+from aurora_lab.emulator.controlplane.parameters.mysql.effects import mysql_server_options
 from aurora_lab.emulator.controlplane.parameters.parameter import AURORA_ADDED_PARAMETERS, BOOLEAN_SPELLINGS
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER_PARAMETER_GROUP,
@@ -52,7 +52,7 @@ AURORA_ENGINE_ONLY = EFFECTIVE_ONLY_ON_AURORA.union(
 )
 STORED_ONLY_PARAMETERS = (NEVER_APPLIED | AURORA_ENGINE_ONLY) - NOT_MODIFIABLE - RESERVED_BY_LAB
 """Parameters that a group accepts but that have no effect on the lab's servers."""
-APPLIED_FIXED_DEFAULTS = frozenset({"hot_standby_feedback"})
+APPLIED_UNMODIFIABLE_DEFAULTS = frozenset({"hot_standby_feedback"})
 PER_STAGE_STATS_PARAMETERS = ("log_parser_stats", "log_planner_stats", "log_executor_stats")
 """PostgreSQL does not start with both `log_statement_stats` and one of these."""
 LOCK_LIMIT_PARAMETERS = ("max_locks_per_transaction", "max_pred_locks_per_transaction")
@@ -84,12 +84,12 @@ def effective_parameters(
     """
     overrides = user_parameter_values(store, cluster, instance)
     if get_engine(catalogue.engine_version).passes_only_user_parameters:
-        return server_options(overrides, instance_host(cluster, instance))
+        return mysql_server_options(overrides, instance_host_spec(cluster, instance))
     connections = serverless_max_connections(cluster) if cluster and is_serverless(instance) else None
     is_rds = instance.get("Engine") == RDS_POSTGRES
     return dict(
         _postgresql_settings(
-            catalogue, tuple(overrides.items()), instance_host(cluster, instance), connections, is_rds
+            catalogue, tuple(overrides.items()), instance_host_spec(cluster, instance), connections, is_rds
         )
     )
 
@@ -98,7 +98,7 @@ def effective_parameters(
 def _postgresql_settings(
     catalogue: ParameterCatalogue,
     values: tuple[tuple[str, str], ...],
-    host: Host,
+    host: HostSpec,
     connections: int | None,
     is_rds: bool,
 ) -> Mapping[str, str]:
@@ -134,16 +134,16 @@ def _postgresql_settings(
     return settings
 
 
-def instance_host(cluster: Cluster | None, instance: Instance) -> Host:
+def instance_host_spec(cluster: Cluster | None, instance: Instance) -> HostSpec:
     """Return the memory, vCPUs and port that parameter formulas are evaluated with."""
     class_name = instance["DBInstanceClass"]
     port = instance["Endpoint"]["Port"] if cluster is None else cluster["Port"]
     if cluster is not None and class_name == SERVERLESS_CLASS:
         # Static parameters follow the maximum of the range (FACTS 5.11); an ACU is 2 GiB (FACTS 5.1).
         maximum = _serverless_capacity(cluster, "MaxCapacity")
-        return Host(memory=int(maximum * 2 * GIB), vcpus=max(1, int(maximum // 4)), port=port)
+        return HostSpec(memory_bytes=int(maximum * 2 * GIB), vcpus=max(1, int(maximum // 4)), port=port)
     vcpus, memory = RDS_CLASSES.get(class_name, (2, 16 * GIB))
-    return Host(memory=memory, vcpus=vcpus, port=port)
+    return HostSpec(memory_bytes=memory, vcpus=vcpus, port=port)
 
 
 def serverless_max_connections(cluster: Cluster) -> int:
@@ -197,7 +197,7 @@ def parameter_group_values(
 
 
 def _default_values(*, is_rds: bool) -> dict[str, str]:
-    fixed = (NOT_MODIFIABLE | RESERVED_BY_LAB) - APPLIED_FIXED_DEFAULTS
+    fixed = (NOT_MODIFIABLE | RESERVED_BY_LAB) - APPLIED_UNMODIFIABLE_DEFAULTS
     defaults = {**ENGINE_DEFAULTS, **SYSTEM_DEFAULTS}
     if is_rds:
         fixed |= rds.NOT_MODIFIABLE | rds.WITHOUT_DEFAULT
@@ -224,7 +224,7 @@ def _is_settable_custom_parameter(name: str, settings: Mapping[str, str]) -> boo
     return bool(dot) and (prefix == "rds" or prefix in libraries)
 
 
-def _resolve_value(row: Mapping[str, Any], value: str, host: Host) -> str | None:
+def _resolve_value(row: Mapping[str, Any], value: str, host: HostSpec) -> str | None:
     kind = DATA_TYPES[row["vartype"]]
     if row["name"] == "ssl_ciphers":
         ciphers = [item.strip() for item in value.split(",")]

@@ -25,16 +25,15 @@ class FormulaError(ValueError):
 
 
 @dataclass(frozen=True, slots=True)
-class Host:
+class HostSpec:
     """The properties of an instance's host that a formula can use."""
 
-    memory: int
-    """In bytes."""
+    memory_bytes: int
     vcpus: int
     port: int = 5432
 
 
-SAMPLE_HOST = Host(memory=1 << 34, vcpus=2)
+SAMPLE_HOST = HostSpec(memory_bytes=1 << 34, vcpus=2)
 """An arbitrary host, for checking that a formula can be evaluated."""
 
 
@@ -43,7 +42,7 @@ def is_formula(value: str) -> bool:
     return "{" in value or any(value.upper().startswith(f"{name}(") for name in FUNCTIONS)
 
 
-def evaluate_formula(formula: str, host: Host) -> int:
+def evaluate_formula(formula: str, host: HostSpec) -> int:
     """Return the result of `formula` on `host`, rounded down. Raises FormulaError."""
     parser = _FormulaParser(_tokenize(formula), host)
     try:
@@ -68,11 +67,11 @@ def _tokenize(formula: str) -> list[str]:
 
 
 class _FormulaParser:
-    def __init__(self, tokens: list[str], host: Host) -> None:
+    def __init__(self, tokens: list[str], host: HostSpec) -> None:
         self._tokens = tokens
         self._position = 0
         self._variables: Mapping[str, float] = {
-            "DBInstanceClassMemory": host.memory,
+            "DBInstanceClassMemory": host.memory_bytes,
             "DBInstanceVCPU": host.vcpus,
             "EndPointPort": host.port,
         }

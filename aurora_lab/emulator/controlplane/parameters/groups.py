@@ -86,7 +86,7 @@ INSTANCE_GROUP: Final = ParameterGroupKind(
 )
 
 
-def group_families(kind: ParameterGroupKind, versions: Iterable[str]) -> dict[str, str]:
+def versions_by_family(kind: ParameterGroupKind, versions: Iterable[str]) -> dict[str, str]:
     """Map the families of `versions` to one version each. RDS families have no cluster parameter groups."""
     return {
         parameter_group_family(version, engine.name): version
@@ -98,7 +98,7 @@ def group_families(kind: ParameterGroupKind, versions: Iterable[str]) -> dict[st
 
 def normalize_family_name(region: RegionState, kind: ParameterGroupKind, name: str) -> str:
     """Return the family's stored name. Raises InvalidParameterValue if this region cannot run the family."""
-    if name.lower() not in group_families(kind, _all_versions(region)):
+    if name.lower() not in versions_by_family(kind, _all_versions(region)):
         raise invalid_parameter_value(f"ParameterGroupFamily {name} is not a valid parameter group family")
     return name.lower()
 
@@ -124,7 +124,7 @@ def list_parameter_groups(region: RegionState, kind: ParameterGroupKind) -> list
     """Return all groups of a kind sorted by name, including the default groups of the versions in use."""
     defaults = [
         build_default_group(region, kind, family_name)
-        for family_name in group_families(kind, engine_versions_in_use(region))
+        for family_name in versions_by_family(kind, engine_versions_in_use(region))
     ]
     return sorted([*defaults, *region.store.all(kind.store_kind)], key=kind.name)
 
@@ -152,7 +152,7 @@ def is_default_group(name: str) -> bool:
 def get_parameter_group(region: RegionState, kind: ParameterGroupKind, name: str) -> ParameterGroup:
     """Return a custom or default group by name or ARN. Raises DBParameterGroupNotFound."""
     group_name = resolve_resource_name(region, kind.arn_kind, name)
-    if is_default_group(group_name) and group_name.removeprefix(DEFAULT_GROUP_PREFIX) in group_families(
+    if is_default_group(group_name) and group_name.removeprefix(DEFAULT_GROUP_PREFIX) in versions_by_family(
         kind, _all_versions(region)
     ):
         return build_default_group(region, kind, group_name.removeprefix(DEFAULT_GROUP_PREFIX))
@@ -218,7 +218,7 @@ def format_group_parameters(
     changes = parameter_changes(document)
     responses = []
     for name, parameter in _parameter_definitions(region, kind, document).items():
-        response = parameter.to_response(cluster=kind.is_cluster)
+        response = parameter.to_response(is_cluster=kind.is_cluster)
         if name in values:
             response |= {
                 "ParameterValue": values[name],
@@ -230,26 +230,28 @@ def format_group_parameters(
 
 
 def modify_parameters(
-    region: RegionState, kind: ParameterGroupKind, name: str, requested: Sequence[Mapping[str, Any]]
+    region: RegionState, kind: ParameterGroupKind, name: str, parameters: Sequence[Mapping[str, Any]]
 ) -> Document:
     """Validate and store new parameter values. Return the API response, which names the group."""
     document = get_parameter_group(region, kind, name)
-    definitions = _require_modifiable(_parameter_definitions(region, kind, document), requested)
-    if not requested:
+    definitions = _require_modifiable(_parameter_definitions(region, kind, document), parameters)
+    if not parameters:
         raise invalid_parameter_value("The parameter Parameters must be provided and must not be empty.")
-    for item in requested:
+    for item in parameters:
         if not item.get("ParameterValue"):
             raise invalid_parameter_value(
                 f"The parameter {item['ParameterName']} must have a ParameterValue."
             )
         definitions[item["ParameterName"]].validate_value(item["ParameterValue"])
     values = parameter_group_values(region.store, kind.store_kind, kind.name(document), None)
-    values |= {item["ParameterName"]: item["ParameterValue"] for item in requested}
+    values |= {item["ParameterName"]: item["ParameterValue"] for item in parameters}
     if get_engine_by_family(document["DBParameterGroupFamily"]).passes_only_user_parameters:
         validate_character_sets(values)
     else:
         _validate_tls_versions(values)
-    changes = {item["ParameterName"]: (item["ParameterValue"], _get_apply_method(item)) for item in requested}
+    changes = {
+        item["ParameterName"]: (item["ParameterValue"], _get_apply_method(item)) for item in parameters
+    }
     return _store_changes(region, kind, name, changes)
 
 
@@ -258,15 +260,15 @@ def reset_parameters(
     kind: ParameterGroupKind,
     name: str,
     reset_all: bool | None,
-    requested: Sequence[Mapping[str, Any]] | None,
+    parameters: Sequence[Mapping[str, Any]] | None,
 ) -> Document:
     """Remove the user's values for the named parameters, or for all. Raises the same as `modify_parameters`."""
     document = get_custom_group(region, kind, name)
-    if requested and reset_all:
+    if parameters and reset_all:
         raise invalid_parameter_combination("ResetAllParameters and Parameters cannot be specified together.")
-    if requested:
-        _require_modifiable(_parameter_definitions(region, kind, document), requested)
-        changes = {item["ParameterName"]: (None, _get_apply_method(item)) for item in requested}
+    if parameters:
+        _require_modifiable(_parameter_definitions(region, kind, document), parameters)
+        changes = {item["ParameterName"]: (None, _get_apply_method(item)) for item in parameters}
     elif reset_all is False or (reset_all is None and kind.is_cluster):
         raise invalid_parameter_combination(
             "Either ResetAllParameters or a list of Parameters must be specified."
@@ -289,13 +291,13 @@ def _parameter_definitions(
 
 
 def _require_modifiable(
-    definitions: dict[str, Parameter], requested: Sequence[Mapping[str, Any]]
+    definitions: dict[str, Parameter], parameters: Sequence[Mapping[str, Any]]
 ) -> dict[str, Parameter]:
-    if len(requested) > MAX_PARAMETERS_PER_REQUEST:
+    if len(parameters) > MAX_PARAMETERS_PER_REQUEST:
         raise invalid_parameter_value(
-            f"At most {MAX_PARAMETERS_PER_REQUEST} parameters can be modified in one request, not {len(requested)}."
+            f"At most {MAX_PARAMETERS_PER_REQUEST} parameters can be modified in one request, not {len(parameters)}."
         )
-    for item in requested:
+    for item in parameters:
         name = item.get("ParameterName")
         if not name:
             raise invalid_parameter_value(

@@ -28,8 +28,8 @@ BOOLEAN_SPELLINGS: Final[Mapping[str, str]] = {
 MAX_VALUE_LENGTH = 1024
 INTEGER_PATTERN = re.compile(r"-?[0-9]{1,19}")
 FLOAT_PATTERN = re.compile(r"-?[0-9]{1,320}(\.[0-9]{1,320})?([eE][-+]?[0-9]{1,3})?")
-SQL_NAME = r'(?:[A-Za-z_][A-Za-z0-9_$]*|"[^",]+")'
-SQL_NAME_LIST = re.compile(rf"(?:{SQL_NAME}(?:\s*,\s*{SQL_NAME})*)?")
+SQL_NAME_REGEX = r'(?:[A-Za-z_][A-Za-z0-9_$]*|"[^",]+")'
+SQL_NAME_LIST_PATTERN = re.compile(rf"(?:{SQL_NAME_REGEX}(?:\s*,\s*{SQL_NAME_REGEX})*)?")
 LOG_CONNECTIONS_ASPECT = "(?:receipt|authentication|authorization|setup_durations|all)"
 # A server does not start with a value that it cannot parse, so structured strings are validated here.
 VALUE_PATTERNS: Final[Mapping[str, re.Pattern[str]]] = {
@@ -44,8 +44,8 @@ VALUE_PATTERNS: Final[Mapping[str, re.Pattern[str]]] = {
     "restrict_nonsystem_relation_kind": re.compile(
         r"(?:(?:view|foreign-table)(?:\s*,\s*(?:view|foreign-table))?)?"
     ),
-    "search_path": SQL_NAME_LIST,
-    "temp_tablespaces": SQL_NAME_LIST,
+    "search_path": SQL_NAME_LIST_PATTERN,
+    "temp_tablespaces": SQL_NAME_LIST_PATTERN,
 }
 
 FORCE_SSL_SINCE_VERSION: Final = 17
@@ -84,7 +84,7 @@ class Parameter:
         low, _, high = self.allowed[1:].partition("-")
         return float(self.allowed[0] + low), float(high)
 
-    def to_response(self, *, cluster: bool, in_group: bool = True) -> Document:
+    def to_response(self, *, is_cluster: bool, in_group: bool = True) -> Document:
         """Return the API's format. Only cluster parameters have engine modes, and engine defaults lack ApplyMethod."""
         response: Document = {"ParameterName": self.name}
         if self.value is not None:
@@ -100,7 +100,7 @@ class Parameter:
         response["IsModifiable"] = self.modifiable
         if in_group:
             response["ApplyMethod"] = "pending-reboot"
-        if cluster:
+        if is_cluster:
             response["SupportedEngineModes"] = ["provisioned"]
         return response
 

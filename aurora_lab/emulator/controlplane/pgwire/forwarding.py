@@ -18,17 +18,17 @@ FINAL_SEND_TIMEOUT_SECONDS = 5.0
 
 
 @dataclass(eq=False)
-class _Side:
+class _Peer:
     connection: socket.socket
     unsent: bytearray = field(default_factory=bytearray)
     """Data from the other side that is yet to be sent to this one."""
     closed: bool = False
 
-    def poll_events(self, other: _Side) -> int:
+    def poll_events(self, other: _Peer) -> int:
         read_events = 0 if len(other.unsent) >= MAX_BUFFERED_BYTES else select.POLLIN
         return read_events | (select.POLLOUT if self.unsent else 0)
 
-    def receive_for(self, other: _Side) -> bool:
+    def receive_into(self, other: _Peer) -> bool:
         """Receive data into the other side's buffer. Return False if there was none. Raise OSError."""
         if len(other.unsent) >= MAX_BUFFERED_BYTES:
             return False
@@ -41,7 +41,7 @@ class _Side:
         return True
 
     def send_buffered(self) -> bool:
-        """Return False if nothing could be sent. Raise OSError."""
+        """Send buffered data. Return False if nothing could be sent. Raise OSError."""
         if not self.unsent:
             return False
         try:
@@ -54,7 +54,7 @@ class _Side:
 
 def forward_until_closed(client: Channel, server: Channel) -> None:
     """Forward data in both directions until one side closes. Raise OSError if a connection breaks."""
-    sides = _Side(client.connection), _Side(server.connection)
+    sides = _Peer(client.connection), _Peer(server.connection)
     client_side, server_side = sides
     server_side.unsent += client.take_buffered()
     client_side.unsent += server.take_buffered()
@@ -66,8 +66,8 @@ def forward_until_closed(client: Channel, server: Channel) -> None:
         # Try all four, because `poll` doesn't report data that OpenSSL has already buffered.
         if any(
             [
-                client_side.receive_for(server_side),
-                server_side.receive_for(client_side),
+                client_side.receive_into(server_side),
+                server_side.receive_into(client_side),
                 client_side.send_buffered(),
                 server_side.send_buffered(),
             ]

@@ -59,7 +59,7 @@ class PostgresListener(ABC):
         """
 
     @abstractmethod
-    def cancel_statement(self, key: bytes) -> None:
+    def cancel_statement(self, cancel_key: bytes) -> None:
         """Cancel the statement of the client that received this key."""
 
     def close(self) -> None:

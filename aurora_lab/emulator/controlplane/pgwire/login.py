@@ -59,12 +59,12 @@ def request_auth_token(client: Channel) -> str:
     return read_cstring(_read_password_message(client))[0]
 
 
-def send_login_success(client: Channel, parameters: Iterable[bytes], key: bytes) -> None:
+def send_login_success(client: Channel, parameters: Iterable[bytes], cancel_key: bytes) -> None:
     """Send AuthenticationOk, the server's parameters, the key for cancel requests, and ReadyForQuery."""
     client.queue_message(b"R", AUTH_OK)
     for parameter in parameters:
         client.queue_message(b"S", parameter)
-    client.queue_message(b"K", key)
+    client.queue_message(b"K", cancel_key)
     client.queue_message(b"Z", b"I")
     client.flush()
 
@@ -77,7 +77,7 @@ def _read_password_message(client: Channel) -> bytes:
 
 
 def open_session(
-    address: Address, startup: dict[str, str], password: str, *, encrypted: bool = True
+    address: Address, startup_params: dict[str, str], password: str, *, encrypted: bool = True
 ) -> tuple[Channel, dict[bytes, list[bytes]]]:
     """Connect to a server and log in. Return the channel, and the messages up to ReadyForQuery by kind.
 
@@ -86,7 +86,7 @@ def open_session(
     """
     channel = connect_to_server(address, encrypted=encrypted)
     try:
-        messages = log_in(channel, startup, password)
+        messages = log_in_to_server(channel, startup_params, password)
     except BaseException:
         channel.connection.close()
         raise
@@ -94,10 +94,12 @@ def open_session(
     return channel, messages
 
 
-def send_cancel_request(address: Address, key: bytes) -> None:
+def send_cancel_request(address: Address, cancel_key: bytes) -> None:
     """Cancel the statement of the session that received this key."""
     with suppress(OSError), socket.create_connection(address, CONNECT_TIMEOUT_SECONDS) as connection:
-        connection.sendall((len(key) + 8).to_bytes(4, "big") + (80877102).to_bytes(4, "big") + key)
+        connection.sendall(
+            (len(cancel_key) + 8).to_bytes(4, "big") + (80877102).to_bytes(4, "big") + cancel_key
+        )
 
 
 def connect_to_server(address: Address, *, encrypted: bool = True) -> Channel:
@@ -121,15 +123,18 @@ def _negotiate_tls(sock: socket.socket) -> socket.socket:
     return context.wrap_socket(sock)
 
 
-def log_in(channel: Channel, startup: dict[str, str], password: str) -> dict[bytes, list[bytes]]:
+def log_in_to_server(
+    channel: Channel, startup_params: dict[str, str], password: str
+) -> dict[bytes, list[bytes]]:
     """Log in on a new connection, and return the server's messages by kind. Raise like `open_session`."""
     parameters = (
-        b"".join(encode_cstring(name) + encode_cstring(value) for name, value in startup.items()) + b"\0"
+        b"".join(encode_cstring(name) + encode_cstring(value) for name, value in startup_params.items())
+        + b"\0"
     )
     channel.connection.sendall(
         (len(parameters) + 8).to_bytes(4, "big") + (3 << 16).to_bytes(4, "big") + parameters
     )
-    client = scramp.ScramClient([SASL_MECHANISM], startup["user"], password)
+    client = scramp.ScramClient([SASL_MECHANISM], startup_params["user"], password)
     messages: dict[bytes, list[bytes]] = {}
     while True:
         kind, body = channel.read_message()
@@ -150,7 +155,7 @@ def log_in(channel: Channel, startup: dict[str, str], password: str) -> dict[byt
                 elif auth_type == AUTH_SASL_FINAL:
                     client.set_server_final(data.decode())
             except scramp.ScramException as error:
-                message = f'the login of user "{startup["user"]}" is refused: {error}'
+                message = f'the login of user "{startup_params["user"]}" is refused: {error}'
                 raise RefusedError("28000", message, REHASH_HINT) from error
             channel.flush()
         messages.setdefault(kind, []).append(body)

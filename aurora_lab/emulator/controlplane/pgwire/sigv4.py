@@ -33,7 +33,7 @@ class AuthToken:
         """Return whether the credential scope names this Region and service."""
         return self._credential_parts[2:] == [region, service, "aws4_request"]
 
-    def validity(self) -> tuple[datetime, timedelta]:
+    def validity_period(self) -> tuple[datetime, timedelta]:
         """Return the time of signing and the token's lifetime. Raise ValueError if either is missing."""
         try:
             signed_at = datetime.strptime(self.params["X-Amz-Date"], _AMZ_DATE_FORMAT).replace(tzinfo=UTC)

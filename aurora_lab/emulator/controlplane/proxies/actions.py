@@ -14,8 +14,8 @@ from aurora_lab.emulator.controlplane.proxies.documents import (
     DEFAULT_POOL_CONFIG,
     additional_endpoints,
     describe_proxy_endpoints,
-    find_proxy,
-    find_proxy_endpoint,
+    get_proxy,
+    get_proxy_endpoint,
     proxy_resource_id,
     put_proxy,
     put_proxy_endpoint,
@@ -67,10 +67,10 @@ class ProxyActions(Actions):
                 f"This local region supports only the engine family {ENGINE_FAMILY}."
             )
         CREATE_PROXY_RULES.reject_unsupported(without_default_params(params))
-        resource, now = f"prx-{random_id(17, LOWERCASE_ALNUM)}", region.now()
+        resource_id, now = f"prx-{random_id(17, LOWERCASE_ALNUM)}", region.now()
         proxy: Proxy = {
             "DBProxyName": name,
-            "DBProxyArn": region.arn("db-proxy", resource),
+            "DBProxyArn": region.arn("db-proxy", resource_id),
             "Status": "creating",
             "EngineFamily": ENGINE_FAMILY,
             "VpcId": common_vpc_id(region, VpcSubnetIds),
@@ -102,7 +102,7 @@ class ProxyActions(Actions):
 
     def describe_db_proxies(self, *, DBProxyName: str | None = None, Filters: Any = None) -> dict[str, Any]:
         reject_filters(Filters)
-        proxies = [find_proxy(self.region, DBProxyName)] if DBProxyName else self.region.store.all(PROXY)
+        proxies = [get_proxy(self.region, DBProxyName)] if DBProxyName else self.region.store.all(PROXY)
         return {"DBProxies": [public_fields(proxy) for proxy in proxies]}
 
     def modify_db_proxy(self, *, DBProxyName: str, **params: Any) -> dict[str, Any]:
@@ -110,7 +110,7 @@ class ProxyActions(Actions):
         region = self.region
         MODIFY_PROXY_RULES.reject_unsupported(without_default_params(params))
         with region.store.transaction():
-            proxy = find_proxy(region, DBProxyName)
+            proxy = get_proxy(region, DBProxyName)
             require_available(proxy)
             if params.get("Auth") is not None:
                 proxy["Auth"] = _validate_auth(params["Auth"])
@@ -137,13 +137,13 @@ class ProxyActions(Actions):
         """Delete a proxy and its endpoints, and disconnect its clients."""
         region = self.region
         with region.store.transaction():
-            proxy = find_proxy(region, DBProxyName)
+            proxy = get_proxy(region, DBProxyName)
             endpoints = additional_endpoints(region, proxy)
             for endpoint in endpoints:
                 _delete_with_tags(region, PROXY_ENDPOINT, endpoint["DBProxyEndpointArn"])
             _delete_with_tags(region, PROXY, proxy["DBProxyArn"])
             emit_proxy_event(region, proxy, PROXY_DELETED)
-        region.component(ProxyController).close_deleted(
+        region.component(ProxyController).close_deleted_endpoints(
             proxy_resource_id(proxy), [item["Endpoint"] for item in (proxy, *endpoints)]
         )
         return {"DBProxy": {**public_fields(proxy), "Status": "deleting"}}
@@ -154,9 +154,9 @@ class ProxyActions(Actions):
         """Create an additional endpoint for a proxy, such as a read-only one."""
         region, name = self.region, normalize_identifier(DBProxyEndpointName, "DBProxyEndpointName")
         CREATE_ENDPOINT_RULES.reject_unsupported(without_default_params(params))
-        resource = f"prx-endpoint-{random_id(17, LOWERCASE_ALNUM)}"
+        resource_id = f"prx-endpoint-{random_id(17, LOWERCASE_ALNUM)}"
         with region.store.transaction():
-            proxy = find_proxy(region, DBProxyName)
+            proxy = get_proxy(region, DBProxyName)
             require_available(proxy)
             _require_unused_endpoint_name(region, name)
             if len(additional_endpoints(region, proxy)) >= MAX_ENDPOINTS_PER_PROXY:
@@ -166,7 +166,7 @@ class ProxyActions(Actions):
                 )
             endpoint: DBProxyEndpoint = {
                 "DBProxyEndpointName": name,
-                "DBProxyEndpointArn": region.arn("db-proxy-endpoint", resource),
+                "DBProxyEndpointArn": region.arn("db-proxy-endpoint", resource_id),
                 "DBProxyName": proxy["DBProxyName"],
                 "Status": "available",
                 "VpcId": common_vpc_id(region, VpcSubnetIds),
@@ -189,14 +189,14 @@ class ProxyActions(Actions):
     ) -> dict[str, Any]:
         reject_filters(Filters)
         region = self.region
-        proxies = [find_proxy(region, DBProxyName)] if DBProxyName else region.store.all(PROXY)
+        proxies = [get_proxy(region, DBProxyName)] if DBProxyName else region.store.all(PROXY)
         endpoints = [endpoint for proxy in proxies for endpoint in describe_proxy_endpoints(region, proxy)]
         if DBProxyEndpointName:
             endpoints = [
                 item for item in endpoints if item["DBProxyEndpointName"] == DBProxyEndpointName.lower()
             ]
             if not endpoints:
-                find_proxy_endpoint(region, DBProxyEndpointName)
+                get_proxy_endpoint(region, DBProxyEndpointName)
         return {"DBProxyEndpoints": endpoints}
 
     def modify_db_proxy_endpoint(
@@ -209,7 +209,7 @@ class ProxyActions(Actions):
         """Change an endpoint. A new name changes its host name."""
         region = self.region
         with region.store.transaction():
-            endpoint = find_proxy_endpoint(region, DBProxyEndpointName)
+            endpoint = get_proxy_endpoint(region, DBProxyEndpointName)
             if VpcSecurityGroupIds is not None:
                 endpoint["VpcSecurityGroupIds"] = list(VpcSecurityGroupIds)
             old_name = endpoint["DBProxyEndpointName"]
@@ -219,7 +219,7 @@ class ProxyActions(Actions):
                 endpoint["DBProxyEndpointName"] = name
                 endpoint["Endpoint"] = proxy_endpoint(name, region.dns_id, region.name, additional=True)
             put_proxy_endpoint(region, endpoint)
-            emit_proxy_event(region, find_proxy(region, endpoint["DBProxyName"]), ENDPOINT_MODIFIED, name)
+            emit_proxy_event(region, get_proxy(region, endpoint["DBProxyName"]), ENDPOINT_MODIFIED, name)
         region.component(ProxyController).notify_changed()
         return {"DBProxyEndpoint": endpoint}
 
@@ -227,11 +227,11 @@ class ProxyActions(Actions):
         """Delete an endpoint and disconnect its clients."""
         region = self.region
         with region.store.transaction():
-            endpoint = find_proxy_endpoint(region, DBProxyEndpointName)
+            endpoint = get_proxy_endpoint(region, DBProxyEndpointName)
             _delete_with_tags(region, PROXY_ENDPOINT, endpoint["DBProxyEndpointArn"])
-            proxy = find_proxy(region, endpoint["DBProxyName"])
+            proxy = get_proxy(region, endpoint["DBProxyName"])
             emit_proxy_event(region, proxy, ENDPOINT_DELETED, endpoint["DBProxyEndpointName"])
-        region.component(ProxyController).close_deleted("", [endpoint["Endpoint"]])
+        region.component(ProxyController).close_deleted_endpoints("", [endpoint["Endpoint"]])
         return {"DBProxyEndpoint": {**endpoint, "Status": "deleting"}}
 
     def _rename_proxy(self, proxy: Proxy, name: str) -> None:
@@ -273,13 +273,13 @@ def _validate_auth(entries: Sequence[dict[str, Any]] | None) -> list[UserAuthCon
     validated: list[UserAuthConfigInfo] = []
     for entry in entries:
         if entry.get("IAMAuth") not in (None, "DISABLED", "REQUIRED"):
-            raise invalid_parameter_value("IAMAuth is DISABLED or REQUIRED: ENABLED is for SQL Server.")
+            raise invalid_parameter_value("IAMAuth must be DISABLED or REQUIRED. ENABLED is for SQL Server.")
         if entry.get("ClientPasswordAuthType") not in (None, SCRAM_AUTH_TYPE):
             raise invalid_parameter_value(
-                f"ClientPasswordAuthType is {SCRAM_AUTH_TYPE} in this local region."
+                f"ClientPasswordAuthType must be {SCRAM_AUTH_TYPE} in this local region."
             )
         if not entry.get("SecretArn"):
-            raise invalid_parameter_combination("Each Auth needs the SecretArn of its user.")
+            raise invalid_parameter_combination("Each entry in Auth needs the SecretArn of its user.")
         defaults: Any = {
             "AuthScheme": "SECRETS",
             "IAMAuth": "DISABLED",

@@ -50,14 +50,14 @@ class PooledConnection:
     The constructor blocks. After `attach`, only the event loop's thread may use the object.
     """
 
-    def __init__(self, login: PoolKey, address: Address, init_query: str) -> None:
+    def __init__(self, pool_key: PoolKey, address: Address, init_query: str) -> None:
         """Log in and run the initialization query. Raises RefusedError, ClosedError, OSError."""
-        self.login, self.address = login, address
+        self.pool_key, self.address = pool_key, address
         self.init_query: str | None = init_query
         """None if the connection must not be reused by another client."""
-        startup = {"user": login.user, "database": login.database, **dict(login.settings)}
-        channel, messages = open_session(address, startup, login.password)
-        self.parameters = messages.get(b"S", [])
+        startup = {"user": pool_key.user, "database": pool_key.database, **dict(pool_key.settings)}
+        channel, messages = open_session(address, startup, pool_key.password)
+        self.server_parameters = messages.get(b"S", [])
         self._connection = channel.connection
         self.status = IDLE
         self.statements: OrderedDict[bytes, None] = OrderedDict()

@@ -146,7 +146,7 @@ class ProxyController(ReconcilingComponent):
         self.region.publish_changes()
         self.wake()
 
-    def close_deleted(self, proxy_id: str, hosts: Sequence[str]) -> None:
+    def close_deleted_endpoints(self, proxy_id: str, hosts: Sequence[str]) -> None:
         """Disconnect the clients of deleted endpoints, and close the pool of a deleted proxy.
 
         `proxy_id` is the proxy's resource id, or "" if only endpoints were deleted.
@@ -212,16 +212,16 @@ class ProxyController(ReconcilingComponent):
     def _get_pool(self, proxy: Proxy) -> ConnectionPool:
         from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool  # noqa: PLC0415 - see above
 
-        key = proxy_resource_id(proxy)
+        proxy_id = proxy_resource_id(proxy)
         with self._lock:
-            if key not in self._pools:
+            if proxy_id not in self._pools:
                 assert self._listener is not None
-                self._pools[key] = ConnectionPool(
+                self._pools[proxy_id] = ConnectionPool(
                     self._listener.loop,
-                    lambda read_only: self._usable_addresses(key, read_only=read_only),
-                    lambda: self._get_pool_config(key),
+                    lambda read_only: self._usable_addresses(proxy_id, read_only=read_only),
+                    lambda: self._get_pool_config(proxy_id),
                 )
-            return self._pools[key]
+            return self._pools[proxy_id]
 
     def _resolve_host(self, host: str) -> EndpointConfig:
         for proxy in self.region.store.all(PROXY):
@@ -244,10 +244,10 @@ class ProxyController(ReconcilingComponent):
     def _build_endpoint_config(self, proxy: Proxy, host: str, *, read_only: bool) -> EndpointConfig:
         from aurora_lab.emulator.controlplane.proxies.listener import EndpointConfig  # noqa: PLC0415 - see above
 
-        key, name = proxy_resource_id(proxy), proxy["DBProxyName"]
+        proxy_id, name = proxy_resource_id(proxy), proxy["DBProxyName"]
 
         def idle_timeout_seconds() -> float:
-            cached = self._get_target(key)
+            cached = self._get_target(proxy_id)
             return self.region.clock.to_real_seconds((cached.proxy if cached else proxy)["IdleClientTimeout"])
 
         def log_pinned(reason: str, sql: str) -> None:
@@ -255,21 +255,21 @@ class ProxyController(ReconcilingComponent):
                 name, PINNED_LOG_MESSAGE.format(reason=reason, sql=" ".join(sql.split())[:200])
             )
 
-        token_scope = build_token_audience(self.region, lambda token_host: token_host == host)
+        audience = build_token_audience(self.region, lambda token_host: token_host == host)
         return EndpointConfig(
             self._get_pool(proxy),
             read_only,
-            lambda user: self._find_credentials(key, user),
-            lambda token, user: token_rejection_reason(token, user, token_scope),
+            lambda user: self._find_credentials(proxy_id, user),
+            lambda token, user: token_rejection_reason(token, user, audience),
             proxy["RequireTLS"],
             idle_timeout_seconds,
             log_pinned,
         )
 
-    def _find_credentials(self, key: str, user: str) -> Credentials | None:
+    def _find_credentials(self, proxy_id: str, user: str) -> Credentials | None:
         from aurora_lab.emulator.controlplane.proxies.listener import Credentials  # noqa: PLC0415 - see above
 
-        proxy = self.region.store.get(PROXY, key)
+        proxy = self.region.store.get(PROXY, proxy_id)
         for auth in proxy["Auth"] if proxy is not None else ():
             try:
                 name, password = read_secret_credentials(self.region, auth["SecretArn"])
@@ -282,9 +282,9 @@ class ProxyController(ReconcilingComponent):
                 return Credentials(password, auth["IAMAuth"] == "REQUIRED")
         return None
 
-    def _usable_addresses(self, key: str, *, read_only: bool) -> Sequence[Address]:
+    def _usable_addresses(self, proxy_id: str, *, read_only: bool) -> Sequence[Address]:
         """Return the addresses of the servers that can be used now, and resume paused ones."""
-        cached = self._get_target(key)
+        cached = self._get_target(proxy_id)
         if cached is None:
             return []
         if (cached_addresses := cached.addresses.get(read_only)) is not None:
@@ -307,27 +307,27 @@ class ProxyController(ReconcilingComponent):
             cached.addresses[read_only] = addresses
         return addresses
 
-    def _get_target(self, key: str) -> CachedTarget | None:
+    def _get_target(self, proxy_id: str) -> CachedTarget | None:
         """Return a proxy and its target from the cache. Documents are read again only if the store has changed."""
-        cached = self._target_cache.get(key)
+        cached = self._target_cache.get(proxy_id)
         if cached is not None and monotonic() < cached.expires_at:
             return cached
         store_version, expires_at = self.region.store.change_count, monotonic() + TARGET_CACHE_SECONDS
         if cached is None or cached.store_version != store_version:
-            proxy = self.region.store.get(PROXY, key)
+            proxy = self.region.store.get(PROXY, proxy_id)
             if proxy is None:
-                self._target_cache.pop(key, None)
+                self._target_cache.pop(proxy_id, None)
                 return None
-            cached = self._target_cache[key] = CachedTarget(
+            cached = self._target_cache[proxy_id] = CachedTarget(
                 store_version, proxy, *find_proxy_targets(self.region, proxy), expires_at
             )
         cached.expires_at, cached.pool_config = expires_at, None
         return cached
 
-    def _get_pool_config(self, key: str) -> PoolConfig:
+    def _get_pool_config(self, proxy_id: str) -> PoolConfig:
         from aurora_lab.emulator.controlplane.proxies.pool import PoolConfig  # noqa: PLC0415 - see above
 
-        cached = self._get_target(key)
+        cached = self._get_target(proxy_id)
         if cached is None:
             return PoolConfig(0, 0, 0.0, "")
         if cached.pool_config is None:
@@ -404,7 +404,7 @@ class ProxyTargetTracker:
                 self._reconcile_proxy(proxy)
 
     def _reconcile_proxy(self, proxy: Proxy) -> None:
-        region, key, target = self._region, proxy_resource_id(proxy), proxy["_lab"]["target"]
+        region, proxy_id, target = self._region, proxy_resource_id(proxy), proxy["_lab"]["target"]
         if target is None:
             return
         cluster, instances = find_proxy_targets(region, proxy)
@@ -413,10 +413,10 @@ class ProxyTargetTracker:
             cluster["DBClusterIdentifier"] if cluster is not None else None,
             {member["DbiResourceId"]: member["DBInstanceIdentifier"] for member in instances},
         )
-        previous = self._snapshots.get(key, current)
+        previous = self._snapshots.get(proxy_id, current)
         if previous.target != target:
             previous = current
-        self._snapshots[key] = current
+        self._snapshots[proxy_id] = current
         for instance in previous.instances.keys() - current.instances.keys():
             emit_proxy_event(region, proxy, INSTANCE_REMOVED, previous.instances[instance])
         for _ in current.instances.keys() - previous.instances.keys():
@@ -430,8 +430,8 @@ class ProxyTargetTracker:
 
 def export_proxy_logs(region: RegionState, backend: Any) -> None:
     """Send the proxies' new log lines to moto's CloudWatch Logs, in the group /aws/rds/proxy/NAME."""
-    for proxy, timestamp_ms, line in region.component(ProxyController).drain_log_lines():
-        group = f"/aws/rds/proxy/{proxy}"
+    for proxy_name, timestamp_ms, line in region.component(ProxyController).drain_log_lines():
+        group = f"/aws/rds/proxy/{proxy_name}"
         backend.ensure_log_group(group)
         backend.ensure_log_stream(group, "proxy")
         backend.put_log_events(group, "proxy", [{"timestamp": timestamp_ms, "message": line}])

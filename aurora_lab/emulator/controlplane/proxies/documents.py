@@ -40,14 +40,15 @@ DEFAULT_POOL_CONFIG = {
 """The settings of a new target group (API `ConnectionPoolConfiguration`)."""
 
 
-def find_proxy(region: RegionState, name: str) -> Proxy:
+def get_proxy(region: RegionState, name: str) -> Proxy:
+    """Return the proxy with this name. Raises DBProxyNotFoundFault."""
     for proxy in region.store.all(PROXY):
         if proxy["DBProxyName"] == name.lower():
             return proxy
     raise aws_error("DBProxyNotFoundFault", f"DBProxy {name} not found.")
 
 
-def find_proxy_endpoint(region: RegionState, name: str) -> DBProxyEndpoint:
+def get_proxy_endpoint(region: RegionState, name: str) -> DBProxyEndpoint:
     """Return the additional endpoint with this name. Raises DBProxyEndpointNotFoundFault."""
     for endpoint in region.store.all(PROXY_ENDPOINT):
         if endpoint["DBProxyEndpointName"] == name.lower():
@@ -142,10 +143,10 @@ def describe_proxy_endpoints(region: RegionState, proxy: Proxy) -> list[dict[str
 
 def find_proxy_targets(region: RegionState, proxy: Proxy) -> tuple[Cluster | None, list[Instance]]:
     """Return a proxy's target cluster, or None if it has none, and its target DB instances."""
-    resource = proxy["_lab"]["target"]
-    if (cluster := find_cluster(region.store, resource)) is not None:
+    target_id = proxy["_lab"]["target"]
+    if (cluster := find_cluster(region.store, target_id)) is not None:
         return cluster, cluster_members(region.store, cluster["DBClusterIdentifier"])
-    instance = find_instance(region.store, resource or "")
+    instance = find_instance(region.store, target_id or "")
     return None, [instance] if instance is not None else []
 
 

@@ -57,7 +57,7 @@ class EndpointConfig:
     read_only: bool
     find_credentials: Callable[[str], Credentials | None]
     """Finds a user's credentials in the proxy's secrets."""
-    token_denial_reason: Callable[[str, str], str]
+    token_rejection_reason: Callable[[str, str], str]
     """Takes an auth token and a user. Returns why the token is rejected, or "" if it is valid."""
     requires_tls: bool
     idle_timeout_seconds: Callable[[], float]
@@ -80,7 +80,7 @@ class ProxyListener(PostgresListener):
     def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:
         """Authenticate a client, run its session on the event loop, and wait until the session ends."""
         try:
-            endpoint, login, parameters = self._authenticate(channel, host, options)
+            endpoint, pool_key, parameters = self._authenticate(channel, host, options)
         except RefusedError as error:
             channel.send_fatal_error(error)
             return
@@ -88,7 +88,7 @@ class ProxyListener(PostgresListener):
         finished: Future[bytes] = Future()
 
         def start_session() -> None:
-            session = ProxySession(channel, endpoint.pool, login, endpoint.on_pinned, finished.set_result)
+            session = ProxySession(channel, endpoint.pool, pool_key, endpoint.on_pinned, finished.set_result)
             self._sessions[cancel_key] = session, endpoint.idle_timeout_seconds
             session.start()
 
@@ -122,18 +122,20 @@ class ProxyListener(PostgresListener):
         self.loop.run_forever()
         self.loop.close()
 
-    def cancel_statement(self, key: bytes) -> None:
+    def cancel_statement(self, cancel_key: bytes) -> None:
         """Do nothing, because a proxy ignores cancel requests (UG `rds-proxy`, limitations)."""
 
     def _authenticate(
         self, channel: Channel, host: str, options: dict[str, str]
     ) -> tuple[EndpointConfig, PoolKey, list[bytes]]:
         endpoint, user = self._resolve_host(host), options.get("user", "")
-        is_plain = not isinstance(channel.connection, ssl.SSLSocket)
-        if is_plain and endpoint.requires_tls:
+        is_plaintext = not isinstance(channel.connection, ssl.SSLSocket)
+        if is_plaintext and endpoint.requires_tls:
             raise RefusedError("28000", TLS_REQUIRED_MESSAGE)
-        if problem := _find_unsupported_feature(channel, options):
-            raise RefusedError(FEATURE_NOT_SUPPORTED, f"Feature not supported: RDS Proxy {problem}.")
+        if unsupported_feature := _find_unsupported_feature(channel, options):
+            raise RefusedError(
+                FEATURE_NOT_SUPPORTED, f"Feature not supported: RDS Proxy {unsupported_feature}."
+            )
         if not user:
             raise RefusedError("28000", MISSING_USER_MESSAGE)
         credentials = endpoint.find_credentials(user)
@@ -143,11 +145,11 @@ class ProxyListener(PostgresListener):
                 f"This RDS proxy has no credentials for the role {user}. Check the credentials for this role and try "
                 "again.",
             )
-        if credentials.requires_iam_auth and is_plain:
+        if credentials.requires_iam_auth and is_plaintext:
             raise RefusedError("28000", IAM_NEEDS_TLS_MESSAGE)
         if not credentials.requires_iam_auth:
             verify_scram_password(channel, user, credentials.password)
-        elif hint := endpoint.token_denial_reason(request_auth_token(channel), user):
+        elif hint := endpoint.token_rejection_reason(request_auth_token(channel), user):
             raise RefusedError(
                 "28P01",
                 f"The IAM authentication failed for the role {user}. Check the IAM token for this role and try again.",
@@ -156,10 +158,10 @@ class ProxyListener(PostgresListener):
         settings = tuple(
             sorted((name, value) for name, value in options.items() if name.lower() in ALLOWED_SETTINGS)
         )
-        login = PoolKey(
+        pool_key = PoolKey(
             endpoint.read_only, user, credentials.password, options.get("database") or user, settings
         )
-        return endpoint, login, endpoint.pool.fetch_server_parameters(login)
+        return endpoint, pool_key, endpoint.pool.fetch_server_parameters(pool_key)
 
 
 def _find_unsupported_feature(channel: Channel, options: Mapping[str, str]) -> str:

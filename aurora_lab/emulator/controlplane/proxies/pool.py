@@ -18,7 +18,7 @@ from aurora_lab.emulator.dataplane.connections import Address
 RETRY_SECONDS = 0.05
 """The time between two connection attempts while the database is unavailable."""
 MAX_BYPASS_SECONDS = 0.2
-"""A released connection goes to the next client with the same login, unless another client has waited this long."""
+"""A released connection goes to the next client with the same pool key, unless another has waited this long."""
 TRANSIENT_SQLSTATES = frozenset({"57P03", "57P01"})
 """The error codes of a server that is starting or stopping."""
 
@@ -47,7 +47,7 @@ class PoolMetrics:
 class BorrowRequest:
     """A client's queued request for a connection."""
 
-    login: PoolKey
+    pool_key: PoolKey
     on_connection: Callable[[PooledConnection], None]
     on_error: Callable[[RefusedError], None]
     requested_at: float
@@ -82,7 +82,7 @@ class ConnectionPool:
 
     def borrow(
         self,
-        login: PoolKey,
+        pool_key: PoolKey,
         on_connection: Callable[[PooledConnection], None],
         on_error: Callable[[RefusedError], None],
     ) -> BorrowRequest | None:
@@ -90,18 +90,18 @@ class ConnectionPool:
 
         `on_error` is called instead if the database rejects the login, or no connection becomes free in time.
         """
-        if not self._queue and (server := self._pop_idle(login)) is not None:
+        if not self._queue and (server := self._pop_idle(pool_key)) is not None:
             self.metrics.borrow_latencies.append(0.0)
             on_connection(server)
             return None
-        request = BorrowRequest(login, on_connection, on_error, monotonic())
+        request = BorrowRequest(pool_key, on_connection, on_error, monotonic())
         self._queue.append(request)
         if self._idle or self.open_count < self._get_config().max_connections:
             self._open_needed_connections()
         self._schedule_retry()
         return request
 
-    def fetch_server_parameters(self, login: PoolKey) -> list[bytes]:
+    def fetch_server_parameters(self, pool_key: PoolKey) -> list[bytes]:
         """Return the ParameterStatus messages that the database sends after a login. Raises RefusedError.
 
         This blocks, so don't call it on the event loop.
@@ -109,10 +109,10 @@ class ConnectionPool:
         result: Future[list[bytes]] = Future()
 
         def on_connection(server: PooledConnection) -> None:
-            result.set_result(server.parameters)
+            result.set_result(server.server_parameters)
             self.release(server)
 
-        self.loop.call_soon_threadsafe(self.borrow, login, on_connection, result.set_exception)
+        self.loop.call_soon_threadsafe(self.borrow, pool_key, on_connection, result.set_exception)
         return result.result(self._get_config().borrow_timeout_seconds + CONNECT_TIMEOUT_SECONDS)
 
     def cancel_borrow(self, request: BorrowRequest) -> None:
@@ -128,9 +128,11 @@ class ConnectionPool:
         if self._queue:
             now = monotonic()
             request = self._queue[0]
-            if request.login != server.login and now - request.requested_at < MAX_BYPASS_SECONDS:
-                request = next((queued for queued in self._queue if queued.login == server.login), request)
-            if request.login == server.login:
+            if request.pool_key != server.pool_key and now - request.requested_at < MAX_BYPASS_SECONDS:
+                request = next(
+                    (queued for queued in self._queue if queued.pool_key == server.pool_key), request
+                )
+            if request.pool_key == server.pool_key:
                 self._queue.remove(request)
                 self.metrics.borrow_latencies.append(now - request.requested_at)
                 request.on_connection(server)
@@ -168,32 +170,31 @@ class ConnectionPool:
 
     def _is_reusable(self, server: PooledConnection, config: PoolConfig) -> bool:
         return server.init_query == config.init_query and server.address in self._get_addresses(
-            server.login.read_only
+            server.pool_key.read_only
         )
 
-    def _pop_idle(self, login: PoolKey) -> PooledConnection | None:
+    def _pop_idle(self, pool_key: PoolKey) -> PooledConnection | None:
         for server in reversed(self._idle):
-            if server.login == login:
+            if server.pool_key == pool_key:
                 if self._is_reusable(server, self._get_config()):
                     self._idle.remove(server)
                     return server
                 self.discard(server)
-                return self._pop_idle(login)
+                return self._pop_idle(pool_key)
         return None
 
     def _open_needed_connections(self) -> None:
-        """Start opening a connection for each login that clients are waiting for, if the pool has room.
+        """Start opening a connection for each pool key that clients are waiting for, if the pool has room.
 
-        One at a time for each login is enough, because most waiting clients get a released connection in the
-        meantime.
+        One at a time for each key is enough, because most waiting clients get a released connection meanwhile.
         """
         config = self._get_config()
-        for login in dict.fromkeys(queued.login for queued in self._queue):
-            addresses = self._get_addresses(login.read_only)
+        for pool_key in dict.fromkeys(queued.pool_key for queued in self._queue):
+            addresses = self._get_addresses(pool_key.read_only)
             if not addresses:
                 self._last_failure = "no database is available"
                 continue
-            if self._connecting[login]:
+            if self._connecting[pool_key]:
                 continue
             if self.open_count >= config.max_connections and self._idle:
                 self._idle.pop(0).close()
@@ -201,22 +202,22 @@ class ConnectionPool:
             if self.open_count >= config.max_connections:
                 return
             self.open_count += 1
-            self._connecting[login] += 1
+            self._connecting[pool_key] += 1
             address = random.choice(addresses)
-            self.loop.run_in_executor(None, self._open_connection, login, address, config.init_query)
+            self.loop.run_in_executor(None, self._open_connection, pool_key, address, config.init_query)
 
-    def _open_connection(self, login: PoolKey, address: Address, init_query: str) -> None:
+    def _open_connection(self, pool_key: PoolKey, address: Address, init_query: str) -> None:
         """Open a connection and report the result to the event loop. Runs in an executor thread."""
         result: PooledConnection | Exception
         try:
-            result = PooledConnection(login, address, init_query)
+            result = PooledConnection(pool_key, address, init_query)
         except Exception as error:
-            # Every error must be reported, or no other connection would ever be opened for this login.
+            # Every error must be reported, or no other connection would ever be opened for this pool key.
             result = error
-        self.loop.call_soon_threadsafe(self._on_connect_result, login, result)
+        self.loop.call_soon_threadsafe(self._on_connect_result, pool_key, result)
 
-    def _on_connect_result(self, login: PoolKey, result: PooledConnection | Exception) -> None:
-        self._connecting[login] -= 1
+    def _on_connect_result(self, pool_key: PoolKey, result: PooledConnection | Exception) -> None:
+        self._connecting[pool_key] -= 1
         if isinstance(result, PooledConnection):
             self._last_failure = ""
             result.attach(self.loop, self.discard)
@@ -229,7 +230,7 @@ class ConnectionPool:
         if isinstance(result, RefusedError) and result.sqlstate not in TRANSIENT_SQLSTATES:
             message = f"Request returned an error: {result.message}"
             error = RefusedError(result.sqlstate, message, result.hint, result.detail)
-            for request in [queued for queued in self._queue if queued.login == login]:
+            for request in [queued for queued in self._queue if queued.pool_key == pool_key]:
                 self._queue.remove(request)
                 request.on_error(error)
 

@@ -9,9 +9,10 @@ from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 
 PRODUCT = "RDS Proxy"
 _AUTH_SCHEME_REASON = (
-    "the proxy itself signs in with a secret here: give Auth, with IAMAuth REQUIRED for clients with tokens"
+    "the proxy logs in to the database with a secret; specify Auth, with IAMAuth REQUIRED for clients that use "
+    "tokens"
 )
-_NETWORK_TYPE_REASON = "every endpoint leads to this machine alone, by IPv4"
+_NETWORK_TYPE_REASON = "every endpoint resolves to this machine, by IPv4"
 DEFAULT_PARAMS = {
     "DefaultAuthScheme": "NONE",
     "EndpointNetworkType": "IPV4",

@@ -51,7 +51,7 @@ from aurora_lab.emulator.controlplane.proxies.pool import BorrowRequest, Connect
 log = logging.getLogger(__name__)
 
 CONNECTION_LOST_MESSAGE = (
-    "The connection to the database was lost. What was sent since the last commit may be undone."
+    "The connection to the database was lost. Changes since the last commit may have been rolled back."
 )
 TRANSACTION_END_PATTERN = re.compile(r"\b(rollback|commit|abort|end)\b", re.IGNORECASE)
 DEALLOCATE_ALL_PATTERN = re.compile(r"\s*(deallocate|discard)\s+all[\s;]*", re.IGNORECASE)
@@ -64,7 +64,7 @@ class ProxySession:
         self,
         channel: Channel,
         pool: ConnectionPool,
-        login: PoolKey,
+        pool_key: PoolKey,
         on_pinned: Callable[[str, str], None],
         on_closed: Callable[[bytes], None],
     ) -> None:
@@ -72,7 +72,7 @@ class ProxySession:
 
         `on_closed(data)` is called when it ends, with the data that hasn't been sent to the client yet.
         """
-        self._pool, self._login, self._on_pinned, self._on_closed = pool, login, on_pinned, on_closed
+        self._pool, self._pool_key, self._on_pinned, self._on_closed = pool, pool_key, on_pinned, on_closed
         self._server: PooledConnection | None = None
         self._borrow_request: BorrowRequest | None = None
         self._pending: deque[PendingRequest] = deque()
@@ -156,7 +156,7 @@ class ProxySession:
                 break
             if self._server is None and self._needs_server(kind):
                 self._borrow_request = self._pool.borrow(
-                    self._login, self._on_borrowed, self._on_borrow_failed
+                    self._pool_key, self._on_borrowed, self._on_borrow_failed
                 )
                 if self._borrow_request is not None:
                     break

@@ -15,8 +15,8 @@ from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, Refuse
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
 from aurora_lab.emulator.controlplane.proxies.documents import (
     describe_target_group,
-    find_proxy,
     find_proxy_targets,
+    get_proxy,
     merge_pool_config,
     put_proxy,
     validate_target_group_name,
@@ -64,7 +64,7 @@ class ProxyTargetActions(Actions):
         if len(identifiers) != 1:
             raise invalid_parameter_combination("Specify one DB cluster, or one DB instance.")
         with region.store.transaction():
-            proxy = find_proxy(region, DBProxyName)
+            proxy = get_proxy(region, DBProxyName)
             target = (
                 get_cluster(region, identifiers[0])
                 if DBClusterIdentifiers
@@ -101,13 +101,13 @@ class ProxyTargetActions(Actions):
         region = self.region
         validate_target_group_name(TargetGroupName)
         with region.store.transaction():
-            proxy = find_proxy(region, DBProxyName)
+            proxy = get_proxy(region, DBProxyName)
             for name in (*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())):
                 target = (
                     get_cluster(region, name) if DBClusterIdentifiers else _require_rds_instance(region, name)
                 )
-                resource = resource_id(target)
-                if proxy["_lab"]["target"] != resource:
+                target_id = resource_id(target)
+                if proxy["_lab"]["target"] != target_id:
                     raise aws_error("DBProxyTargetNotFoundFault", f"DBProxyTarget {name} not found.")
             proxy["_lab"]["target"] = None
             put_proxy(region, proxy)
@@ -120,14 +120,14 @@ class ProxyTargetActions(Actions):
         """List a proxy's target instances with their roles and health, and their cluster."""
         reject_filters(Filters)
         validate_target_group_name(TargetGroupName)
-        return {"Targets": describe_targets(self.region, find_proxy(self.region, DBProxyName))}
+        return {"Targets": describe_targets(self.region, get_proxy(self.region, DBProxyName))}
 
     def describe_db_proxy_target_groups(
         self, *, DBProxyName: str, TargetGroupName: str | None = None, Filters: Any = None
     ) -> dict[str, Any]:
         reject_filters(Filters)
         validate_target_group_name(TargetGroupName)
-        return {"TargetGroups": [describe_target_group(self.region, find_proxy(self.region, DBProxyName))]}
+        return {"TargetGroups": [describe_target_group(self.region, get_proxy(self.region, DBProxyName))]}
 
     def modify_db_proxy_target_group(
         self, *, DBProxyName: str, TargetGroupName: str, ConnectionPoolConfig: dict[str, Any] | None = None
@@ -136,7 +136,7 @@ class ProxyTargetActions(Actions):
         region = self.region
         validate_target_group_name(TargetGroupName)
         with region.store.transaction():
-            proxy = find_proxy(region, DBProxyName)
+            proxy = get_proxy(region, DBProxyName)
             lab_fields = proxy["_lab"]
             lab_fields["pool"] = merge_pool_config(lab_fields["pool"], ConnectionPoolConfig or {})
             put_proxy(region, proxy)
@@ -183,11 +183,11 @@ def _target_health(
 ) -> dict[str, str]:
     if proxy["Status"] == "creating":
         return {"State": "REGISTERING", "Reason": "PENDING_PROXY_CAPACITY"}
-    blocked = instance_blocked_reason(region, instance, proxy_traffic_source(proxy))
-    if instance["DBInstanceStatus"] == "available" and not blocked:
+    blocked_reason = instance_blocked_reason(region, instance, proxy_traffic_source(proxy))
+    if instance["DBInstanceStatus"] == "available" and not blocked_reason:
         return {"State": "UNAVAILABLE", **login_failure} if login_failure else {"State": "AVAILABLE"}
     description = (
-        blocked or f"DB instance {instance['DBInstanceIdentifier']} is {instance['DBInstanceStatus']}."
+        blocked_reason or f"DB instance {instance['DBInstanceIdentifier']} is {instance['DBInstanceStatus']}."
     )
     return {"State": "UNAVAILABLE", "Reason": "UNREACHABLE", "Description": description}
 

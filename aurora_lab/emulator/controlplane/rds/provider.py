@@ -17,7 +17,7 @@ from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionAc
 from aurora_lab.emulator.controlplane.clusters.endpoints import ClusterEndpointActions
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions, get_instance
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MaintenanceActions
-from aurora_lab.emulator.controlplane.clusters.restores import RestoreActions
+from aurora_lab.emulator.controlplane.clusters.restores import ClusterRestoreActions
 from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.controllers.scheduling import WAITER_HOLD_SECONDS
 from aurora_lab.emulator.controlplane.global_databases.actions import GlobalAwareClusterActions
@@ -25,7 +25,7 @@ from aurora_lab.emulator.controlplane.metadata.account import AccountActions
 from aurora_lab.emulator.controlplane.metadata.certificates import CertificateActions
 from aurora_lab.emulator.controlplane.metadata.engines import EngineActions
 from aurora_lab.emulator.controlplane.metadata.events import EventActions
-from aurora_lab.emulator.controlplane.metadata.instance_classes import OrderableActions
+from aurora_lab.emulator.controlplane.metadata.instance_classes import OrderableOptionActions
 from aurora_lab.emulator.controlplane.metadata.option_groups import OptionGroupActions
 from aurora_lab.emulator.controlplane.metadata.subnets import SubnetGroupActions
 from aurora_lab.emulator.controlplane.metadata.tags import TagActions
@@ -34,7 +34,7 @@ from aurora_lab.emulator.controlplane.rds.empty_lists import add_empty_list_acti
 from aurora_lab.emulator.controlplane.rds_instances.actions import RdsInstanceActions
 from aurora_lab.emulator.controlplane.rds_instances.automated_backups import AutomatedBackupActions
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
-    add_response_fields,
+    add_derived_instance_fields,
     is_backing_up,
     is_optimizing_storage,
 )
@@ -51,7 +51,7 @@ STANDALONE_ACTION_CLASSES: Final = (
     BacktrackActions,
     ClusterEndpointActions,
     InstanceActions,
-    RestoreActions,
+    ClusterRestoreActions,
     MaintenanceActions,
     RdsInstanceActions,
     RdsRestoreActions,
@@ -95,7 +95,8 @@ class SharedActions(Actions):
         instances = InstanceActions(region).describe_db_instances(**params)["DBInstances"]
         return {
             "DBInstances": [
-                add_response_fields(region, item) if is_rds_instance(item) else item for item in instances
+                add_derived_instance_fields(region, item) if is_rds_instance(item) else item
+                for item in instances
             ]
         }
 
@@ -119,13 +120,15 @@ class SharedActions(Actions):
         return RdsInstanceActions(self.region) if is_rds else InstanceActions(self.region)
 
     def describe_orderable_db_instance_options(self, *, Engine: str, **params: Any) -> dict[str, Any]:
-        actions_class = RdsOrderableActions if Engine == RDS_POSTGRES else OrderableActions
+        actions_class = RdsOrderableActions if Engine == RDS_POSTGRES else OrderableOptionActions
         return actions_class(self.region).describe_orderable_db_instance_options(Engine=Engine, **params)
 
     def restore_db_cluster_from_snapshot(self, *, SnapshotIdentifier: str, **params: Any) -> dict[str, Any]:
         """Restore from a cluster snapshot or, by its ARN, from a DB snapshot (API `SnapshotIdentifier`)."""
         arn = parse_arn(SnapshotIdentifier)
-        actions_class = MigrationActions if arn is not None and arn.kind == "snapshot" else RestoreActions
+        actions_class = (
+            MigrationActions if arn is not None and arn.kind == "snapshot" else ClusterRestoreActions
+        )
         return actions_class(self.region).restore_db_cluster_from_snapshot(
             SnapshotIdentifier=SnapshotIdentifier, **params
         )

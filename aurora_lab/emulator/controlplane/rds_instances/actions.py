@@ -17,11 +17,14 @@ from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_
 from aurora_lab.emulator.controlplane.rds_instances.modifications import RdsInstanceModifyActions
 from aurora_lab.emulator.controlplane.rds_instances.persistence import (
     require_instance_status,
-    store_new_instance,
+    store_new_rds_instance,
     update_rds_instance,
 )
 from aurora_lab.emulator.controlplane.rds_instances.promotion import record_failover
-from aurora_lab.emulator.controlplane.rds_instances.snapshots import start_snapshot, store_manual_snapshot
+from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
+    start_db_snapshot,
+    store_manual_db_snapshot,
+)
 from aurora_lab.emulator.controlplane.rds_instances.validation import (
     validate_create_params,
     validate_instance_params,
@@ -37,31 +40,31 @@ from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import QUOTAS
 from aurora_lab.emulator.controlplane.state.kms_keys import resolve_kms_key_param
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 
 DELETABLE_STATUSES = ("available", "backing-up", "creating", "stopped", "failed", "incompatible-restore")
 
 
 class RdsInstanceActions(RdsInstanceModifyActions):
     def create_db_instance(
-        self, *, DBInstanceIdentifier: str, DBInstanceClass: str, **asked: Any
+        self, *, DBInstanceIdentifier: str, DBInstanceClass: str, **params: Any
     ) -> dict[str, Any]:
         """Create an instance with its own storage and, with MultiAZ, a standby (FACTS 4.1, 4.6)."""
         region = self.region
-        asked["DBInstanceClass"] = DBInstanceClass
-        request_rules.CREATE_RULES.reject_unsupported(asked)
-        identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
-        validate_create_params(region, asked)
-        storage_fields = storage.resolve_storage(asked)
+        params["DBInstanceClass"] = DBInstanceClass
+        request_rules.CREATE_RULES.reject_unsupported(params)
+        identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
+        validate_create_params(region, params)
+        storage_fields = storage.resolve_storage(params)
         storage.validate_max_allocated_storage(
-            storage_fields["AllocatedStorage"], asked.get("MaxAllocatedStorage")
+            storage_fields["AllocatedStorage"], params.get("MaxAllocatedStorage")
         )
-        asked["OptionGroupName"] = resolve_option_group_name(region, asked.get("OptionGroupName"))
-        resolve_kms_key_param(region, asked)
-        resolve_insights_kms_key(region, asked)
+        params["OptionGroupName"] = resolve_option_group_name(region, params.get("OptionGroupName"))
+        resolve_kms_key_param(region, params)
+        resolve_insights_kms_key(region, params)
         return {
             "DBInstance": format_rds_instance(
-                region, store_new_instance(region, identifier, asked, storage_fields)
+                region, store_new_rds_instance(region, identifier, params, storage_fields)
             )
         }
 
@@ -71,7 +74,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         """Create an asynchronous, readable copy of an instance (FACTS 4.5)."""
         region = self.region
         request_rules.CREATE_REPLICA_RULES.reject_unsupported(params)
-        identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
+        identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
         validate_instance_params(region, params)
         if not SourceDBInstanceIdentifier:
             raise rules.invalid_parameter_value("The parameter SourceDBInstanceIdentifier must be provided.")
@@ -117,7 +120,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         )
         return {
             "DBInstance": format_rds_instance(
-                region, store_new_instance(region, identifier, params, storage_fields, source=source)
+                region, store_new_rds_instance(region, identifier, params, storage_fields, source=source)
             )
         }
 
@@ -133,7 +136,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         region = self.region
         request_rules.PROMOTE_RULES.reject_unsupported(params)
         validate_instance_params(region, {"BackupRetentionPeriod": BackupRetentionPeriod})
-        window = {"PreferredBackupWindow": PreferredBackupWindow} if PreferredBackupWindow else {}
+        window_params = {"PreferredBackupWindow": PreferredBackupWindow} if PreferredBackupWindow else {}
 
         def promote(instance: Instance) -> None:
             if replica_source(instance) is None:
@@ -142,7 +145,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
                     f"DB Instance {instance['DBInstanceIdentifier']} is not a read replica.",
                 )
             require_instance_status(region, instance, "available")
-            instance.update(resolve_windows(window, instance))
+            instance.update(resolve_windows(window_params, instance))
             instance["DBInstanceStatus"] = "modifying"
             instance["BackupRetentionPeriod"] = BackupRetentionPeriod
             instance["_lab"]["promote"] = True
@@ -248,9 +251,11 @@ class RdsInstanceActions(RdsInstanceModifyActions):
 
     def _start_final_snapshot(self, instance: Instance, name: str, param_name: str) -> None:
         """Start the snapshot that a stop or deletion waits for. Call this inside a transaction."""
-        snapshot = store_manual_snapshot(self.region, checked_name(name, param_name, 255), instance, None)
+        snapshot = store_manual_db_snapshot(
+            self.region, normalize_identifier(name, param_name, 255), instance, None
+        )
         instance["_lab"]["final_snapshot"] = snapshot["DBSnapshotIdentifier"]
-        start_snapshot(self.region, snapshot)
+        start_db_snapshot(self.region, snapshot)
 
 
 def _require_rds_instance(instance: Instance, operation: str) -> None:

@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
-from aurora_lab.emulator.controlplane.rds_instances.controller import restorable_window
-from aurora_lab.emulator.controlplane.rds_instances.documents import add_response_fields
+from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
+from aurora_lab.emulator.controlplane.rds_instances.documents import add_derived_instance_fields
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import SNAPSHOT_INSTANCE_FIELDS
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, is_rds_instance
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
@@ -68,8 +68,8 @@ class AutomatedBackupActions(Actions):
 
 
 def _format_automated_backup(region: RegionState, instance: Instance) -> Document:
-    instance_fields = add_response_fields(region, instance)
-    window = restorable_window(region, instance)
+    instance_fields = add_derived_instance_fields(region, instance)
+    window = instance_restore_window(region, instance)
     response: dict[str, Any] = pick_fields(instance_fields, BACKUP_FIELDS)
     response |= {
         "DBInstanceAutomatedBackupsArn": region.arn(
@@ -85,8 +85,8 @@ def _format_automated_backup(region: RegionState, instance: Instance) -> Documen
     if window is not None:
         # The API truncates times to milliseconds, and the truncated earliest time must still be restorable.
         earliest = window[0] + 0.001
-        first, last = (
+        earliest_time, latest_time = (
             iso_timestamp(datetime.fromtimestamp(max(boundary, earliest), UTC)) for boundary in window
         )
-        response["RestoreWindow"] = {"EarliestTime": first, "LatestTime": last}
+        response["RestoreWindow"] = {"EarliestTime": earliest_time, "LatestTime": latest_time}
     return response

@@ -8,7 +8,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.rds_instances.controller import (
     RdsInstanceController,
-    export_point_in_time,
+    export_image_at_time,
     restore_image_folder,
 )
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
@@ -53,7 +53,7 @@ def _prepare_restore_image(controller: RdsInstanceController, restore: Mapping[s
             raise BackupError(f"The snapshot {restore['snapshot']} is gone.")
         return region.component(RdsSnapshotController).image_folder(snapshot)
     target = restore_image_folder(region, controller.resource_id)
-    export_point_in_time(region, restore["resource"], restore["name"], target, restore["until"])
+    export_image_at_time(region, restore["resource"], restore["name"], target, restore["until"])
     return target
 
 
@@ -98,7 +98,7 @@ def cancel_deletion_if_snapshot_failed(controller: RdsInstanceController, instan
     return True
 
 
-def keep_running_for_snapshot(controller: RdsInstanceController, instance: Instance) -> bool:
+def keep_running_for_final_snapshot(controller: RdsInstanceController, instance: Instance) -> bool:
     """Return whether the final snapshot is still in progress, and if so make sure that the primary runs.
 
     The instance can't be stopped or deleted until the snapshot has finished.

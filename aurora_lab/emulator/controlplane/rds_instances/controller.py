@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.controllers.controller import Controller, 
 from aurora_lab.emulator.controlplane.controllers.idle import IDLE_VOLUME_CHECK_SECONDS
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry
-from aurora_lab.emulator.controlplane.parameters.actions import effective_parameters
+from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
     Instance,
@@ -71,7 +71,7 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         """Return the resource ids of all servers, with the primary last."""
         return [item["DbiResourceId"] for item in self.servers_to_measure(target)[::-1]]
 
-    def server_metrics(self, instance: Instance, measurement: Measurement, usage: CpuUsage) -> None:
+    def handle_measurement(self, instance: Instance, measurement: Measurement, usage: CpuUsage) -> None:
         """Do nothing: an RDS instance's class is fixed, regardless of its load."""
 
     def record_metrics(self, target: ReplicationGroup, instances: list[Instance]) -> None:  # noqa: ARG002
@@ -86,7 +86,7 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         ):
             self.maintain_volume()
         elif self.backup.archive.restore_window() is not None:
-            self.backup.archive.extend_restore_window(wal_sample.at)
+            self.backup.archive.extend_restore_window(wal_sample.measured_at)
 
     def can_idle(self, target: ReplicationGroup) -> bool:
         return all(map(_is_in_steady_state, target))
@@ -158,33 +158,33 @@ class RdsInstanceController(Controller[ReplicationGroup]):
     def replica_source(self, instance: Instance) -> Instance | None:
         return self.region.store.view(INSTANCE).get(replica_source(instance) or "")
 
-    def server_spec(self, instance: Instance, server: str | None = None) -> InstanceSpec:
+    def server_spec(self, instance: Instance, server_id: str | None = None) -> InstanceSpec:
         """Return the data plane's spec for one of an instance's servers, by default its primary.
 
         A newly associated parameter group takes effect at the next reboot.
         """
-        region, server = self.region, server or active_server_id(instance)
+        region, server_id = self.region, server_id or active_server_id(instance)
         _, booted = with_boot_time_settings(
             None, instance, lambda _: self.plane.is_running(active_server_id(instance))
         )
         return InstanceSpec(
             identifier=instance["DBInstanceIdentifier"],
-            resource_id=server,
-            port=instance_server_ports(instance)[server],
+            resource_id=server_id,
+            port=instance_server_ports(instance)[server_id],
             parameters=effective_parameters(region.store, region.catalogue_for(instance), None, booted),
         )
 
-    def kill_server(self, server: str) -> None:
+    def kill_server(self, server_id: str) -> None:
         """Kill a failed server, and forget how long it was unresponsive."""
-        self.set_serving(server, False)
-        self.plane.kill(server)
-        self._unreachable_since.pop(server, None)
+        self.set_serving(server_id, False)
+        self.plane.kill(server_id)
+        self._unreachable_since.pop(server_id, None)
 
-    def has_server_failed(self, server: str) -> bool:
+    def has_server_failed(self, server_id: str) -> bool:
         """Return whether a server that this controller has seen running is dead or has stopped responding."""
-        if server not in self.started_servers:
+        if server_id not in self.started_servers:
             return False
-        return not self.plane.is_running(server) or self.is_unresponsive(server)
+        return not self.plane.is_running(server_id) or self.is_unresponsive(server_id)
 
 
 def _is_in_steady_state(instance: Instance) -> bool:
@@ -206,20 +206,20 @@ def _server_document(instance: Instance, server: str) -> Instance:
     return {**instance, **document} if server == active_server_id(instance) else document
 
 
-def export_point_in_time(
+def export_image_at_time(
     region: RegionState, resource_id: str, name: str, target: Path, until: float | None
 ) -> None:
     """Write an image of the instance `name` to `target`, as of `until` or, if that is None, as of now.
 
     Do nothing if `target` exists. Raises BackupError, and the errors of taking a backup.
     """
-    source = region.component(ControllerRegistry).get_or_start(resource_id)
-    assert isinstance(source, RdsInstanceController)
-    instance = source.primary_instance()
+    controller = region.component(ControllerRegistry).get_or_start(resource_id)
+    assert isinstance(controller, RdsInstanceController)
+    instance = controller.primary_instance()
     if instance is None:
         raise BackupError(f"The DB instance {name} is gone, and its backup with it.")
     region.runtime.make_folder(target.parent)
-    source.backup.export_image(target, active_server_id(instance), until)
+    controller.backup.export_image(target, active_server_id(instance), until)
 
 
 def restore_image_folder(region: RegionState, resource_id: str) -> Path:
@@ -227,7 +227,7 @@ def restore_image_folder(region: RegionState, resource_id: str) -> Path:
     return region.home.bucket / "db-restores" / resource_id.lower()
 
 
-def restorable_window(region: RegionState, instance: Instance) -> tuple[float, float] | None:
+def instance_restore_window(region: RegionState, instance: Instance) -> tuple[float, float] | None:
     """Return the earliest and latest restorable time in seconds since the epoch, or None without a backup."""
     controller = (
         region.component(ControllerRegistry).find(instance["DbiResourceId"])

@@ -12,9 +12,9 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_enhanced_monitoring,
     set_performance_insights,
 )
-from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group
+from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
 from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNET_GROUP, get_subnet_group
-from aurora_lab.emulator.controlplane.rds_instances.controller import restorable_window
+from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.storage import (
     OPTIMIZATION_DURATION,
     storage_changed_within,
@@ -24,10 +24,10 @@ from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windo
 from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
+    RDS_POSTGRES,
     Instance,
     ServerRef,
 )
-from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES as ENGINE
 from aurora_lab.emulator.controlplane.resources.shapes import OptionGroupMembership
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import availability_zones, public_fields
@@ -37,7 +37,7 @@ from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
 DEFAULT_CA = "rds-ca-rsa2048-g1"
-"""FACTS 3.23."""
+"""The default certificate authority (FACTS 3.23)."""
 SOURCE_FIELDS = (
     "MasterUsername",
     "DBName",
@@ -55,7 +55,7 @@ def build_rds_instance(
     region: RegionState,
     identifier: str,
     params: dict[str, Any],
-    storage: Any,
+    storage_fields: Any,
     source: Instance | None,
 ) -> Instance:
     """Return the document of a new instance in status `creating`. With `source`, it is a read replica."""
@@ -71,7 +71,7 @@ def build_rds_instance(
     document: Instance = {
         "DBInstanceIdentifier": identifier,
         "DBInstanceClass": params["DBInstanceClass"],
-        "Engine": ENGINE,
+        "Engine": RDS_POSTGRES,
         "EngineVersion": version,
         "DBInstanceStatus": "creating",
         "MasterUsername": params.get("MasterUsername", ""),
@@ -93,7 +93,7 @@ def build_rds_instance(
             }
         ],
         "OptionGroupMemberships": [
-            option_group_membership(params.get("OptionGroupName") or default_option_group(version))
+            option_group_membership(params.get("OptionGroupName") or default_option_group_name(version))
         ],
         # The group's subnets are looked up for each response.
         "DBSubnetGroup": {
@@ -128,7 +128,7 @@ def build_rds_instance(
             "plane": source["_lab"]["plane"] if source else resource_id,
             "server": resource_id,
             "port": region.allocate_port(),
-            "standby": allocate_server(region) if multi_az else None,
+            "standby": allocate_server_id_and_port(region) if multi_az else None,
             "synchronous": False,
             "failover": None,
             "master_password": params.get("MasterUserPassword"),
@@ -140,14 +140,16 @@ def build_rds_instance(
     set_enhanced_monitoring(document, params)
     set_performance_insights(region, document, params)
     document.update(
-        storage | resolve_windows(params, source) | pick_fields(params, ("DBName", *STORED_ONLY_PARAMS))
+        storage_fields
+        | resolve_windows(params, source)
+        | pick_fields(params, ("DBName", *STORED_ONLY_PARAMS))
     )
     if encrypted:
         document["KmsKeyId"] = (
             params.get("KmsKeyId") or f"arn:aws:kms:{region.name}:{region.account}:alias/aws/rds"
         )
     if multi_az:
-        document["SecondaryAvailabilityZone"] = next_zone(region, zone)
+        document["SecondaryAvailabilityZone"] = next_availability_zone(region, zone)
     if source is not None:
         document.update(pick_fields(source, SOURCE_FIELDS))
         if params.get("KmsKeyId"):
@@ -158,10 +160,10 @@ def build_rds_instance(
 
 
 def format_rds_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
-    return add_response_fields(region, format_instance(region, instance))
+    return add_derived_instance_fields(region, format_instance(region, instance))
 
 
-def add_response_fields(region: RegionState, response: Any) -> dict[str, Any]:
+def add_derived_instance_fields(region: RegionState, response: Any) -> dict[str, Any]:
     """Add the derived status, the restorable time and the subnet group to an instance's API response.
 
     Also fill in defaults for fields that older releases did not store.
@@ -171,11 +173,13 @@ def add_response_fields(region: RegionState, response: Any) -> dict[str, Any]:
     elif response["DBInstanceStatus"] == "available" and is_optimizing_storage(region, response):
         response["DBInstanceStatus"] = "storage-optimization"
     subnet_group_name = (response.get("DBSubnetGroup") or {}).get("DBSubnetGroupName", DEFAULT_SUBNET_GROUP)
-    window = restorable_window(region, response) if response["DBInstanceStatus"] != "creating" else None
+    window = instance_restore_window(region, response) if response["DBInstanceStatus"] != "creating" else None
     if window is not None:
         response["LatestRestorableTime"] = iso_timestamp(datetime.fromtimestamp(window[1], UTC))
     defaults = {
-        "OptionGroupMemberships": [option_group_membership(default_option_group(response["EngineVersion"]))],
+        "OptionGroupMemberships": [
+            option_group_membership(default_option_group_name(response["EngineVersion"]))
+        ],
         "DatabaseInsightsMode": "standard",
         "CustomerOwnedIpEnabled": False,
         "DedicatedLogVolume": False,
@@ -208,7 +212,7 @@ def option_group_membership(option_group: str) -> OptionGroupMembership:
     return {"OptionGroupName": option_group, "Status": "in-sync"}
 
 
-def next_zone(region: RegionState, zone: str) -> str:
+def next_availability_zone(region: RegionState, zone: str) -> str:
     """Return the Availability Zone after `zone`, in which a standby or a read replica is placed."""
     all_zones = availability_zones(region.name)
     return all_zones[(all_zones.index(zone) + 1) % len(all_zones)]
@@ -238,7 +242,11 @@ def _is_publicly_accessible(params: Mapping[str, Any]) -> bool:
 
 
 def _default_zone(region: RegionState, source: Instance | None) -> str:
-    return next_zone(region, source["AvailabilityZone"]) if source else availability_zones(region.name)[0]
+    return (
+        next_availability_zone(region, source["AvailabilityZone"])
+        if source
+        else availability_zones(region.name)[0]
+    )
 
 
 def _backup_retention_days(params: dict[str, Any], source: Instance | None) -> int:
@@ -246,6 +254,6 @@ def _backup_retention_days(params: dict[str, Any], source: Instance | None) -> i
     return int(days) if days is not None else 0 if source else 1
 
 
-def allocate_server(region: RegionState) -> ServerRef:
+def allocate_server_id_and_port(region: RegionState) -> ServerRef:
     """Return a resource id and a free port for a new server. Raises NoPortError."""
     return {"resource": f"db-{random_id(26)}", "port": region.allocate_port()}

@@ -21,7 +21,7 @@ MODIFICATION_EVENTS: Final[Mapping[str, tuple[str | None, str]]] = {
 
 
 def emit_instance_event(region: RegionState, event_id: str, identifier: str, /, **values: str) -> None:
-    """Emit an event in RDS's wording, or in Aurora's (`state/events.py`) if the two don't differ."""
+    """Emit an event of an RDS instance. Events that have no RDS-specific wording use Aurora's (`state/events.py`)."""
     event = RDS_INSTANCE_EVENTS.get(event_id)
     if event is None:
         events.emit_rds_event(region, event_id, identifier, **values)

@@ -19,7 +19,7 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
 from aurora_lab.emulator.controlplane.clusters.restores import build_restore_params
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
 from aurora_lab.emulator.controlplane.metadata.engines import require_aurora_engine
-from aurora_lab.emulator.controlplane.rds_instances.controller import export_point_in_time
+from aurora_lab.emulator.controlplane.rds_instances.controller import export_image_at_time
 from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
     MIGRATIONS_FOLDER,
@@ -27,25 +27,24 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
     remove_stale_migration_images,
 )
 from aurora_lab.emulator.controlplane.resources.documents import ClusterSnapshot, InstanceSnapshot
-from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL as AURORA
-from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.dataplane.images import copy_image
 
 
 class MigrationActions(Actions):
     def restore_db_cluster_from_snapshot(
-        self, *, DBClusterIdentifier: str, SnapshotIdentifier: str, Engine: str, **asked: Any
+        self, *, DBClusterIdentifier: str, SnapshotIdentifier: str, Engine: str, **params: Any
     ) -> dict[str, Any]:
         """Create a cluster with the data of an RDS DB instance."""
         region = self.region
-        RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(asked))
-        identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
-        if Engine != AURORA:
+        RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(params))
+        identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
+        if Engine != AURORA_POSTGRESQL:
             require_aurora_engine(Engine)
             raise invalid_parameter_combination(
                 f"A DB snapshot of PostgreSQL cannot be restored as {Engine}."
@@ -60,7 +59,7 @@ class MigrationActions(Actions):
         require_accessible_key(region, snapshot)
         source = _as_cluster_snapshot(snapshot)
         database = snapshot["_lab"]["database"]
-        cluster_params = build_restore_params(region, source, {"Port": snapshot["Port"], **asked}, database)
+        cluster_params = build_restore_params(region, source, {"Port": snapshot["Port"], **params}, database)
         remove_stale_migration_images(region)
         folder = f"{MIGRATIONS_FOLDER}/{new_snapshot_folder_name()}"
         _prepare_cluster_image(region, snapshot, region.home.bucket / folder)
@@ -88,7 +87,7 @@ def _prepare_cluster_image(region: RegionState, snapshot: InstanceSnapshot, targ
     private = snapshot["_lab"]
     if snapshot["SnapshotType"] == "automated":
         # An automated snapshot is only a point in time in the instance's continuous backup.
-        export_point_in_time(
+        export_image_at_time(
             region, private["plane"], snapshot["DBInstanceIdentifier"], target, private["at"]
         )
     else:

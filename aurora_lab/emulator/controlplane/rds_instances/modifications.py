@@ -21,7 +21,10 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
 )
 from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.rds_instances import storage
-from aurora_lab.emulator.controlplane.rds_instances.documents import next_zone, option_group_membership
+from aurora_lab.emulator.controlplane.rds_instances.documents import (
+    next_availability_zone,
+    option_group_membership,
+)
 from aurora_lab.emulator.controlplane.rds_instances.events import (
     emit_instance_event,
     emit_modification_started,
@@ -48,7 +51,7 @@ from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
@@ -66,7 +69,7 @@ DEFERRED_PARAMS = {
     "DBInstanceClass": "DBInstanceClass",
     "MultiAZ": "MultiAZ",
 }
-"""Parameters that wait for the maintenance window unless ApplyImmediately is set, like storage and identifier."""
+"""Parameters that wait for the maintenance window unless ApplyImmediately is set. So do storage changes and renames."""
 
 
 class RdsInstanceModifyActions(Actions):
@@ -150,12 +153,12 @@ def _apply_group_params(region: RegionState, instance: Instance, params: Mapping
             emit_instance_event(region, "RDS-EVENT-0011", name, name=group)
     if option_group := resolve_option_group_name(region, params.get("OptionGroupName")):
         instance["OptionGroupMemberships"] = [option_group_membership(option_group)]
-    subnets = str(params.get("DBSubnetGroupName") or "").lower()
-    current_subnets = instance.get("DBSubnetGroup", {}).get("DBSubnetGroupName", "default")
-    if subnets and subnets != current_subnets:
+    subnet_group = str(params.get("DBSubnetGroupName") or "").lower()
+    current_subnet_group = instance.get("DBSubnetGroup", {}).get("DBSubnetGroupName", "default")
+    if subnet_group and subnet_group != current_subnet_group:
         raise aws_error(
             "InvalidVPCNetworkStateFault",
-            f"You cannot move DB instance {name} to subnet group {subnets}. The specified DB subnet group and DB "
+            f"You cannot move DB instance {name} to subnet group {subnet_group}. The specified DB subnet group and DB "
             "instance are in the same VPC. Choose a DB subnet group in different VPC than the specified DB instance "
             "and try again.",
         )
@@ -183,18 +186,18 @@ def _merge_pending_values(region: RegionState, instance: Instance, params: Mappi
         }
         new_storage = storage.resolve_storage_change({**instance, **pending_storage}, params)
         if any(instance.get(name) != value for name, value in new_storage.items()):
-            storage.require_no_recent_change(region, instance)
+            storage.require_no_recent_storage_change(region, instance)
         pending |= new_storage
-    limit = params.get("MaxAllocatedStorage")
+    max_size = params.get("MaxAllocatedStorage")
     size: int = pending.get("AllocatedStorage") or instance["AllocatedStorage"]
-    if limit == size:
+    if max_size == size:
         # A limit equal to the size turns storage autoscaling off (RUG `USER_PIOPS.Autoscaling`).
         instance.pop("MaxAllocatedStorage", None)
-    elif limit is not None:
-        storage.validate_max_allocated_storage(size, limit)
-        instance["MaxAllocatedStorage"] = limit
+    elif max_size is not None:
+        storage.validate_max_allocated_storage(size, max_size)
+        instance["MaxAllocatedStorage"] = max_size
     if (new_identifier := params.get("NewDBInstanceIdentifier")) is not None:
-        pending["DBInstanceIdentifier"] = checked_name(new_identifier, "NewDBInstanceIdentifier")
+        pending["DBInstanceIdentifier"] = normalize_identifier(new_identifier, "NewDBInstanceIdentifier")
         _require_unused_identifier(region, instance, pending["DBInstanceIdentifier"])
     return {name: value for name, value in pending.items() if instance.get(name) != value}
 
@@ -215,7 +218,7 @@ def _apply_pending_values(region: RegionState, instance: Instance) -> None:
         instance["_lab"]["storage_changed_at"] = time()
     instance["DBInstanceStatus"] = "modifying"
     if pending.get("MultiAZ"):
-        instance["SecondaryAvailabilityZone"] = next_zone(region, instance["AvailabilityZone"])
+        instance["SecondaryAvailabilityZone"] = next_availability_zone(region, instance["AvailabilityZone"])
     elif "MultiAZ" in pending:
         instance.pop("SecondaryAvailabilityZone", None)
     if new_identifier is not None:

@@ -7,7 +7,7 @@ from itertools import product
 
 from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
 from aurora_lab.emulator.controlplane.engines.engine import Engine
-from aurora_lab.emulator.controlplane.metadata.instance_classes import RDS_CLASSES, OrderableActions
+from aurora_lab.emulator.controlplane.metadata.instance_classes import RDS_CLASSES, OrderableOptionActions
 from aurora_lab.emulator.controlplane.rds_instances.storage import (
     MAX_IOPS_PER_GIB,
     MIN_IOPS_PER_GIB,
@@ -17,15 +17,15 @@ from aurora_lab.emulator.controlplane.resources.documents import is_rds_instance
 from aurora_lab.emulator.controlplane.store import Document
 
 
-class RdsOrderableActions(OrderableActions):
+class RdsOrderableActions(OrderableOptionActions):
     def _orderable_options(self, engine: Engine, version: str) -> Iterator[Document]:
         """Yield every combination of instance class and storage type (FACTS 4.1, 4.6)."""
-        for name, (storage, sizes) in product(sorted(RDS_CLASSES), STORAGE_GIB_RANGES.items()):
+        for instance_class, (storage_type, sizes) in product(sorted(RDS_CLASSES), STORAGE_GIB_RANGES.items()):
             yield {
-                **self._base_option(engine, version, name, storage),
-                "SupportsIops": storage in (*MAX_IOPS_PER_GIB, "gp3"),
-                "SupportsStorageThroughput": storage == "gp3",
-                "SupportsStorageAutoscaling": storage != "standard",
+                **self._base_option(engine, version, instance_class, storage_type),
+                "SupportsIops": storage_type in (*MAX_IOPS_PER_GIB, "gp3"),
+                "SupportsStorageThroughput": storage_type == "gp3",
+                "SupportsStorageAutoscaling": storage_type != "standard",
                 "MinStorageSize": sizes.start,
                 "MaxStorageSize": sizes.stop - 1,
             }

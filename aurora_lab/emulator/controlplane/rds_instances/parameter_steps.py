@@ -21,10 +21,10 @@ from aurora_lab.emulator.dataplane.types import NotReachableError, ParameterErro
 log = logging.getLogger(__name__)
 
 
-def apply_parameters(controller: RdsInstanceController, instances: ReplicationGroup) -> bool:
+def sync_parameter_groups(controller: RdsInstanceController, instances: ReplicationGroup) -> bool:
     """Apply changed parameter group values to the running servers. Return whether a document was updated."""
     store_version = controller.region.store.change_count
-    if store_version == controller.parameters_written_at:
+    if store_version == controller.parameters_change_count:
         return False
     for instance in instances:
         if instance["DBInstanceStatus"] != "available" or not controller.plane.is_running(
@@ -41,7 +41,7 @@ def apply_parameters(controller: RdsInstanceController, instances: ReplicationGr
                 partial(_set_parameter_state, state=state, status=status),
             )
             return True
-    controller.parameters_written_at = store_version
+    controller.parameters_change_count = store_version
     return False
 
 

@@ -7,7 +7,10 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance, validate_name_and_quotas
+from aurora_lab.emulator.controlplane.clusters.instance_actions import (
+    get_instance,
+    validate_instance_name_and_quotas,
+)
 from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     build_rds_instance,
@@ -19,11 +22,11 @@ from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Insta
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 
-def store_new_instance(
+def store_new_rds_instance(
     region: RegionState,
     identifier: str,
     params: dict[str, Any],
-    storage: dict[str, Any],
+    storage_fields: dict[str, Any],
     *,
     source: Instance | None = None,
     restore: dict[str, Any] | None = None,
@@ -34,8 +37,8 @@ def store_new_instance(
     InstanceQuotaExceededFault, and errors for invalid values.
     """
     with region.store.transaction():
-        validate_name_and_quotas(region, identifier, [])
-        instance = build_rds_instance(region, identifier, params, storage, source)
+        validate_instance_name_and_quotas(region, identifier, [])
+        instance = build_rds_instance(region, identifier, params, storage_fields, source)
         if restore is not None:
             instance["_lab"]["restore"] = restore
         listen_on_port(region, instance["Endpoint"]["Port"])

@@ -10,7 +10,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 
 
-def promote_replica(controller: RdsInstanceController, replica: Instance) -> None:
+def promote_read_replica(controller: RdsInstanceController, replica: Instance) -> None:
     """Promote a read replica to a standalone instance. It gets its own controller, which restarts it."""
     server, plane_id = active_server_id(replica), replica["DbiResourceId"]
     controller.set_serving(server, False)

@@ -10,7 +10,7 @@ PRODUCT = "RDS for PostgreSQL"
 
 NO_DIRECTORY_SERVICE = "no server here can join a directory"
 NO_SECRETS_MANAGER = "passwords are not managed by Secrets Manager here"
-NOT_IN_POSTGRESQL = "PostgreSQL has no such thing"
+NOT_IN_POSTGRESQL = "it does not apply to PostgreSQL"
 RDS_CUSTOM_ONLY = "it is for RDS Custom"
 NO_RESERVATION = "there is no capacity to reserve"
 NO_BACKUP_TAGS = "the continuous backup of an instance has no tags of its own here"
@@ -67,7 +67,7 @@ CREATE_RULES: Final = RequestRules(
         **_TDE_PARAMS,
         "CharacterSetName": "a database has the encoding that CREATE DATABASE gives it",
         "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
-        "DBSecurityGroups": "they are of EC2-Classic, which is gone: use VpcSecurityGroupIds",
+        "DBSecurityGroups": "they were for EC2-Classic: use VpcSecurityGroupIds",
         "DBSystemId": NOT_IN_POSTGRESQL,
         "MasterUserAuthenticationType": "the master user has a password here",
         "MultiTenant": NOT_IN_POSTGRESQL,
@@ -96,7 +96,7 @@ MODIFY_RULES: Final = RequestRules(
         **_TDE_PARAMS,
         "AutomationMode": RDS_CUSTOM_ONLY,
         "AwsBackupRecoveryPointArn": "there is no AWS Backup",
-        "DBSecurityGroups": "they are of EC2-Classic, which is gone: use VpcSecurityGroupIds",
+        "DBSecurityGroups": "they were for EC2-Classic: use VpcSecurityGroupIds",
         "DisableDomain": NO_DIRECTORY_SERVICE,
         "Engine": NOT_IN_POSTGRESQL,
         "MasterUserAuthenticationType": "the master user has a password here",

@@ -10,9 +10,9 @@ from aurora_lab.emulator.controlplane.clusters.instance_actions import get_insta
 from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags
 from aurora_lab.emulator.controlplane.rds_instances import storage
-from aurora_lab.emulator.controlplane.rds_instances.controller import restorable_window
+from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_instance
-from aurora_lab.emulator.controlplane.rds_instances.persistence import store_new_instance
+from aurora_lab.emulator.controlplane.rds_instances.persistence import store_new_rds_instance
 from aurora_lab.emulator.controlplane.rds_instances.request_rules import (
     POINT_IN_TIME_RESTORE_RULES,
     SNAPSHOT_RESTORE_RULES,
@@ -22,28 +22,28 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import build_db_sn
 from aurora_lab.emulator.controlplane.rds_instances.validation import validate_instance_params
 from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
+    RDS_POSTGRES,
     Instance,
     InstanceSnapshot,
     is_rds_instance,
     replica_source,
 )
-from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES as ENGINE
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 
 
 class RdsRestoreActions(Actions):
     def restore_db_instance_from_db_snapshot(
         self, *, DBInstanceIdentifier: str, DBSnapshotIdentifier: str | None = None, **params: Any
     ) -> dict[str, Any]:
-        """Restore the snapshot's master user, password and databases. The other settings are new."""
+        """Create an instance with the snapshot's databases, master user and password."""
         region = self.region
         SNAPSHOT_RESTORE_RULES.reject_unsupported(params)
-        identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
+        identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
         if not DBSnapshotIdentifier:
             raise rules.invalid_parameter_combination(
                 "Either DBSnapshotIdentifier or DBClusterSnapshotIdentifier must be specified."
@@ -58,14 +58,16 @@ class RdsRestoreActions(Actions):
             )
         require_accessible_key(region, snapshot)
         storage_fields = _resolve_restore_storage(params, snapshot)
-        merged = _merge_snapshot_params(region, params, snapshot)
+        instance_params = _merge_snapshot_params(region, params, snapshot)
         private = snapshot["_lab"]
         restore: dict[str, Any] = {"snapshot": snapshot["DBSnapshotIdentifier"]}
         if "at" in private:
             restore["until"] = private["at"]  # A copy of an automated snapshot also contains later WAL.
         if snapshot["SnapshotType"] == "automated":
             restore |= {"resource": private["plane"], "name": snapshot["DBInstanceIdentifier"]}
-        instance = store_new_instance(region, identifier, merged, storage_fields, restore=restore)
+        instance = store_new_rds_instance(
+            region, identifier, instance_params, storage_fields, restore=restore
+        )
         return {"DBInstance": format_rds_instance(region, instance)}
 
     def restore_db_instance_to_point_in_time(
@@ -78,10 +80,10 @@ class RdsRestoreActions(Actions):
         UseLatestRestorableTime: bool | None = None,
         **params: Any,
     ) -> dict[str, Any]:
-        """Restore as if from a snapshot of the source taken at that time."""
+        """Create an instance with the data that the source had at a point in time."""
         region = self.region
         POINT_IN_TIME_RESTORE_RULES.reject_unsupported(params)
-        identifier = checked_name(TargetDBInstanceIdentifier, "TargetDBInstanceIdentifier")
+        identifier = normalize_identifier(TargetDBInstanceIdentifier, "TargetDBInstanceIdentifier")
         if (RestoreTime is None) == (not UseLatestRestorableTime):
             raise rules.invalid_parameter_combination(
                 "Either RestoreTime or UseLatestRestorableTime must be specified."
@@ -99,19 +101,23 @@ class RdsRestoreActions(Actions):
             )
         require_accessible_key(region, source)
         until = None if RestoreTime is None else _parse_restore_time(region, source, RestoreTime)
-        as_snapshot = build_db_snapshot(region, name, source, "")
-        merged = _merge_snapshot_params(region, params, as_snapshot)
+        source_snapshot = build_db_snapshot(region, name, source, "")
+        instance_params = _merge_snapshot_params(region, params, source_snapshot)
         restore = {"resource": source["_lab"]["plane"], "name": name, "until": until}
-        instance = store_new_instance(
-            region, identifier, merged, _resolve_restore_storage(params, as_snapshot), restore=restore
+        instance = store_new_rds_instance(
+            region,
+            identifier,
+            instance_params,
+            _resolve_restore_storage(params, source_snapshot),
+            restore=restore,
         )
         return {"DBInstance": format_rds_instance(region, instance)}
 
 
 def _validate_restore_params(region: RegionState, params: dict[str, Any]) -> None:
-    if params.get("Engine") not in (None, ENGINE):
+    if params.get("Engine") not in (None, RDS_POSTGRES):
         raise rules.invalid_parameter_combination(
-            f"A backup of engine {ENGINE} cannot be restored as {params['Engine']}."
+            f"A backup of engine {RDS_POSTGRES} cannot be restored as {params['Engine']}."
         )
     if params.get("DBName"):
         raise rules.invalid_parameter_value("DBName must be null when Restoring for this Engine.")
@@ -135,7 +141,7 @@ def _parse_restore_time(region: RegionState, source: Instance, value: datetime |
     """Return RestoreTime in seconds since the epoch. Raise InvalidRestoreFault if it is not restorable."""
     restore_time = datetime.fromisoformat(value) if isinstance(value, str) else value
     until = (restore_time if restore_time.tzinfo else restore_time.replace(tzinfo=UTC)).timestamp()
-    window = restorable_window(region, source)
+    window = instance_restore_window(region, source)
     # Any past time reaches the backup within a second or two, and the restore waits for that.
     if window is None or not window[0] <= until <= datetime.now(UTC).timestamp():
         raise aws_error(

@@ -22,15 +22,15 @@ from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError
 from aurora_lab.emulator.runtime.base import ServerStartError
 
 
-def is_zone_up(controller: RdsInstanceController, instance: Instance, server: str) -> bool:
+def is_server_zone_up(controller: RdsInstanceController, instance: Instance, server_id: str) -> bool:
     """Return whether the server's Availability Zone is up. No server starts during an outage (FACTS 4.12)."""
-    return server_zone(instance, server) not in zone_outages(controller.region)
+    return server_zone(instance, server_id) not in zone_outages(controller.region)
 
 
-def _require_zone_up(controller: RdsInstanceController, instance: Instance, server: str) -> None:
-    if not is_zone_up(controller, instance, server):
+def _require_zone_up(controller: RdsInstanceController, instance: Instance, server_id: str) -> None:
+    if not is_server_zone_up(controller, instance, server_id):
         raise NotReachableError(
-            f"{server_zone(instance, server)} has an outage: no server can be started in it."
+            f"{server_zone(instance, server_id)} has an outage: no server can be started in it."
         )
 
 
@@ -39,15 +39,15 @@ def start_replica(controller: RdsInstanceController, instance: Instance) -> bool
     source = controller.replica_source(instance)
     if source is None or not controller.plane.is_running(active_server_id(source)):
         return False
-    server = active_server_id(instance)
-    _require_zone_up(controller, instance, server)
-    booting = _with_boot_state(controller, instance)
-    spec = controller.server_spec(booting)
+    server_id = active_server_id(instance)
+    _require_zone_up(controller, instance, server_id)
+    booting_instance = _with_boot_state(controller, instance)
+    spec = controller.server_spec(booting_instance)
     controller.plane.start_reader(spec, controller.server_spec(source))
-    _record_boot(controller, booting, spec)
-    controller.watch_server(server)
-    update_private_fields(controller, instance, follows=active_server_id(source))
-    controller.set_serving(server, True)
+    _record_boot(controller, booting_instance, spec)
+    controller.watch_server(server_id)
+    update_instance_private_fields(controller, instance, follows=active_server_id(source))
+    controller.set_serving(server_id, True)
     return True
 
 
@@ -79,13 +79,13 @@ def _with_boot_state(controller: RdsInstanceController, instance: Instance) -> I
     return {**instance, "_lab": private}
 
 
-def _record_boot(controller: RdsInstanceController, booting: Instance, spec: InstanceSpec) -> None:
+def _record_boot(controller: RdsInstanceController, booting_instance: Instance, spec: InstanceSpec) -> None:
     """Record the parameters that a server was started with. Do nothing if it was already running."""
-    private = booting["_lab"]
-    if reload_instance(controller, booting)["_lab"].get("booted_at") != private.get("booted_at"):
-        update_private_fields(
+    private = booting_instance["_lab"]
+    if reload_instance(controller, booting_instance)["_lab"].get("booted_at") != private.get("booted_at"):
+        update_instance_private_fields(
             controller,
-            booting,
+            booting_instance,
             booted_at=private["booted_at"],
             booted_groups=private["booted_groups"],
             parameters=dict(spec.parameters),
@@ -96,32 +96,32 @@ def _record_boot(controller: RdsInstanceController, booting: Instance, spec: Ins
 
 def start_primary(controller: RdsInstanceController, instance: Instance) -> None:
     """Start the server that the instance's endpoint resolves to, or adopt it if it is already running."""
-    server = active_server_id(instance)
-    _require_zone_up(controller, instance, server)
-    if not controller.plane.is_running(server) and not instance["_lab"]["synchronous"]:
-        controller.rds_plane.set_synchronous_standby(server, None)
-    booting = _with_boot_state(controller, instance)
-    spec = controller.server_spec(booting)
-    with _reassign_port_on_failure(controller, instance, server):
+    server_id = active_server_id(instance)
+    _require_zone_up(controller, instance, server_id)
+    if not controller.plane.is_running(server_id) and not instance["_lab"]["synchronous"]:
+        controller.rds_plane.set_synchronous_standby(server_id, None)
+    booting_instance = _with_boot_state(controller, instance)
+    spec = controller.server_spec(booting_instance)
+    with _reassign_port_on_failure(controller, instance, server_id):
         controller.plane.start_writer(spec)
-    _record_boot(controller, booting, spec)
-    controller.watch_server(server)
-    controller.set_serving(server, True)
+    _record_boot(controller, booting_instance, spec)
+    controller.watch_server(server_id)
+    controller.set_serving(server_id, True)
 
 
 def start_standby(controller: RdsInstanceController, instance: Instance) -> None:
     """Start the standby streaming from the primary, then turn on synchronous replication."""
-    server, standby = active_server_id(instance), instance["_lab"]["standby"]["resource"]
+    server_id, standby = active_server_id(instance), instance["_lab"]["standby"]["resource"]
     _require_zone_up(controller, instance, standby)
     with _reassign_port_on_failure(controller, instance, standby):
         controller.plane.start_reader(
             controller.server_spec(instance, standby), controller.server_spec(instance)
         )
     controller.watch_server(standby)
-    controller.rds_plane.set_synchronous_standby(server, standby)
+    controller.rds_plane.set_synchronous_standby(server_id, standby)
 
     def mark_synchronous(document: Instance) -> None:
-        if active_server_id(document) == server:
+        if active_server_id(document) == server_id:
             document["_lab"]["synchronous"] = True
 
     controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], mark_synchronous)
@@ -129,15 +129,15 @@ def start_standby(controller: RdsInstanceController, instance: Instance) -> None
 
 @contextmanager
 def _reassign_port_on_failure(
-    controller: RdsInstanceController, instance: Instance, server: str
+    controller: RdsInstanceController, instance: Instance, server_id: str
 ) -> Iterator[None]:
     """Give a server a new port if it fails to start, because another program may have taken the old one."""
     try:
         yield
     except ServerStartError:
-        if not controller.plane.is_running(server):
+        if not controller.plane.is_running(server_id):
             port = controller.region.allocate_port()
-            is_primary = server == active_server_id(instance)
+            is_primary = server_id == active_server_id(instance)
 
             def set_port(document: Instance) -> None:
                 (document["_lab"] if is_primary else document["_lab"]["standby"])["port"] = port
@@ -148,13 +148,13 @@ def _reassign_port_on_failure(
 
 def stop_servers(controller: RdsInstanceController, instance: Instance) -> None:
     """Stop an instance's servers cleanly. The primary stops first, so that the standby receives all WAL."""
-    for server in instance_server_ports(instance):
-        controller.set_serving(server, False)
-        controller.started_servers.discard(server)
-        controller.plane.stop(server)
+    for server_id in instance_server_ports(instance):
+        controller.set_serving(server_id, False)
+        controller.started_servers.discard(server_id)
+        controller.plane.stop(server_id)
 
 
-def finish_step(
+def complete_instance_transition(
     worker: RdsInstanceController, member: Instance, status: str = "available", **fields: object
 ) -> None:
     """Set the instance's status at the end of a step, unless its deletion has been requested meanwhile."""
@@ -163,7 +163,7 @@ def finish_step(
     )
 
 
-def update_private_fields(
+def update_instance_private_fields(
     controller: RdsInstanceController, instance: Instance, **private: Unpack[InstancePrivate]
 ) -> None:
     """Store fields under the instance's `_lab` key."""

@@ -14,8 +14,8 @@ from aurora_lab.emulator.controlplane.rds_instances.request_rules import COPY_SN
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
     RdsSnapshotController,
     format_db_snapshot,
-    start_snapshot,
-    store_manual_snapshot,
+    start_db_snapshot,
+    store_manual_db_snapshot,
 )
 from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
@@ -38,7 +38,7 @@ from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 
 MAX_NAME_LENGTH = 255
 
@@ -51,7 +51,7 @@ class RdsSnapshotActions(Actions):
     ) -> dict[str, Any]:
         """Start a snapshot that contains every transaction committed before the call."""
         region = self.region
-        identifier = checked_name(DBSnapshotIdentifier, "DBSnapshotIdentifier", MAX_NAME_LENGTH)
+        identifier = normalize_identifier(DBSnapshotIdentifier, "DBSnapshotIdentifier", MAX_NAME_LENGTH)
         with region.store.transaction():
             instance = get_instance(region, DBInstanceIdentifier)
             if not is_rds_instance(instance):
@@ -60,8 +60,8 @@ class RdsSnapshotActions(Actions):
                     "Please use the CreateDBClusterSnapshot API instead."
                 )
             require_instance_status(region, instance, "available")
-            snapshot = store_manual_snapshot(region, identifier, instance, Tags)
-        start_snapshot(region, snapshot)
+            snapshot = store_manual_db_snapshot(region, identifier, instance, Tags)
+        start_db_snapshot(region, snapshot)
         region.publish_changes()
         return {"DBSnapshot": format_db_snapshot(region, snapshot)}
 
@@ -82,7 +82,7 @@ class RdsSnapshotActions(Actions):
             INSTANCE_SNAPSHOT_KIND,
             identifier=DBSnapshotIdentifier,
             owner=DBInstanceIdentifier,
-            resource=DbiResourceId,
+            owner_resource_id=DbiResourceId,
             snapshot_type=SnapshotType,
             filters=Filters,
             extra_filters={"dbi-resource-id": lambda item: item["DbiResourceId"]},
@@ -102,7 +102,9 @@ class RdsSnapshotActions(Actions):
         """Copy a snapshot, optionally encrypting it with another KMS key."""
         region = self.region
         COPY_SNAPSHOT_RULES.reject_unsupported(params)
-        identifier = checked_name(TargetDBSnapshotIdentifier, "TargetDBSnapshotIdentifier", MAX_NAME_LENGTH)
+        identifier = normalize_identifier(
+            TargetDBSnapshotIdentifier, "TargetDBSnapshotIdentifier", MAX_NAME_LENGTH
+        )
         option_group = resolve_option_group_name(region, params.get("OptionGroupName"))
         with region.store.transaction():
             source = get_db_snapshot(region, SourceDBSnapshotIdentifier)

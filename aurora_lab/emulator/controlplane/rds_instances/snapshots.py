@@ -15,10 +15,13 @@ from typing import Any
 from aurora_lab.emulator.controlplane.clusters.backups import is_automated_snapshot_due
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, instance_controller
-from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group
+from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
 from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags, store_initial_tags
-from aurora_lab.emulator.controlplane.rds_instances.controller import export_point_in_time, restorable_window
+from aurora_lab.emulator.controlplane.rds_instances.controller import (
+    export_image_at_time,
+    instance_restore_window,
+)
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -70,7 +73,7 @@ _START_WAL_PATTERN = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)"
 
 MIGRATIONS_FOLDER = "migrations"
 """Holds the images that Aurora clusters are created from (`migrations.py`)."""
-MAX_REQUEST_SECONDS = 600.0
+MAX_UNUSED_IMAGE_SECONDS = 600.0
 """After this time, a migration image that no cluster refers to counts as abandoned."""
 
 
@@ -80,7 +83,7 @@ def build_db_snapshot(
     """Return the document of a new snapshot in status `creating`. An automated snapshot has no folder."""
     now = region.now()
     option_groups = instance.get("OptionGroupMemberships") or [
-        {"OptionGroupName": default_option_group(instance["EngineVersion"])}
+        {"OptionGroupName": default_option_group_name(instance["EngineVersion"])}
     ]
     snapshot: InstanceSnapshot = {
         "DBSnapshotIdentifier": identifier,
@@ -117,7 +120,7 @@ def format_db_snapshot(region: RegionState, snapshot: InstanceSnapshot) -> dict[
     return response | {"Status": "creating"} if snapshot["Status"] == "copying" else response
 
 
-def take_base_backup(plane: RdsInstancePlane, server: str, target: Path) -> None:
+def take_base_backup(plane: RdsInstancePlane, server_id: str, target: Path) -> None:
     """Write an image of a running server to `target`, with everything committed before the call.
 
     The format is that of `dataplane/wal_archive.py`. An Aurora cluster's image is built from its storage nodes' WAL,
@@ -129,7 +132,7 @@ def take_base_backup(plane: RdsInstancePlane, server: str, target: Path) -> None
         return
     servers, layout = plane.servers, plane.layout
     temp_folder = layout.temp_path(layout.volume / "base")
-    conninfo = servers.primary_conninfo("snapshot", server.lower())
+    conninfo = servers.primary_conninfo("snapshot", server_id.lower())
     try:
         servers.runtime.run_tool(
             layout.folder, "pg_basebackup", "-D", str(temp_folder), "-d", conninfo, *BASEBACKUP_OPTIONS
@@ -137,7 +140,7 @@ def take_base_backup(plane: RdsInstancePlane, server: str, target: Path) -> None
         label = _START_WAL_PATTERN.search((temp_folder / "backup_label").read_text(encoding="utf-8"))
         segments = complete_segments(temp_folder / "pg_wal")
         if label is None or not segments:
-            raise ClusterError(f"The base backup of {server} has no WAL.")
+            raise ClusterError(f"The base backup of {server_id} has no WAL.")
         # The newest segment may be incomplete, but no replay has to reach its end.
         last_segment = segments[-1]
         last_segment.rename(last_segment.with_name(last_segment.name + PARTIAL_SUFFIX))
@@ -154,7 +157,7 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
     Automated snapshots are kept for the retention period, and deleted with their instance.
 
         condition                step
-        a snapshot is due        start it (see `clusters/documents.py`)                  → creating
+        a snapshot is due        start it (see `clusters/backups.py`)                    → creating
         the backup has its data  allow restores and copies                               → available
         older than the backup    delete it; with a retention period of 0, delete all
     """
@@ -165,8 +168,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
 
     def run(self) -> None:
         """Remove orphaned folders, then run the reconcile loop."""
-        planes = {str(item["_lab"].get("plane")).lower() for item in self.region.store.all(INSTANCE)}
-        self.remove_stale_folders({"db-backups": planes, "db-restores": planes})
+        plane_ids = {str(item["_lab"].get("plane")).lower() for item in self.region.store.all(INSTANCE)}
+        self.remove_stale_folders({"db-backups": plane_ids, "db-restores": plane_ids})
         remove_stale_migration_images(self.region)
         super().run()
 
@@ -202,7 +205,7 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         if instance is None:
             raise BackupError("Its instance is gone.")
         if snapshot["SnapshotType"] == "automated":
-            window = restorable_window(self.region, instance)
+            window = instance_restore_window(self.region, instance)
             if window is None or snapshot["_lab"]["at"] > window[1]:
                 return
             event = "RDS-EVENT-0091"
@@ -223,13 +226,13 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         source = self.region.store.get(INSTANCE_SNAPSHOT, name)
         if "at" in private and (source is None or source["SnapshotType"] == "automated"):
             # An automated snapshot is only a point in time in the instance's continuous backup.
-            export_point_in_time(
+            export_image_at_time(
                 self.region, private["plane"], snapshot["DBInstanceIdentifier"], target, private["at"]
             )
         elif source is not None:
             copy_image(self.region.runtime, self.image_folder(source), target)
         elif not target.exists():
-            raise BackupError("The snapshot that it is a copy of is gone.")
+            raise BackupError("The source snapshot of the copy is gone.")
         if self.set_final_status(snapshot):
             event_values = {"name": name, "region": self.region.name}
             emit_instance_event(
@@ -240,15 +243,15 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         resource_id = instance["DbiResourceId"]
         if not instance["BackupRetentionPeriod"]:
             self.delete_automated(resource_id)
-        elif (window := restorable_window(self.region, instance)) is not None:
+        elif (window := instance_restore_window(self.region, instance)) is not None:
             snapshot_times = [item["_lab"]["at"] for item in self.list_automated(resource_id)]
             self.delete_automated(resource_id, window[0])
             created, backup_window = instance["InstanceCreateTime"], instance["PreferredBackupWindow"]
             due = is_automated_snapshot_due(self.region, created, backup_window, snapshot_times)
             if due and instance["DBInstanceStatus"] == "available":
-                self._start_automated(instance, datetime.now(UTC))
+                self._start_automated_snapshot(instance, datetime.now(UTC))
 
-    def _start_automated(self, instance: Instance, now: datetime) -> None:
+    def _start_automated_snapshot(self, instance: Instance, now: datetime) -> None:
         region = self.region
         identifier = f"rds:{instance['DBInstanceIdentifier']}-{now:%Y-%m-%d-%H-%M}"
         with region.store.transaction():
@@ -273,14 +276,14 @@ def remove_stale_migration_images(region: RegionState) -> None:
     restores = [item["_lab"].get("restore") or {} for item in region.store.all(CLUSTER)]
     for folder in (region.home.bucket / MIGRATIONS_FOLDER).glob("*"):
         in_use = any(restore.get("folder") == f"{MIGRATIONS_FOLDER}/{folder.name}" for restore in restores)
-        if not in_use and time() - folder.stat().st_mtime > MAX_REQUEST_SECONDS:
+        if not in_use and time() - folder.stat().st_mtime > MAX_UNUSED_IMAGE_SECONDS:
             region.runtime.remove_tree(folder)
 
 
-def store_manual_snapshot(
+def store_manual_db_snapshot(
     region: RegionState, identifier: str, instance: Instance, tags: Sequence[Tag] | None
 ) -> InstanceSnapshot:
-    """Store a new manual snapshot. Call this inside a transaction, then call `start_snapshot`.
+    """Store a new manual snapshot. Call this inside a transaction, then call `start_db_snapshot`.
 
     Raises DBSnapshotAlreadyExistsFault, SnapshotQuotaExceededFault, InvalidParameterValue.
     """
@@ -290,7 +293,7 @@ def store_manual_snapshot(
     return snapshot
 
 
-def start_snapshot(region: RegionState, snapshot: InstanceSnapshot) -> None:
+def start_db_snapshot(region: RegionState, snapshot: InstanceSnapshot) -> None:
     """Emit the start events of a stored snapshot, and wake the controller that creates it."""
     emit_instance_event(region, "RDS-EVENT-0001", snapshot["DBInstanceIdentifier"])
     emit_instance_event(region, "RDS-EVENT-0040", snapshot["DBSnapshotIdentifier"])

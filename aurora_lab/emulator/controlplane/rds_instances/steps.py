@@ -42,35 +42,35 @@ from aurora_lab.emulator.controlplane.rds_instances.backup_steps import (
     cancel_deletion_if_snapshot_failed,
     create_or_restore_volume,
     finish_restore,
-    keep_running_for_snapshot,
+    keep_running_for_final_snapshot,
 )
 from aurora_lab.emulator.controlplane.rds_instances.controller import (
     RdsInstanceController,
     ReplicationGroup,
     restore_image_folder,
 )
-from aurora_lab.emulator.controlplane.rds_instances.documents import allocate_server
+from aurora_lab.emulator.controlplane.rds_instances.documents import allocate_server_id_and_port
 from aurora_lab.emulator.controlplane.rds_instances.events import (
     emit_instance_event,
     emit_modification_finished,
 )
 from aurora_lab.emulator.controlplane.rds_instances.modifications import apply_pending_modifications
-from aurora_lab.emulator.controlplane.rds_instances.parameter_steps import apply_parameters
+from aurora_lab.emulator.controlplane.rds_instances.parameter_steps import sync_parameter_groups
 from aurora_lab.emulator.controlplane.rds_instances.promotion import (
     begin_multi_az_failover,
-    promote_replica,
+    promote_read_replica,
     run_multi_az_failover,
 )
 from aurora_lab.emulator.controlplane.rds_instances.servers import (
-    finish_step,
-    is_zone_up,
+    complete_instance_transition,
+    is_server_zone_up,
     reload_instance,
     start_primary,
     start_replica,
     start_servers,
     start_standby,
     stop_servers,
-    update_private_fields,
+    update_instance_private_fields,
 )
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
 from aurora_lab.emulator.controlplane.resources.documents import (
@@ -93,7 +93,7 @@ MAX_STOPPED_DURATION = timedelta(days=7)
 Step = Callable[[RdsInstanceController, Instance], bool]
 
 
-def run_next_rds_step(controller: RdsInstanceController, group: ReplicationGroup) -> bool:
+def reconcile_replication_group(controller: RdsInstanceController, group: ReplicationGroup) -> bool:
     """Run the first step that the replication group needs. Return False if there was nothing to do."""
     steps: dict[str, Step] = {
         "deleting": _delete_instance,
@@ -111,7 +111,7 @@ def run_next_rds_step(controller: RdsInstanceController, group: ReplicationGroup
         step = steps.get(instance["DBInstanceStatus"])
         if step is not None and step(controller, instance):
             return True
-    return apply_parameters(controller, instances)
+    return sync_parameter_groups(controller, instances)
 
 
 def _create_instance(controller: RdsInstanceController, instance: Instance) -> bool:
@@ -125,7 +125,7 @@ def _create_instance(controller: RdsInstanceController, instance: Instance) -> b
             raise
         name, reason = instance["DBInstanceIdentifier"], describe_failure(error, "Its server").rstrip(".")
         emit_instance_event(controller.region, "RDS-EVENT-0035", name, state="failed", message=reason)
-        finish_step(controller, instance, "failed")
+        complete_instance_transition(controller, instance, "failed")
         return True
 
 
@@ -134,9 +134,9 @@ def _is_deleting(controller: RdsInstanceController, instance: Instance) -> bool:
 
 
 def _try_create(controller: RdsInstanceController, instance: Instance) -> bool:
-    server = active_server_id(instance)
+    server_id = active_server_id(instance)
     if replica_source(instance) is not None:
-        return controller.background.start(server, lambda: _create_replica(controller, instance))
+        return controller.background.start(server_id, lambda: _create_replica(controller, instance))
     try:
         with cancel_when(partial(_is_deleting, controller, instance), controller.plane.abort_operation):
             create_or_restore_volume(controller, instance)
@@ -144,12 +144,12 @@ def _try_create(controller: RdsInstanceController, instance: Instance) -> bool:
         if _is_deleting(controller, instance):
             return True
         controller.emit_event(f"The DB instance could not be restored: {error}", "failure")
-        finish_step(controller, instance, "incompatible-restore")
+        complete_instance_transition(controller, instance, "incompatible-restore")
         return True
-    if not controller.plane.is_running(server):
-        controller.rds_plane.set_synchronous_standby(server, None)
+    if not controller.plane.is_running(server_id):
+        controller.rds_plane.set_synchronous_standby(server_id, None)
     start_primary(controller, instance)
-    controller.rds_plane.drop_aurora_functions(server)
+    controller.rds_plane.drop_aurora_functions(server_id)
     if instance["_lab"]["standby"]:
         start_standby(controller, reload_instance(controller, instance))
     controller.retain_wal(instance)
@@ -173,13 +173,13 @@ def _finish_with_event(
 ) -> None:
     """Finish a step and emit its event in one transaction, so that no client sees the status without the event."""
     with controller.region.store.transaction():
-        finish_step(controller, instance, status, **fields)
+        complete_instance_transition(controller, instance, status, **fields)
         emit_instance_event(controller.region, event, instance["DBInstanceIdentifier"])
 
 
 def _delete_instance(controller: RdsInstanceController, instance: Instance) -> bool:
     region, identifier = controller.region, instance["DBInstanceIdentifier"]
-    if keep_running_for_snapshot(controller, instance):
+    if keep_running_for_final_snapshot(controller, instance):
         return False
     if cancel_deletion_if_snapshot_failed(controller, instance):
         return True
@@ -187,16 +187,16 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
     for replica in replicas:
         # Deleting a source promotes its replicas.
         if replica["DBInstanceStatus"] not in ("deleting", "creating"):
-            promote_replica(controller, replica)
+            promote_read_replica(controller, replica)
             return True
     if replicas or (replica_source(instance) is None and controller.backup.archive.is_needed_for_restore()):
         return False
-    for server in instance_server_ports(instance):
-        controller.set_serving(server, False)
-        controller.cancel_background_step(server, server)
-        controller.started_servers.discard(server)
+    for server_id in instance_server_ports(instance):
+        controller.set_serving(server_id, False)
+        controller.cancel_background_step(server_id, server_id)
+        controller.started_servers.discard(server_id)
         if replica_source(instance) is not None:
-            controller.plane.remove(server, keep_volume=False)
+            controller.plane.remove(server_id, keep_volume=False)
     if replica_source(instance) is None:
         controller.cancel_background_step("backup", None)
         controller.background.wait_for_all()
@@ -219,7 +219,7 @@ def _reboot_instance(controller: RdsInstanceController, instance: Instance) -> b
     if instance["_lab"].get("restart"):
         stop_servers(controller, instance)
         emit_instance_event(controller.region, "RDS-EVENT-0004", identifier)
-        update_private_fields(controller, instance, restart=False)
+        update_instance_private_fields(controller, instance, restart=False)
     start_servers(controller, instance)
     _finish_with_event(controller, instance, "RDS-EVENT-0006")
     return True
@@ -228,31 +228,33 @@ def _reboot_instance(controller: RdsInstanceController, instance: Instance) -> b
 def _modify_instance(controller: RdsInstanceController, instance: Instance) -> bool:
     private = instance["_lab"]
     if private.get("promote"):
-        promote_replica(controller, instance)
+        promote_read_replica(controller, instance)
         return True
     if (password := private.get("new_password")) is not None:
         controller.plane.set_password(active_server_id(instance), instance["MasterUsername"], password)
-        update_private_fields(controller, instance, master_password=password, new_password=None)
+        update_instance_private_fields(controller, instance, master_password=password, new_password=None)
         controller.update_instance(
             instance, PendingModifiedValues=_pending_without_password(controller, instance)
         )
         emit_instance_event(controller.region, "RDS-EVENT-0016", instance["DBInstanceIdentifier"])
     if private.get("restart"):
         stop_servers(controller, instance)
-        update_private_fields(controller, instance, restart=False)
+        update_instance_private_fields(controller, instance, restart=False)
     if instance["MultiAZ"] and not private["standby"]:
-        update_private_fields(controller, instance, standby=allocate_server(controller.region))
+        update_instance_private_fields(
+            controller, instance, standby=allocate_server_id_and_port(controller.region)
+        )
     elif not instance["MultiAZ"] and (standby := private["standby"]):
         controller.rds_plane.set_synchronous_standby(active_server_id(instance), None)
         controller.plane.remove(standby["resource"], keep_volume=False)
         controller.started_servers.discard(standby["resource"])
-        update_private_fields(controller, instance, standby=None, synchronous=False)
+        update_instance_private_fields(controller, instance, standby=None, synchronous=False)
     instance = reload_instance(controller, instance)
     start_servers(controller, instance)
     if changes := private.get("change"):
         emit_modification_finished(controller.region, instance["DBInstanceIdentifier"], changes)
-        update_private_fields(controller, instance, change=None)
-    finish_step(controller, instance)
+        update_instance_private_fields(controller, instance, change=None)
+    complete_instance_transition(controller, instance)
     return True
 
 
@@ -262,7 +264,7 @@ def _pending_without_password(controller: RdsInstanceController, instance: Insta
 
 
 def _stop_instance(controller: RdsInstanceController, instance: Instance) -> bool:
-    if keep_running_for_snapshot(controller, instance):
+    if keep_running_for_final_snapshot(controller, instance):
         return False
     controller.background.wait_for_all()
     if controller.backup.archive.restore_window() is None:
@@ -313,23 +315,23 @@ def _reconcile_available(controller: RdsInstanceController, instance: Instance) 
 
 
 def _reconcile_primary(controller: RdsInstanceController, instance: Instance) -> bool:
-    private, server = instance["_lab"], active_server_id(instance)
+    private, server_id = instance["_lab"], active_server_id(instance)
     if private["failover"]:
         return run_multi_az_failover(controller, instance)
-    if not controller.has_server_failed(server):
-        if server in controller.started_servers or not is_zone_up(controller, instance, server):
+    if not controller.has_server_failed(server_id):
+        if server_id in controller.started_servers or not is_server_zone_up(controller, instance, server_id):
             return False
         start_primary(controller, instance)
         return True
     standby = private["standby"]["resource"] if private["standby"] else ""
     standby_ready = controller.plane.is_running(standby) and not controller.has_server_failed(standby)
-    if private["synchronous"] and standby_ready and is_zone_up(controller, instance, standby):
+    if private["synchronous"] and standby_ready and is_server_zone_up(controller, instance, standby):
         begin_multi_az_failover(controller.region, instance, planned=False)
         return True
-    if not is_zone_up(controller, instance, server):
+    if not is_server_zone_up(controller, instance, server_id):
         # The primary's disk is in the failed AZ, and no other AZ has a usable copy.
         return False
-    controller.kill_server(server)
+    controller.kill_server(server_id)
     start_primary(controller, instance)
     emit_instance_event(controller.region, "RDS-EVENT-0006", instance["DBInstanceIdentifier"])
     return True
@@ -343,11 +345,11 @@ def _reconcile_standby(controller: RdsInstanceController, instance: Instance) ->
     if private["synchronous"] and controller.has_server_failed(standby):
         # Commits must not wait for an unresponsive standby, so the instance continues with one copy.
         log.warning("the standby of %s has failed; rebuilding it", instance["DBInstanceIdentifier"])
-        update_private_fields(controller, instance, synchronous=False)
+        update_instance_private_fields(controller, instance, synchronous=False)
         controller.rds_plane.set_synchronous_standby(active_server_id(instance), None)
         controller.kill_server(standby)
         return True
-    if (private["synchronous"] and standby in controller.started_servers) or not is_zone_up(
+    if (private["synchronous"] and standby in controller.started_servers) or not is_server_zone_up(
         controller, instance, standby
     ):
         return False
@@ -355,16 +357,20 @@ def _reconcile_standby(controller: RdsInstanceController, instance: Instance) ->
 
 
 def _reconcile_replica(controller: RdsInstanceController, instance: Instance) -> bool:
-    server, source = active_server_id(instance), controller.replica_source(instance)
+    server_id, source = active_server_id(instance), controller.replica_source(instance)
     if (
         source is None
         or not controller.plane.is_running(active_server_id(source))
         or source["_lab"]["failover"]
     ):
         return False
-    if not is_zone_up(controller, instance, server):
+    if not is_server_zone_up(controller, instance, server_id):
         return False
     has_current_upstream = instance["_lab"].get("follows") == active_server_id(source)
-    if has_current_upstream and server in controller.started_servers and controller.plane.is_running(server):
+    if (
+        has_current_upstream
+        and server_id in controller.started_servers
+        and controller.plane.is_running(server_id)
+    ):
         return False
-    return controller.background.start(server, lambda: start_replica(controller, instance))
+    return controller.background.start(server_id, lambda: start_replica(controller, instance))

@@ -20,7 +20,7 @@ STORAGE_GIB_RANGES = {
 }
 """Valid sizes by storage type, for PostgreSQL (API `CreateDBInstance.AllocatedStorage`, FACTS 4.6)."""
 MAX_IOPS_PER_GIB = {"io1": 50, "io2": 1000}
-"""By Provisioned IOPS storage type (API `CreateDBInstance.Iops`; for io2, RUG `CHAP_Storage`)."""
+"""The maximum by Provisioned IOPS storage type (API `CreateDBInstance.Iops`; for io2, RUG `CHAP_Storage`)."""
 MIN_IOPS_PER_GIB = 0.5
 MIN_STRIPED_GIB = 400
 """From this size, a gp3 volume is striped and can exceed its baseline performance (RUG `CHAP_Storage`)."""
@@ -28,7 +28,7 @@ GP3_BASELINE, GP3_STRIPED_BASELINE = (3000, 125), (12_000, 500)
 """The IOPS and MiB/s included in gp3 (FACTS 8.23)."""
 STORAGE_FIELDS = ("AllocatedStorage", "StorageType", "Iops", "StorageThroughput")
 MIN_STORAGE_CHANGE_INTERVAL = timedelta(hours=6)
-"""In lab time (RUG `USER_PIOPS.StorageTypes`)."""
+"""The minimum lab time between two storage changes (RUG `USER_PIOPS.StorageTypes`)."""
 OPTIMIZATION_DURATION = timedelta(minutes=1)
 """Lab time for which the status is `storage-optimization` after a change. The instance stays available."""
 
@@ -112,7 +112,7 @@ def _increased_size(current_gib: int, requested_gib: int) -> int:
     return current_gib if requested_gib == current_gib else max(requested_gib, -(-current_gib * 11 // 10))
 
 
-def require_no_recent_change(region: RegionState, instance: Instance) -> None:
+def require_no_recent_storage_change(region: RegionState, instance: Instance) -> None:
     """Raise InvalidParameterCombination if the storage was changed too recently to change again."""
     if storage_changed_within(region, instance, MIN_STORAGE_CHANGE_INTERVAL):
         raise rules.invalid_parameter_combination(
@@ -121,9 +121,9 @@ def require_no_recent_change(region: RegionState, instance: Instance) -> None:
         )
 
 
-def storage_changed_within(region: RegionState, instance: Instance, lab_time: timedelta) -> bool:
+def storage_changed_within(region: RegionState, instance: Instance, lab_duration: timedelta) -> bool:
     elapsed = time() - instance["_lab"].get("storage_changed_at", 0.0)
-    return elapsed < region.clock.to_real_seconds(lab_time.total_seconds())
+    return elapsed < region.clock.to_real_seconds(lab_duration.total_seconds())
 
 
 def validate_max_allocated_storage(size: int, limit: int | None) -> None:

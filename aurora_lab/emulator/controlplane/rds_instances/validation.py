@@ -11,14 +11,14 @@ from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAM
 from aurora_lab.emulator.controlplane.metadata.instance_classes import RDS_CLASSES
 from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.parameters.groups import INSTANCE_GROUP, get_parameter_group
-from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES as ENGINE
+from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import availability_zones, parameter_group_family
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 VALID_RETENTION_DAYS = range(36)
-"""0 turns backups off, unlike for an Aurora cluster (API `CreateDBInstance.BackupRetentionPeriod`)."""
+"""Unlike for an Aurora cluster, 0 is valid, and turns backups off (API `CreateDBInstance.BackupRetentionPeriod`)."""
 VALID_PASSWORD_LENGTHS = range(8, 129)
 """API `CreateDBInstance.MasterUserPassword`. Aurora's maximum is lower."""
 
@@ -35,10 +35,12 @@ def validate_create_params(region: RegionState, params: dict[str, Any]) -> None:
             raise rules.invalid_parameter_value(
                 f"The parameter {name} must be provided and must not be blank."
             )
-    ENGINES[ENGINE].validate_master_username(params["MasterUsername"])
+    ENGINES[RDS_POSTGRES].validate_master_username(params["MasterUsername"])
     if params.get("DBName"):
-        ENGINES[ENGINE].validate_database_name(params["DBName"])
-    params["EngineVersion"] = ENGINES[ENGINE].resolve_and_install(region.engines, params.get("EngineVersion"))
+        ENGINES[RDS_POSTGRES].validate_database_name(params["DBName"])
+    params["EngineVersion"] = ENGINES[RDS_POSTGRES].resolve_and_install(
+        region.engines, params.get("EngineVersion")
+    )
     validate_instance_params(region, params)
 
 
@@ -47,8 +49,8 @@ def validate_instance_params(region: RegionState, params: Mapping[str, Any]) -> 
     instance_class = params.get("DBInstanceClass")
     if instance_class is not None and instance_class not in RDS_CLASSES:
         raise rules.invalid_parameter_value(
-            f"Invalid DB Instance class: {instance_class}. describe-orderable-db-instance-options lists those "
-            "there are."
+            f"Invalid DB Instance class: {instance_class}. describe-orderable-db-instance-options lists the "
+            "valid ones."
         )
     if (password := params.get("MasterUserPassword")) is not None:
         validation.validate_password(password, VALID_PASSWORD_LENGTHS)
@@ -67,7 +69,7 @@ def validate_instance_params(region: RegionState, params: Mapping[str, Any]) -> 
     authority = params.get("CACertificateIdentifier")
     if authority is not None and authority not in AUTHORITY_NAMES:
         raise aws_error("CertificateNotFoundFault", f"Certificate not found: {authority}")
-    ENGINES[ENGINE].validate_log_types(
+    ENGINES[RDS_POSTGRES].validate_log_types(
         params.get("EngineVersion", ""), params.get("EnableCloudwatchLogsExports") or ()
     )
 
@@ -99,7 +101,7 @@ def resolve_parameter_group(region: RegionState, version: str, name: str | None 
 
     Raises DBParameterGroupNotFoundFault, or InvalidParameterCombination for a group of another family.
     """
-    family_name = parameter_group_family(version, ENGINE)
+    family_name = parameter_group_family(version, RDS_POSTGRES)
     group = get_parameter_group(region, INSTANCE_GROUP, name or f"default.{family_name}")
     if group["DBParameterGroupFamily"] != family_name:
         raise rules.invalid_parameter_combination(

@@ -12,7 +12,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.documents import DEFAULT_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNETS, DEFAULT_VPC_ID, SUBNET
-from aurora_lab.emulator.controlplane.notifications.persistence import store_changes
+from aurora_lab.emulator.controlplane.notifications.persistence import store_document_changes
 from aurora_lab.emulator.controlplane.security_groups.deletion_guards import install_deletion_guards
 from aurora_lab.emulator.controlplane.security_groups.rules import EC2_SECURITY_GROUP, security_groups_by_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -84,7 +84,7 @@ def _store_if_changed(
     region: RegionState, kind: Kind[Document], stored: Mapping[str, Document], current: Mapping[str, Document]
 ) -> None:
     if current != stored:
-        store_changes(region.store, kind, stored, current)
+        store_document_changes(region.store, kind, stored, current)
         region.publish_changes()
 
 

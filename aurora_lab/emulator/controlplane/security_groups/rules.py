@@ -44,10 +44,10 @@ def proxy_traffic_source(proxy: Proxy) -> TrafficSource:
 
 
 def port_blocked_reason(
-    groups_by_id: Mapping[str, Document], groups: Iterable[str], port: int, source: TrafficSource
+    groups_by_id: Mapping[str, Document], security_group_ids: Iterable[str], port: int, source: TrafficSource
 ) -> str:
     """Return why these security groups keep `source` from reaching a port, or "" if they allow it."""
-    group_ids = list(groups)
+    group_ids = list(security_group_ids)
     if not group_ids or any(group_id not in groups_by_id for group_id in group_ids):
         return ""
     if any(

@@ -108,23 +108,25 @@ class ServerLogActions(Actions):
         store = self.region.store
         instance = get_instance(self.region, identifier)
         cluster = store.get(CLUSTER, instance.get("DBClusterIdentifier", ""))
-        log = server_log_path(self.region.home, instance, cluster)
-        if (paths := get_engine(instance).list_log_files(log)) is not None:
+        log_path = server_log_path(self.region.home, instance, cluster)
+        if (paths := get_engine(instance).list_log_files(log_path)) is not None:
             # The writer's log is in the volume, but upgrade logs stay with the instance.
             paths = {
                 **paths,
                 **find_upgrade_logs(
-                    log.parent.with_name("instances") / f"{active_server_id(instance).lower()}.log"
+                    log_path.parent.with_name("instances") / f"{active_server_id(instance).lower()}.log"
                 ),
             }
             return describe_whole_files(paths)
         include_csv = include_csv and "csvlog" in user_parameter_values(store, cluster, instance).get(
             "log_destination", ""
         )
-        hourly_files = self.region.component(ServerLogComponent).get_log_index(log).list_files(include_csv)
+        hourly_files = (
+            self.region.component(ServerLogComponent).get_log_index(log_path).list_files(include_csv)
+        )
         return {
             **{file.name: (path, file) for path, file in hourly_files},
-            **describe_whole_files(find_upgrade_logs(log)),
+            **describe_whole_files(find_upgrade_logs(log_path)),
         }
 
 
@@ -144,13 +146,13 @@ class ServerLogComponent(Component):
         self._indexes: dict[Path, HourlyLogIndex] = {}
         self._lock = threading.Lock()
 
-    def get_log_index(self, log: Path) -> HourlyLogIndex:
+    def get_log_index(self, log_path: Path) -> HourlyLogIndex:
         """Return the cached index of a log. Creating one also drops the indexes of deleted logs."""
         with self._lock:
-            if log not in self._indexes:
+            if log_path not in self._indexes:
                 self._indexes = {path: index for path, index in self._indexes.items() if path.exists()}
-                self._indexes[log] = HourlyLogIndex(log)
-            return self._indexes[log]
+                self._indexes[log_path] = HourlyLogIndex(log_path)
+            return self._indexes[log_path]
 
 
 def export_server_logs(region: RegionState, backend: Any) -> None:

@@ -14,7 +14,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -70,21 +70,23 @@ def export_new_entries(region: RegionState, backend: Any, positions: ExportPosit
 
 def _instances_to_export(region: RegionState) -> Iterator[tuple[Instance, Cluster | None]]:
     for cluster in region.store.all(CLUSTER):
-        for instance in load_instances(region, cluster) if cluster["EnabledCloudwatchLogsExports"] else ():
+        for instance in (
+            load_cluster_instances(region, cluster) if cluster["EnabledCloudwatchLogsExports"] else ()
+        ):
             yield instance, cluster
     yield from ((instance, None) for instance in region.store.all(INSTANCE) if is_rds_instance(instance))
 
 
 def _read_new_entries(
-    log_type: str, instance: Instance, log: Path, positions: ExportPositions
+    log_type: str, instance: Instance, log_path: Path, positions: ExportPositions
 ) -> list[LogEvent]:
     engine = get_engine(instance)
-    path = log if log_type == IAM_ERROR_LOG_TYPE else engine.exportable_logs(log).get(log_type)
+    path = log_path if log_type == IAM_ERROR_LOG_TYPE else engine.exportable_logs(log_path).get(log_type)
     if path is None:
         return []
     offset = positions.get((log_type, path), 0)
     try:
-        # When a server starts, a long log is started afresh.
+        # A long log is restarted from the beginning when its server starts.
         offset = offset if path.stat().st_size >= offset else 0
         with path.open("rb") as file:
             file.seek(offset)

@@ -87,9 +87,9 @@ def server_log_path(home: Home, instance: Instance, cluster: Cluster | None) -> 
     )
 
 
-def find_upgrade_logs(log: Path) -> dict[str, Path]:
-    """Return the upgrade logs of the server that writes `log`, by their RDS file names."""
-    folder = log.with_suffix(".d") / UPGRADE_LOGS_DIR
+def find_upgrade_logs(log_path: Path) -> dict[str, Path]:
+    """Return the upgrade logs of the server that writes `log_path`, by their RDS file names."""
+    folder = log_path.with_suffix(".d") / UPGRADE_LOGS_DIR
     return {f"error/{file.name}": file for file in sorted(folder.glob("*"))}
 
 
@@ -188,7 +188,7 @@ class HourlyLogIndex:
     def _index_new_data(self, log: BinaryIO) -> None:
         fingerprint = log.read(FINGERPRINT_BYTES)
         if not fingerprint.startswith(self._fingerprint) or log.seek(0, os.SEEK_END) < self._indexed_bytes:
-            self._reset()  # When a server starts, a long log is started afresh.
+            self._reset()  # A long log is restarted from the beginning when its server starts.
         self._fingerprint = fingerprint
         log.seek(self._indexed_bytes)
         while True:

@@ -39,9 +39,9 @@ class PausedInstances:
     No method blocks, because the router's thread calls them.
     """
 
-    def __init__(self, wake: Callable[[str], None]) -> None:
-        """`wake` is called with a cluster's resource id when a client tries to connect to one of its instances."""
-        self._wake = wake
+    def __init__(self, wake_controller: Callable[[str], None]) -> None:
+        """`wake_controller` gets a cluster's resource id when a client tries to connect to one of its instances."""
+        self._wake = wake_controller
         self._paused: Mapping[str, str] = {}
         self._lock = threading.Lock()
         self._resume_requested: set[str] = set()

@@ -63,6 +63,7 @@ class BillingLedger:
                 self._store.put(LEDGER_ENTRY, CLOCK_ENTRY, entry)
 
     def export(self) -> dict[str, Any]:
+        """Return all entries by kind, with the clock's scales and the current time."""
         entries: dict[str, list[Document]] = {"instance": [], "cluster": [], "snapshot": [], CLOCK_ENTRY: []}
         for entry in self._store.all(LEDGER_ENTRY):
             entries[entry["kind"]].append(entry)

@@ -37,9 +37,9 @@ BackendLookup = Callable[[], list[tuple[str, int]]]
 class ConnectionLog:
     """Records which instance each recent connection was routed to, to explain surprising routing. Thread-safe."""
 
-    def __init__(self, kept: int = MAX_LOGGED_CONNECTIONS) -> None:
+    def __init__(self, max_entries: int = MAX_LOGGED_CONNECTIONS) -> None:
         self._lock = threading.Lock()
-        self._entries: deque[tuple[str, str, str]] = deque(maxlen=kept)
+        self._entries: deque[tuple[str, str, str]] = deque(maxlen=max_entries)
 
     def record(self, host: str, instance: str, requested_at: datetime | None = None) -> None:
         """Record that a connection to `host` was routed to `instance`. `requested_at` defaults to now."""
@@ -85,7 +85,7 @@ class Frontend:
             self._backend_addresses,
             authority.certificate,
             authority.key,
-            context_for=authority.tls_context,
+            tls_context=authority.tls_context,
             is_ready=self._request_connection,
             on_connect=self.connection_log.record,
             endpoints_by_port=published.endpoints if published else None,

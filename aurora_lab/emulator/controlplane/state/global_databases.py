@@ -76,7 +76,7 @@ def storage_server_ports(store: Store) -> dict[str, int]:
 
 
 def allocate_storage_server(region: RegionState) -> dict[str, Any]:
-    """Return a resource id and a free port for a new storage server. Raises NoPortError."""
+    """Return a resource id and a free port for a new storage server. Raises NoFreePortError."""
     return {
         "resource": f"{STORAGE_SERVER_PREFIX}{random_id(16, LOWERCASE_ALNUM)}",
         "port": region.allocate_port(),

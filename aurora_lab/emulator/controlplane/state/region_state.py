@@ -205,7 +205,7 @@ class RegionState(ABC):
 
     @abstractmethod
     def allocate_port(self) -> int:
-        """Reserve and return a port for a new server. Raises NoPortError."""
+        """Reserve and return a port for a new server. Raises NoFreePortError."""
 
     @abstractmethod
     def build_data_plane(self, resource_id: str) -> ClusterPlane:

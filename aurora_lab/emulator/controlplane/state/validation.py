@@ -145,11 +145,13 @@ def choose_windows(backup: str | None, maintenance: str | None) -> tuple[str, st
     Raises InvalidParameterValue if a window is malformed or the two overlap.
     """
     hours = [f"{hour:02}:00-{hour:02}:30" for hour in range(24)]
-    daily = [backup] if backup else hours[DEFAULT_BACKUP_HOUR:] + hours[:DEFAULT_BACKUP_HOUR]
+    backup_candidates = [backup] if backup else hours[DEFAULT_BACKUP_HOUR:] + hours[:DEFAULT_BACKUP_HOUR]
     maintenance_hours = hours[DEFAULT_MAINTENANCE_HOUR:] + hours[:DEFAULT_MAINTENANCE_HOUR]
-    weekly = [maintenance] if maintenance else [f"sun:{hour[:6]}sun:{hour[6:]}" for hour in maintenance_hours]
-    for backup_window in daily:
-        for maintenance_window in weekly:
+    maintenance_candidates = (
+        [maintenance] if maintenance else [f"sun:{hour[:6]}sun:{hour[6:]}" for hour in maintenance_hours]
+    )
+    for backup_window in backup_candidates:
+        for maintenance_window in maintenance_candidates:
             if not _windows_overlap(backup_window, maintenance_window):
                 return backup_window, maintenance_window.lower()
     raise invalid_parameter_value("The backup window and maintenance window must not overlap.")
@@ -203,7 +205,7 @@ def validate_serverless_scaling(
     for name, value in (("MinCapacity", minimum), ("MaxCapacity", maximum)):
         if value * 2 != int(value * 2) or not 0 <= value <= MAX_ACUS:
             raise invalid_parameter_value(
-                f"Serverless v2 {name} {value:g} is not valid: 0 to {MAX_ACUS} in steps of 0.5."
+                f"Serverless v2 {name} {value:g} is not valid: it must be from 0 to {MAX_ACUS} in steps of 0.5."
             )
     if maximum < 1:
         raise invalid_parameter_value(

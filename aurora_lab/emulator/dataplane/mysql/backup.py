@@ -52,7 +52,7 @@ class MySqlArchive(BackupArchive):
         if read_binlog_end(self.folder) != (file, size):
             self.runtime.write(self.folder / END_FILE, format_json({"file": file, "size": size}))
 
-    def _thin_bases(self, bases: list[BaseBackup]) -> tuple[BaseBackup, ...]:
+    def _thin_out_bases(self, bases: list[BaseBackup]) -> tuple[BaseBackup, ...]:
         """Thin out the base backups as for PostgreSQL.
 
         One that a backtrack created stays until `prune`, because it can't be derived from earlier ones.
@@ -64,21 +64,21 @@ class MySqlArchive(BackupArchive):
             del bases[min(removable, key=lambda index: bases[index + 1].at - bases[index - 1].at)]
         return tuple(bases)
 
-    def _bytes_from(self, first_segment: str) -> int:
+    def _archived_bytes_from(self, first_segment: str) -> int:
         return self.archived_bytes(first_segment)
 
     def _create_image(self, base: BaseBackup, target: Path) -> None:
-        staging = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
-        self.runtime.make_folder(staging)
-        link_tree(Path(base.data), staging / "base")
-        self.runtime.make_folder(staging / "log")
+        temp_dir = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
+        self.runtime.make_folder(temp_dir)
+        link_tree(Path(base.data), temp_dir / "base")
+        self.runtime.make_folder(temp_dir / "log")
         # Record the end before copying the binlog, which only grows.
         if (end := read_binlog_end(self.folder)) is not None and end[0] >= base.first_log:
-            self.runtime.write(staging / END_FILE, format_json({"file": end[0], "size": end[1]}))
+            self.runtime.write(temp_dir / END_FILE, format_json({"file": end[0], "size": end[1]}))
         for file in self.binlog_files(base.first_log):
             # Copy instead of linking, because the writer keeps appending to the newest file.
-            copy_atomically(file, staging / "log" / file.name)
-        staging.rename(target)
+            copy_atomically(file, temp_dir / "log" / file.name)
+        temp_dir.rename(target)
 
     def _is_valid_base(self, base: Path) -> bool:
         return base.is_dir()
@@ -94,7 +94,7 @@ class MySqlArchive(BackupArchive):
 def read_binlog_end(folder: Path) -> tuple[str, int] | None:
     """Return the file and position at which the binlog of a backup or image ends.
 
-    Returns None for backups from earlier releases, which didn't record it.
+    Return None for backups from earlier releases, which didn't record it.
     """
     with suppress(FileNotFoundError, ValueError):  # it isn't flushed, so a power cut may leave it empty
         end = json.loads((folder / END_FILE).read_text(encoding="utf-8"))
@@ -111,7 +111,7 @@ class MySqlBackup:
         self._lock = threading.RLock()
         """Held while a base backup is created, because `prune` would remove it as stale."""
 
-    def start_from_template(self) -> None:
+    def initialize_from_template(self) -> None:
         """Start the backup of a new volume, with its template as the first base backup."""
         record = self._servers.layout.bootstrap_record()
         if record is not None:
@@ -124,7 +124,7 @@ class MySqlBackup:
             self.archive.delete()
             yield
 
-    def start_from_data(self, data: Path) -> None:
+    def initialize_from_data_dir(self, data: Path) -> None:
         """Start the backup of a restored volume, with a copy of `data` as the first base backup."""
         self.archive.delete()
         with self._lock:
@@ -141,7 +141,7 @@ class MySqlBackup:
     def archive_commits(self, writer: str | None) -> None:  # noqa: ARG002 - same signature as for PostgreSQL
         """Archive new binlog files, so that the backup has every commit acknowledged before this call."""
         with self._lock:
-            at = time()
+            started_at = time()
             if not (bases := self.archive.manifest().bases):
                 return
             generation, end = detect_generation(self._servers, self.archive.binlog_files()), None
@@ -157,20 +157,20 @@ class MySqlBackup:
                     copy_atomically(file, target)  # without hard links, the archived copy doesn't grow
             if end is not None:
                 self.archive.record_binlog_end(*end)
-            self.archive.record_archived(at, {})
+            self.archive.record_archived_until(started_at, {})
 
     def export_image(self, target: Path, writer: str | None, until: float | None = None) -> None:
-        """Write an image of the volume to `target`, as of now or of `until`. Raises BackupError, ClusterError."""
+        """Write an image of the volume to `target`, as of now or of `until`. Raise BackupError or ClusterError."""
         if target.exists():
             return
         self.archive_commits(writer)
         if until is not None and until < time():
             self.archive.export_image(target, until)
             return
-        staging = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
-        self._servers.runtime.make_folder(staging)
-        self._copy_volume(staging / "base", writer)
-        staging.rename(target)
+        temp_dir = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
+        self._servers.runtime.make_folder(temp_dir)
+        self._copy_volume(temp_dir / "base", writer)
+        temp_dir.rename(target)
 
     def reconcile(self, earliest: float) -> bool:
         """Archive new binlog, take a base backup if one is due, and prune what no restore from `earliest` on needs."""
@@ -181,7 +181,7 @@ class MySqlBackup:
             if writer is not None and (
                 not bases or self.archive.is_base_backup_due(binlog_bytes, MIN_BYTES_BETWEEN_BASES)
             ):
-                self.take_base_backup(writer)
+                self.create_base_backup(writer)
             self.archive.prune(earliest)
             bases = self.archive.manifest().bases
             if writer is not None and bases:
@@ -198,8 +198,8 @@ class MySqlBackup:
             if (until := min([generation.writer_name(first), *retained])) > files[0].name:
                 self._servers.sessions.query(writer, "PURGE BINARY LOGS TO %s", until)
 
-    def take_base_backup(self, writer: str) -> None:
-        """Start a new binlog file, and clone the running writer's volume. Raises ClusterError."""
+    def create_base_backup(self, writer: str) -> None:
+        """Start a new binlog file, and clone the running writer's volume. Raise ClusterError."""
         archive = self.archive
         with self._lock:
             target = archive.new_base_path()

@@ -48,7 +48,7 @@ class Transaction:
     """Seconds since the epoch."""
     gtid: tuple[str, int] | None
     """The server's UUID and the transaction number. None if the GTID is anonymous or has a tag."""
-    complete: bool
+    is_complete: bool
     """False if the file ends before the transaction does."""
     schema: str = ""
     statement: str = ""
@@ -69,7 +69,7 @@ def list_binlog_files(folder: Path) -> list[Path]:
 
 
 def is_continuation(file: Path, archived: Path) -> bool:
-    """Whether `archived` is the same file as `file`, or an earlier and shorter copy of it."""
+    """Return whether `archived` is the same file as `file`, or an earlier and shorter copy of it."""
     if archived.samefile(file):
         return True
     size = archived.stat().st_size
@@ -86,7 +86,7 @@ def _read_comparable_prefix(file: Path, size: int) -> bytes:
 
 
 def has_no_previous_gtids(file: Path) -> bool:
-    """Whether no transaction precedes the file, because it is the server's first or follows a reset."""
+    """Return whether no transaction precedes the file, because it is the server's first or follows a reset."""
     with file.open("rb") as stream:
         offset = len(MAGIC)
         for _ in range(2):
@@ -125,7 +125,9 @@ def read_transactions(file: Path) -> Iterator[Transaction]:
         while offset < size and (event := _read_event(stream)) is not None:
             (event_type, body), end = event, stream.tell()
             if event_type == TAGGED_GTID_EVENT:
-                yield Transaction(offset, _parse_tagged_commit_time(BytesIO(body)) / 1e6, None, complete=True)
+                yield Transaction(
+                    offset, _parse_tagged_commit_time(BytesIO(body)) / 1e6, None, is_complete=True
+                )
             elif event_type in GTID_EVENTS:
                 committed_at, length = _parse_gtid_event(body)
                 server, sequence = struct.unpack_from("<16sQ", body, 1)
@@ -183,7 +185,7 @@ def _parse_query_event(body: bytes) -> tuple[str, str]:
 
 
 def _client_encoding(status: bytes) -> str:
-    """Return the Python codec for `character_set_client` in an event's status variables. Raises LookupError."""
+    """Return the Python codec for `character_set_client` in an event's status variables. Raise LookupError."""
     offset = 0
     while status[offset] != _Q_CHARSET_CODE:
         offset += (

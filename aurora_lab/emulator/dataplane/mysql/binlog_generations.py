@@ -55,10 +55,8 @@ def current_generation(servers: MySqlServers) -> BinlogGeneration:
 
 def detect_generation(servers: MySqlServers, archived: Sequence[Path]) -> BinlogGeneration:
     """Return the current generation. Record a new one if the writer's binlog doesn't continue the archived files."""
-    generation, writer_files = (
-        current_generation(servers),
-        [file for file in list_binlog_files(servers.layout.seed) if file.stat().st_size],
-    )
+    generation = current_generation(servers)
+    writer_files = [file for file in list_binlog_files(servers.layout.seed) if file.stat().st_size]
     if not writer_files or not archived:
         return generation
     archived_copy = archived[-1].with_name(generation.archive_name(writer_files[0]))

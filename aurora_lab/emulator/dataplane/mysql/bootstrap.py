@@ -29,7 +29,7 @@ _NON_INNODB_TABLES_QUERY = """
 
 
 def needs_bootstrap(servers: MySqlServers) -> bool:
-    """Whether the master user and the initial database have yet to be created."""
+    """Return whether the master user and the initial database have yet to be created."""
     record = servers.layout.bootstrap_record()
     return record is not None and record.master is not None
 
@@ -37,12 +37,12 @@ def needs_bootstrap(servers: MySqlServers) -> bool:
 def bootstrap_volume(servers: MySqlServers, writer: str) -> None:
     """Create the master user and the initial database on the running writer. Idempotent.
 
-    Raises NotReachableError, ClusterError.
+    Raise NotReachableError or ClusterError.
     """
     record = servers.layout.bootstrap_record()
     if record is None or record.master is None:
         return
-    with servers.sessions.use(writer) as connection, connection.cursor() as cursor:
+    with servers.sessions.cached_connection(writer) as connection, connection.cursor() as cursor:
         # If backtracked data has the master user but not the database, the database had been dropped by then.
         backtracked = record.template.parent == servers.layout.volume
         dropped = backtracked and cursor.execute(_USER_EXISTS_QUERY, (record.master.username,))
@@ -76,7 +76,7 @@ def update_system_schema(servers: MySqlServers, writer: str) -> None:
     """
     mysql_version = servers.runtime.version()
     try:
-        with servers.sessions.use(writer) as connection, connection.cursor() as cursor:
+        with servers.sessions.cached_connection(writer) as connection, connection.cursor() as cursor:
             if not system_schema.is_schema_current(cursor, mysql_version):
                 system_schema.install_schema(cursor, mysql_version)
     except NotReachableError:
@@ -88,7 +88,7 @@ def update_system_schema(servers: MySqlServers, writer: str) -> None:
 def convert_tables_to_innodb(servers: MySqlServers, writer: str) -> bool:
     """Convert tables of other storage engines, which earlier releases of the lab allowed, to InnoDB.
 
-    Returns whether any table was converted. Readers and backups don't have the rows of such tables.
+    Return whether any table was converted. Readers and backups don't have the rows of such tables.
     """
     converted = False
     # This query uses the default timeout, so that the caller notices a hung writer.

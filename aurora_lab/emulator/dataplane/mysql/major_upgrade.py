@@ -18,7 +18,7 @@ from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime, find_mysql_servers
 from aurora_lab.emulator.runtime.ports import find_free_port
 
-STOP_SECONDS = 600.0
+STOP_TIMEOUT_SECONDS = 600.0
 _AUTO_INCREMENT_FLOATS_QUERY = """
     SELECT table_schema, table_name, column_name FROM information_schema.columns
     WHERE data_type IN ('float', 'double') AND extra LIKE '%auto_increment%'
@@ -31,27 +31,28 @@ _PARTITION_KEY_PREFIXES_QUERY = """
     WHERE s.sub_part IS NOT NULL AND s.non_unique = 0
       AND (p.partition_method LIKE '%KEY' OR p.subpartition_method LIKE '%KEY')
 """
-"""Lists prefix columns in unique keys of tables that are partitioned by KEY, with the partition key's columns. An
-empty partition key includes all columns.
+"""Lists the prefix columns in unique keys of tables that are partitioned by KEY.
+
+Each row also has the partition key's columns. An empty partition key includes all columns.
 """
 
 
 def run_upgrade_prechecks(servers: MySqlServers, writer: str) -> Iterator[str]:
     """Run AWS's prechecks on the running writer, and yield a message with a remedy for each problem.
 
-    UG `AuroraMySQL.upgrade-prechecks-v3-to-v84.descriptions`, `AuroraMySQL.Upgrading.Troubleshooting`. Raises
-    NotReachableError, ClusterError.
+    See `AuroraMySQL.upgrade-prechecks-v3-to-v84.descriptions` and `AuroraMySQL.Upgrading.Troubleshooting` in Aurora's
+    User Guide. Raise NotReachableError or ClusterError.
     """
-    rows = servers.sessions.query
-    if rows(writer, "XA RECOVER"):
+    query = servers.sessions.query
+    if query(writer, "XA RECOVER"):
         yield "there are prepared XA transactions (see XA RECOVER): commit them or roll them back"
-    for column in rows(writer, _AUTO_INCREMENT_FLOATS_QUERY):
+    for column in query(writer, _AUTO_INCREMENT_FLOATS_QUERY):
         yield f"{'.'.join(column)} is a FLOAT or DOUBLE with AUTO_INCREMENT: give it an integer type"
-    for schema, table, column, key in rows(writer, _PARTITION_KEY_PREFIXES_QUERY):
+    for schema, table, column, key in query(writer, _PARTITION_KEY_PREFIXES_QUERY):
         if not key or column in re.split(r"`?,`?", key.strip("`")):
             yield (
                 f"{schema}.{table} is partitioned by a KEY with {column}, of which an index has only a prefix: "
-                "index the whole column, or partition by others"
+                "index the whole column, or partition by other columns"
             )
 
 
@@ -89,7 +90,7 @@ def create_upgraded_copy(servers: MySqlServers, runtime: MySqlRuntime, data: Pat
         data.rmdir()
         runtime.copy_tree(layout.seed, data)
         remove_binlog_and_uuid(data)
-        runtime.start(spec).stop(seconds=STOP_SECONDS)
+        runtime.start(spec).stop(seconds=STOP_TIMEOUT_SECONDS)
         runtime.flush(data)
         data.rename(layout.upgraded)
     except ServerStartError as error:
@@ -104,7 +105,7 @@ def create_upgraded_copy(servers: MySqlServers, runtime: MySqlRuntime, data: Pat
 
 
 def activate_upgraded_copy(servers: MySqlServers, backup: MySqlBackup) -> None:
-    """Replace the volume with the upgraded copy, if there is one. Restartable. Raises ToolError, OSError.
+    """Replace the volume with the upgraded copy, if there is one. Restartable. Raise ToolError or OSError.
 
     The readers and the backup have data of the old version, so they are recreated.
     """
@@ -118,5 +119,5 @@ def activate_upgraded_copy(servers: MySqlServers, backup: MySqlBackup) -> None:
         servers.kill_volume_server()
         servers.remove_data_dir(layout.seed)
         (layout.volume / "log.json").unlink(missing_ok=True)
-        backup.start_from_data(layout.upgraded)
+        backup.initialize_from_data_dir(layout.upgraded)
         layout.upgraded.rename(layout.seed)

@@ -14,35 +14,38 @@ from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
 from aurora_lab.emulator.dataplane.plane import VolumeMonitor
 from aurora_lab.emulator.dataplane.types import Measurement
 
-_INTERNAL_USERS = ("rdsadmin", "rdsrepladmin", "event_scheduler", "system user")
+_NON_CLIENT_USERS = ("rdsadmin", "rdsrepladmin", "event_scheduler", "system user")
 _COUNTERS = ("Innodb_buffer_pool_reads", "Innodb_log_writes", "Innodb_os_log_written")
 
 
-def measure_instance(servers: MySqlServers, lag: LagTracker, name: str, brief: bool) -> Measurement:
-    """Raises NotReachableError if the server doesn't respond."""
-    server, rows = servers.require_running(name), servers.sessions.query
+def measure_instance(servers: MySqlServers, lag_tracker: LagTracker, name: str, brief: bool) -> Measurement:
+    """Return an instance's role, lag and replication state and, unless `brief`, its metrics.
+
+    Raise NotReachableError if the server doesn't respond.
+    """
+    server, query = servers.require_running(name), servers.sessions.query
     sampled_at = time()
-    ((is_reader, executed),) = rows(
+    ((is_reader, executed_gtids),) = query(
         name, "SELECT @@global.super_read_only, @@global.gtid_executed", seconds=HEALTH_CHECK_TIMEOUT_SECONDS
     )
-    position = gtid_position(executed)
+    position = gtid_position(executed_gtids)
     if not is_reader:
-        if lag.last_sample is not None and position < lag.last_sample.lsn:
-            lag.reset()  # the binlog was reset, so no reader will reach the earlier positions
-        lag.record_writer_lsn(position, executed, sampled_at)
-    lag_ms = lag.lag_ms(position) if is_reader else None
+        if lag_tracker.last_sample is not None and position < lag_tracker.last_sample.lsn:
+            lag_tracker.reset()  # the binlog was reset, so no reader will reach the earlier positions
+        lag_tracker.record_writer_lsn(position, executed_gtids, sampled_at)
+    lag_ms = lag_tracker.lag_ms(position) if is_reader else None
     problem = diagnose_replication(servers, name, lag_ms or 0.0) if is_reader else ""
     if brief:
         return Measurement(bool(is_reader), position, lag_ms, 0, 0, stuck=problem)
     memory, cpu = server.memory_bytes(), server.cpu_seconds()
-    ((connections,),) = rows(
+    ((connections,),) = query(
         name,
         "SELECT COUNT(*) FROM information_schema.processlist WHERE user NOT IN (%s, %s, %s, %s)",
-        *_INTERNAL_USERS,
+        *_NON_CLIENT_USERS,
         seconds=HEALTH_CHECK_TIMEOUT_SECONDS,
     )
     counters: dict[str, str] = dict(
-        rows(
+        query(
             name,
             "SHOW GLOBAL STATUS WHERE Variable_name IN (%s, %s, %s)",
             *_COUNTERS,

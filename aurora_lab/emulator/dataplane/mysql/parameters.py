@@ -34,7 +34,7 @@ def apply_parameters(servers: MySqlServers, spec: InstanceSpec) -> frozenset[str
     record = servers.layout.instance_record(spec.name) or InstanceRecord(spec)
     states = [dict(record.last_good_parameters), dict(record.spec.parameters), dict(spec.parameters)]
     pending_restart, default_values = set(), default_options(servers.template.version)
-    with servers.sessions.use(spec.name) as connection, connection.cursor() as cursor:
+    with servers.sessions.cached_connection(spec.name) as connection, connection.cursor() as cursor:
         for name in sorted(set().union(*states) - {LOWER_CASE_TABLE_NAMES}):
             at_startup, applied, desired = (state.get(name, default_values.get(name)) for state in states)
             if at_startup == applied == desired:
@@ -53,7 +53,7 @@ def apply_parameters(servers: MySqlServers, spec: InstanceSpec) -> frozenset[str
                     pending_restart.add(name)
     servers.layout.set_instance_record(replace(record, spec=spec))
     if not matches_lower_case_setting(spec.parameters, servers.layout.seed):
-        raise ParameterError(LOWER_CASE_TABLE_NAMES, "only a new, empty cluster takes another value")
+        raise ParameterError(LOWER_CASE_TABLE_NAMES, "only a new, empty cluster can change this value")
     return frozenset(pending_restart)
 
 

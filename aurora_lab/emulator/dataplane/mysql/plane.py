@@ -77,23 +77,23 @@ class MySqlPlane(ClusterPlane):
                 self._copy_template(self.servers.template, master, database)
 
     def _copy_template(self, template: MySqlTemplate, master: MasterUser, database: str | None) -> None:
-        template_path, staging = template.ensure_data_dir(), self.layout.temp_path(self.layout.seed)
-        template.copy_to(staging)
+        template_path, temp_dir = template.ensure_data_dir(), self.layout.temp_path(self.layout.seed)
+        template.copy_to(temp_dir)
         self.layout.set_bootstrap_record(BootstrapRecord(template_path, "", master, database))
-        self._mark_lenient(staging)
-        staging.rename(self.layout.seed)
-        self.backup.start_from_template()
+        self._record_lenient_sql_mode(temp_dir)
+        temp_dir.rename(self.layout.seed)
+        self.backup.initialize_from_template()
 
     def restore_volume(self, source: RestoreSource, master: MasterUser, database: str | None = None) -> None:
         with self._lock:
             if self._prepare_volume_folder():
-                staging = restore_image(self.servers, source.image, source.until)
+                temp_dir = restore_image(self.servers, source.image, source.until)
                 self.layout.set_bootstrap_record(BootstrapRecord(source.image, "", master, database))
-                self._mark_lenient(staging)
-                self.backup.start_from_data(staging)
-                staging.rename(self.layout.seed)
+                self._record_lenient_sql_mode(temp_dir)
+                self.backup.initialize_from_data_dir(temp_dir)
+                temp_dir.rename(self.layout.seed)
 
-    def _mark_lenient(self, data: Path) -> None:
+    def _record_lenient_sql_mode(self, data: Path) -> None:
         if has_lenient_sql_mode(data):
             self.servers.runtime.write(self.layout.volume / LENIENT_MARKER, "")
 
@@ -111,7 +111,7 @@ class MySqlPlane(ClusterPlane):
     def backtrack(self, until: float, master: MasterUser, database: str | None = None) -> None:
         """Rewind the volume to `until`. The backup keeps the later history, so another backtrack can go forward.
 
-        Does nothing if an earlier, interrupted call has already rewound the volume to that time. Raises BackupError,
+        Do nothing if an earlier, interrupted call has already rewound the volume to that time. Raise BackupError,
         before any server is stopped, if the backup doesn't reach back to `until`.
         """
         with self._lock:
@@ -125,14 +125,14 @@ class MySqlPlane(ClusterPlane):
             self.backup.archive_commits(None)  # the writer may have started another binlog file
             self._lag_tracker.reset()  # the writer's recorded positions are no longer valid
             try:
-                staging = restore_image(servers, image, until)
+                temp_dir = restore_image(servers, image, until)
             except BackupError:
                 servers.remove_stale_files(image, *layout.stale_files(layout.seed))
                 raise
-            self.backup.add_backtracked_base(staging)
+            self.backup.add_backtracked_base(temp_dir)
             servers.remove_data_dir(layout.seed)
             layout.set_bootstrap_record(BootstrapRecord(image, "", master, database))
-            staging.rename(layout.seed)
+            temp_dir.rename(layout.seed)
             for name in layout.instance_names():
                 servers.remove_data_dir(layout.data_dir(name))
             servers.runtime.remove_tree(image)
@@ -188,7 +188,7 @@ class MySqlPlane(ClusterPlane):
 
     def set_password(self, writer_resource_id: str, username: str, password: str) -> None:
         with (
-            self.servers.sessions.use(writer_resource_id.lower()) as connection,
+            self.servers.sessions.cached_connection(writer_resource_id.lower()) as connection,
             connection.cursor() as cursor,
         ):
             set_master_password(cursor, self.servers, MasterUser(username, password))
@@ -200,7 +200,7 @@ class MySqlPlane(ClusterPlane):
 
     def connect(self, *_: object, **__: object) -> NoReturn:
         """Raise ClusterError, because this method opens PostgreSQL connections."""
-        raise ClusterError("This cluster's servers are MySQL's.")
+        raise ClusterError("A PostgreSQL connection can't be opened to a MySQL cluster.")
 
     def query_mysql(self, resource_id: str, sql: str, values: Sequence[Any]) -> Sequence[Sequence[Any]]:
         return self.servers.sessions.query(resource_id.lower(), sql, *values)
@@ -214,28 +214,24 @@ class MySqlPlane(ClusterPlane):
         running = servers.find(name)
         if running is not None and running.spec.port == spec.port:
             running.thaw()
-            notes: EventMessages = ()
+            messages: EventMessages = ()
         else:
             servers.kill_volume_server()
             if needs_bootstrap(servers):
                 self._apply_lower_case_names(spec)
                 with servers.password_reset_options(self.layout.seed) as options:
-                    notes = servers.start(spec, reader=False, extra_options=options)
+                    messages = servers.start(spec, reader=False, extra_options=options)
             else:
-                notes = servers.start(spec, reader=False)
+                messages = servers.start(spec, reader=False)
                 if convert_tables_to_innodb(servers, name):
-                    self._recreate_copies(name)
+                    self._recreate_readers_and_base_backup(name)
         update_system_schema(servers, name)
         bootstrap_volume(servers, name)
-        return notes
+        return messages
 
     def _apply_lower_case_names(self, first_writer: InstanceSpec) -> None:
         """Recreate a still unused volume if its first writer sets `lower_case_table_names` to 1."""
-        default_template, record, seed = (
-            self.servers.template,
-            self.layout.bootstrap_record(),
-            self.layout.seed,
-        )
+        default_template, record = self.servers.template, self.layout.bootstrap_record()
         if (
             first_writer.parameters.get(LOWER_CASE_TABLE_NAMES) != "1"
             or record is None
@@ -248,16 +244,16 @@ class MySqlPlane(ClusterPlane):
             )
             template.ensure_data_dir()
             with self.backup.resetting():
-                self.servers.remove_data_dir(seed)
+                self.servers.remove_data_dir(self.layout.seed)
                 self._copy_template(template, record.master, record.database)
 
-    def _recreate_copies(self, writer: str) -> None:
+    def _recreate_readers_and_base_backup(self, writer: str) -> None:
         """Discard the readers' copies of the volume, which they then clone again, and take a new base backup."""
         for name in self.layout.instance_names():
             if name != writer:
                 self.servers.kill(name)
                 self.servers.remove_data_dir(self.layout.data_dir(name))
-        self.backup.take_base_backup(writer)
+        self.backup.create_base_backup(writer)
 
 
 def build_topology_query(topology: Sequence[TopologyRow]) -> str:

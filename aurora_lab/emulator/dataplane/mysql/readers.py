@@ -31,11 +31,11 @@ log = logging.getLogger(__name__)
 def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> EventMessages:
     """Start `spec` as a replica of the running `writer`, and clone its data again if that is unusable.
 
-    Raises ServerStartError, NotReachableError, ClusterError.
+    Raise ServerStartError, NotReachableError or ClusterError.
     """
     name = spec.name
     servers.require_running(writer)
-    notes: EventMessages = ()
+    messages: EventMessages = ()
     for reclone in (False, True):
         data = servers.layout.data_dir(name)
         if reclone:
@@ -46,9 +46,9 @@ def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> Even
             clone_reader_data(servers, writer, name)
         try:
             if servers.find(name) is None:
-                notes = servers.start(spec, reader=True)
+                messages = servers.start(spec, reader=True)
             if _replicate_and_catch_up(servers, name, writer):
-                return notes
+                return messages
             servers.require_running(writer)  # if the writer is down, the reader's data isn't at fault
         except (ServerStartError, ClusterError):
             if reclone or servers.find(writer) is None:
@@ -60,22 +60,19 @@ def clone_reader_data(servers: MySqlServers, writer: str, name: str) -> None:
     """Create the data directory of reader `name` by cloning the running writer."""
     target, generation = servers.layout.data_dir(name), binlog_generations.current_generation(servers)
     servers.remove_stale_files(*servers.layout.stale_files(target))
-    staging = servers.layout.temp_path(target)
-    servers.clone_writer(writer, staging)
-    binlog_generations.write_reader_generation(servers, staging, generation)
-    staging.rename(target)
+    temp_dir = servers.layout.temp_path(target)
+    servers.clone_writer(writer, temp_dir)
+    binlog_generations.write_reader_generation(servers, temp_dir, generation)
+    temp_dir.rename(target)
 
 
 def _replicate_and_catch_up(servers: MySqlServers, name: str, writer: str) -> bool:
     """Make a reader replicate from the writer, and wait until it has all earlier commits.
 
-    Returns False if the reader's data doesn't allow that.
+    Return False if the reader's data doesn't allow that.
     """
-    rows, password, port = (
-        servers.sessions.query,
-        servers.password,
-        servers.require_running(writer).address[1],
-    )
+    query, password = servers.sessions.query, servers.password
+    port = servers.require_running(writer).address[1]
     status = read_replica_status(servers, name)
     is_replicating = (
         status.get("Source_Port") == port
@@ -90,24 +87,24 @@ def _replicate_and_catch_up(servers: MySqlServers, name: str, writer: str) -> bo
         ):
             log.info("%s is missing transactions from before the binlog was reset", name)
             return False
-        rows(name, "STOP REPLICA")
-        rows(name, "RESET REPLICA")
-        rows(name, servers.reset_binlog_sql)
+        query(name, "STOP REPLICA")
+        query(name, "RESET REPLICA")
+        query(name, servers.reset_binlog_sql)
         binlog_generations.write_reader_generation(servers, data, generation)
         is_replicating = False
     if not is_replicating:
         with suppress(ClusterError):
-            rows(name, "STOP REPLICA")
+            query(name, "STOP REPLICA")
         # A password in this statement would be stored in `mysql.slave_master_info`, which a master user can read.
         source = (
             f"SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {port}, SOURCE_USER = '{REPLICATION_USER}', "
             "SOURCE_PASSWORD = '', SOURCE_AUTO_POSITION = 1, SOURCE_SSL = 1, SOURCE_RETRY_COUNT = 0, "
             "SOURCE_CONNECT_RETRY = 1, SOURCE_HEARTBEAT_PERIOD = 1"
         )
-        rows(name, f"CHANGE REPLICATION SOURCE TO {source}")
-        rows(name, "START REPLICA USER = %s PASSWORD = %s", REPLICATION_USER, password)
+        query(name, f"CHANGE REPLICATION SOURCE TO {source}")
+        query(name, "START REPLICA USER = %s PASSWORD = %s", REPLICATION_USER, password)
 
-    ((writer_gtids,),) = rows(writer, "SELECT @@global.gtid_executed")
+    ((writer_gtids,),) = query(writer, "SELECT @@global.gtid_executed")
 
     def is_caught_up_or_failed() -> bool:
         return _has_executed(servers, name, writer_gtids) or bool(
@@ -117,12 +114,12 @@ def _replicate_and_catch_up(servers: MySqlServers, name: str, writer: str) -> bo
     def progress() -> str:
         status = read_replica_status(servers, name)
         # One transaction may take minutes, so InnoDB's writes count as progress.
-        written = rows(name, "SHOW GLOBAL STATUS LIKE 'Innodb_data_written'")
+        written = query(name, "SHOW GLOBAL STATUS LIKE 'Innodb_data_written'")
         return f"{status.get('Read_Source_Log_Pos')} {status.get('Exec_Source_Log_Pos')} {written}"
 
     wait_until(is_caught_up_or_failed, CATCH_UP_STALL_SECONDS, 0.02, progress)
     if _has_executed(servers, name, writer_gtids):
-        ((executed,),) = rows(name, "SELECT @@global.gtid_executed")
+        ((executed,),) = query(name, "SELECT @@global.gtid_executed")
         # False if the reader has transactions that this writer never executed.
         return _has_executed(servers, writer, executed)
     status = read_replica_status(servers, name)
@@ -156,7 +153,7 @@ def _has_applied_previous_generation(
 
 def read_replica_status(servers: MySqlServers, name: str) -> ReplicaStatus:
     """Return the row of SHOW REPLICA STATUS by column. It is empty if the server isn't a replica."""
-    with servers.sessions.use(name) as connection, connection.cursor() as cursor:
+    with servers.sessions.cached_connection(name) as connection, connection.cursor() as cursor:
         cursor.execute("SHOW REPLICA STATUS")
         row = cursor.fetchone()
         return dict(zip((column[0] for column in cursor.description or ()), row or (), strict=False))
@@ -171,7 +168,7 @@ def diagnose_replication(servers: MySqlServers, name: str, lag_ms: float) -> str
     ):
         return "the writer's binary log was reset"
     if status.get("Replica_IO_Running") != "Yes" or status["Replica_SQL_Running"] != "Yes":
-        return _replication_error(status) or "it receives no log"
+        return _replication_error(status) or "it receives no binlog"
     if lag_ms > MAX_IDLE_LAG_MS and _RELAY_LOG_DONE in str(status["Replica_SQL_Running_State"]):
         return "it lacks commits that it won't receive"
     return _replication_error(status, lag_ms)

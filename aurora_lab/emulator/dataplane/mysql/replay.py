@@ -30,7 +30,7 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 
 CHANNEL = "replay"
 REPLAY_STALL_SECONDS = 60.0
-STATEMENT_SECONDS = 600.0
+STATEMENT_TIMEOUT_SECONDS = 600.0
 _RELAY_LOG_DONE = "has read all relay log"
 
 
@@ -45,10 +45,10 @@ class ReplayBatch:
     intervals: dict[str, list[range]] = field(default_factory=dict)
     """The GTIDs in the files, by server."""
     event_ddl: list[binlog.Transaction] = field(default_factory=list)
-    last_commit: float = 0.0
+    last_commit_at: float = 0.0
 
-    def add(self, transaction: binlog.Transaction) -> None:
-        self.last_commit = max(self.last_commit, transaction.committed_at)
+    def add_transaction(self, transaction: binlog.Transaction) -> None:
+        self.last_commit_at = max(self.last_commit_at, transaction.committed_at)
         if transaction.statement and is_event_ddl(transaction.statement):
             self.event_ddl.append(transaction)
         if transaction.gtid is not None:
@@ -70,41 +70,39 @@ class ReplayBatch:
 def restore_image(servers: MySqlServers, image: Path, until: float | None) -> Path:
     """Create and return a data directory with an image's data as of `until`.
 
-    Raises BackupError if the binlog doesn't reach that time. Also raises ServerStartError, ClusterError.
+    Raise BackupError if the binlog doesn't reach that time. Also raise ServerStartError or ClusterError.
     """
     batches = plan_replay(image, until)
-    staging = servers.layout.temp_path(servers.layout.seed)
-    servers.runtime.copy_tree(image / "base", staging)
-    remove_binlog_and_uuid(staging)
+    temp_dir = servers.layout.temp_path(servers.layout.seed)
+    servers.runtime.copy_tree(image / "base", temp_dir)
+    remove_binlog_and_uuid(temp_dir)
     if batches:
-        _replay_batches(servers, staging, batches)
-    return staging
+        _replay_batches(servers, temp_dir, batches)
+    return temp_dir
 
 
 def plan_replay(image: Path, until: float | None) -> list[ReplayBatch]:
-    """Return the batches to replay, up to the first transaction committed after `until`. Raises BackupError."""
+    """Return the batches to replay, up to the first transaction committed after `until`. Raise BackupError."""
     batches: list[ReplayBatch] = []
     files = binlog.list_binlog_files(image / "log")
     for file in _require_consecutive(files):
         if not batches or binlog.has_no_previous_gtids(file):
             batches.append(ReplayBatch())
         batch = batches[-1]
-        batch.files[file], batch.previous_gtids = (
-            file.stat().st_size,
-            binlog.read_previous_gtids(file) or batch.previous_gtids,
-        )
+        batch.files[file] = file.stat().st_size
+        batch.previous_gtids = binlog.read_previous_gtids(file) or batch.previous_gtids
         for transaction in binlog.read_transactions(file):
             if until is not None and transaction.committed_at > until:
                 batch.files[file] = transaction.position
                 return batches
-            if transaction.complete:
-                batch.add(transaction)
+            if transaction.is_complete:
+                batch.add_transaction(transaction)
             else:  # still being written, or cut off by a crash, so never acknowledged
                 batch.files[file] = transaction.position
     reached = (files[-1].name, files[-1].stat().st_size) if files else ("", 0)
     if (end := read_binlog_end(image)) is not None and reached < end:
         raise BackupError(
-            f"The backup's binary log ends before position {end[1]} of {end[0]}, which it once had."
+            f"The backup's binary log is truncated: it ends before position {end[1]} of {end[0]}."
         )
     return batches
 
@@ -140,7 +138,9 @@ def _replay_batches(servers: MySqlServers, data: Path, batches: Sequence[ReplayB
         server = servers.runtime.start(spec)
     try:
         with (
-            connect(server.address, servers.password, tls[0], seconds=STATEMENT_SECONDS) as connection,
+            connect(
+                server.address, servers.password, tls[0], seconds=STATEMENT_TIMEOUT_SECONDS
+            ) as connection,
             connection.cursor() as cursor,
         ):
             events = EventStatusTracker(cursor)
@@ -155,7 +155,7 @@ def _replay_batches(servers: MySqlServers, data: Path, batches: Sequence[ReplayB
                 _apply_relay_log(cursor)
                 if missing := _missing_gtids(cursor, batch.expected_gtids()):
                     raise BackupError(f"The backup's binary log lacks the transactions {missing}.")
-            events.restore_statuses(max(batch.last_commit for batch in batches))
+            events.restore_statuses(max(batch.last_commit_at for batch in batches))
     finally:
         server.stop()
     (data / "auto.cnf").unlink(missing_ok=True)
@@ -168,7 +168,7 @@ def _missing_gtids(cursor: Cursor, gtids: str) -> str:
 
 
 def _apply_relay_log(cursor: Cursor) -> None:
-    """Apply the installed relay log, and wait until it is done. Raises BackupError, ClusterError."""
+    """Apply the installed relay log, and wait until it is done. Raise BackupError or ClusterError."""
     cursor.execute(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'none', RELAY_LOG_FILE = %s, RELAY_LOG_POS = 4 "
         f"FOR CHANNEL '{CHANNEL}'",
@@ -183,9 +183,8 @@ def _apply_relay_log(cursor: Cursor) -> None:
             zip((column[0] for column in cursor.description), cursor.fetchone() or (), strict=False)
         )
         if status.get("Last_SQL_Errno"):
-            error = ClusterError(f"The log could not be replayed: {status['Last_SQL_Error']}")
-            # Retry only if the disk is full. Any other replication error means that the backup itself can't be
-            # replayed.
+            error = ClusterError(f"The binary log could not be replayed: {status['Last_SQL_Error']}")
+            # Retry only if the disk is full. After any other error, the backup itself can't be replayed.
             raise error if is_disk_full_error(error) else BackupError(str(error))
         return _RELAY_LOG_DONE in str(status.get("Replica_SQL_Running_State"))
 

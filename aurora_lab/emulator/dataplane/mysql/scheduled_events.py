@@ -84,9 +84,8 @@ def parse_event_ddl(schema: str, statement: str) -> EventDdl | None:
     key, rest = _parse_qualified_name(schema, head)
     renamed_to = None
     if "RENAME" in (keywords := [token.upper() for token in rest]):
-        renamed_to, rest = _parse_qualified_name(
-            schema, rest[keywords.index("RENAME") + 2 :]
-        )  # after RENAME TO
+        # The new name follows RENAME TO.
+        renamed_to, rest = _parse_qualified_name(schema, rest[keywords.index("RENAME") + 2 :])
     return EventDdl(verb, *key, _parse_status([token.upper() for token in rest]), renamed_to)
 
 
@@ -112,8 +111,9 @@ def _parse_status(keywords: list[str]) -> str | None:
 
 
 class EventStatusTracker:
-    """Tracks the statuses that events had on the writer. Create it before the replay, with an administrator's
-    cursor.
+    """Tracks the statuses that events had on the writer.
+
+    Create it before the replay, with an administrator's cursor.
     """
 
     def __init__(self, cursor: Cursor) -> None:
@@ -140,11 +140,11 @@ class EventStatusTracker:
                 ddl.status or previous_status
             )
 
-    def restore_statuses(self, last_commit: float) -> None:
-        """Set each event to its tracked status. `last_commit` is the time of the last replayed transaction."""
+    def restore_statuses(self, last_commit_at: float) -> None:
+        """Set each event to its tracked status. `last_commit_at` is the time of the last replayed transaction."""
         cursor = self._cursor
         cursor.execute("SET time_zone = '+00:00'")
-        cursor.execute(_EVENTS_QUERY, (last_commit,))
+        cursor.execute(_EVENTS_QUERY, (last_commit_at,))
         for schema, name, status, definer, charset, collation, has_run in cursor.fetchall():
             tracked_status = self._statuses.get(self._event_key(schema, name), status)
             if has_run and tracked_status == ENABLED:
@@ -153,8 +153,10 @@ class EventStatusTracker:
                 self._set_status((schema, name), definer, (charset, collation), tracked_status)
 
     def _set_status(self, event: EventKey, definer: str, character_set: tuple[str, str], status: str) -> None:
-        """Set an event's status. ALTER EVENT also stores the session's user, character set and server id, so those
-        get their original values.
+        """Set an event's status.
+
+        ALTER EVENT also stores the session's user, character set and server id, so set those to their original
+        values.
         """
         cursor = self._cursor
         user, _, host = definer.rpartition("@")

@@ -16,7 +16,7 @@ from zlib import crc32
 from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION, aurora_version_number, major_version
 
 LOWER_CASE_TABLE_NAMES = "lower_case_table_names"
-"""A parameter that is fixed when a data directory is initialized. A file of this name holds any value but 0.
+"""A parameter that is fixed when a data directory is initialized. A file of this name stores it, unless it is 0.
 
 MySQL rejects 0 on a case-insensitive file system, which is the default on macOS. The closest value there is 2, with
 which names keep their spelling and are compared case-insensitively.
@@ -92,15 +92,14 @@ def default_options(version: str) -> Mapping[str, str]:
 def read_lower_case_setting(data: Path) -> str:
     """Return the `lower_case_table_names` that a data directory was initialized with."""
     try:
-        return (data / LOWER_CASE_TABLE_NAMES).read_text(
-            encoding="ascii"
-        ) or "1"  # earlier releases left the file empty
+        # Earlier releases left the file empty.
+        return (data / LOWER_CASE_TABLE_NAMES).read_text(encoding="ascii") or "1"
     except FileNotFoundError:
         return "0"
 
 
 def matches_lower_case_setting(parameters: Mapping[str, str], data: Path) -> bool:
-    """Whether a data directory has the requested `lower_case_table_names`, as far as its file system allows."""
+    """Return whether a data directory has the requested `lower_case_table_names`. 0 and 2 count as equal."""
     return LOWER_CASE_TABLE_NAMES not in parameters or (parameters[LOWER_CASE_TABLE_NAMES] == "1") == (
         read_lower_case_setting(data) == "1"
     )

@@ -33,7 +33,7 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 CLONE_TIMEOUT_SECONDS = 3600.0
 """If the writer hangs, the region kills it, which also ends the clone."""
-CLONE_QUEUE_SECONDS = 600.0
+CLONE_WAIT_SECONDS = 600.0
 """How long a clone waits for one that a dead region started."""
 _ER_CLONE_TOO_MANY_CONCURRENT_CLONES = 3634
 NO_OPTIONS: Mapping[str, str] = MappingProxyType({})
@@ -105,9 +105,9 @@ class MySqlServers(ClusterServers):
     def start(
         self, spec: InstanceSpec, *, reader: bool, extra_options: Mapping[str, str] = NO_OPTIONS
     ) -> EventMessages:
-        """Start an instance's server, and wait until it accepts connections. Raises ServerStartError.
+        """Start an instance's server, and wait until it accepts connections. Raise ServerStartError.
 
-        If it fails to start with its parameters, it gets those that it last started with, or none.
+        If its parameters fail, fall back to the last working ones, and then to none.
         """
         self.install_secrets()
 
@@ -126,17 +126,19 @@ class MySqlServers(ClusterServers):
                 self._server_cache[spec.name] = server
             return {}
 
-        notes = self.start_with_fallback(spec, dict(spec.parameters), start_with)
+        messages = self.start_with_fallback(spec, dict(spec.parameters), start_with)
         if not matches_lower_case_setting(spec.parameters, self.layout.seed):
             current_value = read_lower_case_setting(self.layout.seed)
-            notes += (
-                f"{spec.identifier} keeps {LOWER_CASE_TABLE_NAMES} = {current_value}: only a new, empty cluster "
-                "takes another value.",
+            messages += (
+                (
+                    f"{spec.identifier} keeps {LOWER_CASE_TABLE_NAMES} = {current_value}: only a new, empty cluster "
+                    "can change this value."
+                ),
             )
-        return notes
+        return messages
 
     def clone_writer(self, writer: str, target: Path) -> None:
-        """Clone the running writer's data to `target`, which must not exist. Raises ClusterError.
+        """Clone the running writer's data to `target`, which must not exist. Raise ClusterError.
 
         MySQL runs only one clone at a time, so this waits if a dead region's clone is still running.
         """
@@ -145,7 +147,7 @@ class MySqlServers(ClusterServers):
             self.sessions.open(writer, CLONE_TIMEOUT_SECONDS) as connection,
             connection.cursor() as cursor,
         ):
-            timeout = StallTimeout(CLONE_QUEUE_SECONDS)
+            timeout = StallTimeout(CLONE_WAIT_SECONDS)
             while True:
                 try:
                     cursor.execute("CLONE LOCAL DATA DIRECTORY = %s", (str(target),))

@@ -19,7 +19,7 @@ from aurora_lab.emulator.dataplane.connections import (
 )
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 
-CONNECT_SECONDS = 5
+CONNECT_TIMEOUT_SECONDS = 5
 Row = tuple[Any, ...]
 
 _CR_MIN_ERROR = 2000
@@ -34,7 +34,7 @@ def connect(
     user: str = ADMIN_USER,
     seconds: float | None = STATEMENT_TIMEOUT_SECONDS,
 ) -> Connection[Any]:
-    """Open an autocommit connection. Raises pymysql.Error.
+    """Open an autocommit connection. Raise pymysql.Error.
 
     `certificate` pins the server's certificate, so that another program on a dead server's port can't learn the
     password.
@@ -53,7 +53,7 @@ def connect(
         user=user,
         password=password,
         ssl=context,
-        connect_timeout=CONNECT_SECONDS,
+        connect_timeout=CONNECT_TIMEOUT_SECONDS,
         read_timeout=seconds,
         write_timeout=seconds,
         autocommit=True,
@@ -64,14 +64,16 @@ def connect(
 class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
     """Caches one administrator connection for each server, together with its address."""
 
-    def __init__(self, address_of: Callable[[str], Address | None], password: str, certificate: Path) -> None:
-        super().__init__(address_of, password)
+    def __init__(
+        self, resolve_address: Callable[[str], Address | None], password: str, certificate: Path
+    ) -> None:
+        super().__init__(resolve_address, password)
         self._certificate = certificate
 
     def open(self, name: str, seconds: float | None = STATEMENT_TIMEOUT_SECONDS) -> Connection[Any]:
         """Open a new connection with a statement timeout of `seconds`. The caller closes it.
 
-        Raises NotReachableError.
+        Raise NotReachableError.
         """
         address = self._require_address(name)
         try:
@@ -82,10 +84,12 @@ class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
             ) from error
 
     @contextmanager
-    def use(self, name: str, seconds: float = STATEMENT_TIMEOUT_SECONDS) -> Iterator[Connection[Any]]:
+    def cached_connection(
+        self, name: str, seconds: float = STATEMENT_TIMEOUT_SECONDS
+    ) -> Iterator[Connection[Any]]:
         """Lock and yield the cached connection for a few statements, each with a timeout of `seconds`.
 
-        Raises NotReachableError if the server doesn't respond, and ClusterError if it rejects a statement.
+        Raise NotReachableError if the server doesn't respond, and ClusterError if it rejects a statement.
         """
         with self._instance_lock(name):
             address, connection = self._connections.pop(name, (None, None))
@@ -114,7 +118,7 @@ class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
     def query(
         self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_TIMEOUT_SECONDS
     ) -> Sequence[Row]:
-        with self.use(name, seconds) as connection, connection.cursor() as cursor:
+        with self.cached_connection(name, seconds) as connection, connection.cursor() as cursor:
             cursor.execute(sql, parameters or None)
             return list(cursor.fetchall())
 

@@ -20,7 +20,7 @@ _INSTALLED_DIGEST_QUERY = """
 """
 
 
-def load_script(mysql_version: str) -> str:
+def load_system_sql(mysql_version: str) -> str:
     """Return `system.sql` with the privileges of a MySQL version filled in."""
     text = files("aurora_lab.emulator.dataplane.mysql").joinpath("system.sql").read_text(encoding="utf-8")
     return text.replace(
@@ -28,22 +28,23 @@ def load_script(mysql_version: str) -> str:
     )
 
 
-def script_digest(mysql_version: str) -> str:
-    """Return the digest that marks the script as installed. It is stored in the data, so snapshots and restores keep
-    it.
+def system_sql_digest(mysql_version: str) -> str:
+    """Return the digest that marks `system.sql` as installed.
+
+    It is stored in the data, so snapshots and restores keep it.
     """
-    return sha256(load_script(mysql_version).encode()).hexdigest()[:12]
+    return sha256(load_system_sql(mysql_version).encode()).hexdigest()[:12]
 
 
 def is_schema_current(cursor: Cursor, mysql_version: str) -> bool:
     cursor.execute(_INSTALLED_DIGEST_QUERY)
-    return cursor.fetchone() == (script_digest(mysql_version),)
+    return cursor.fetchone() == (system_sql_digest(mysql_version),)
 
 
 def install_schema(cursor: Cursor, mysql_version: str) -> None:
-    """Run the script with an administrator's cursor. Idempotent. Raises pymysql.Error."""
+    """Run `system.sql` with an administrator's cursor. Idempotent. Raise pymysql.Error."""
     # Routines store the settings that they were created with, which must not depend on the cluster's parameters.
     cursor.execute("SET sql_mode = 'STRICT_ALL_TABLES', autocommit = 1")
-    for statement in load_script(mysql_version).split(";\n\n"):
+    for statement in load_system_sql(mysql_version).split(";\n\n"):
         cursor.execute(statement)
-    cursor.execute("ALTER TABLE mysql.rds_configuration COMMENT = %s", (script_digest(mysql_version),))
+    cursor.execute("ALTER TABLE mysql.rds_configuration COMMENT = %s", (system_sql_digest(mysql_version),))

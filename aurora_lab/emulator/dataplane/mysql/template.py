@@ -23,7 +23,7 @@ from aurora_lab.emulator.runtime.base import ServerSpec
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 from aurora_lab.emulator.runtime.ports import find_free_port
 
-FORMAT_VERSION = 2
+TEMPLATE_FORMAT_VERSION = 2
 """Increment when the template is built differently, unless the other inputs of its name change too."""
 ZONEINFO_FOLDER = Path("/usr/share/zoneinfo")
 _INITIALIZE_OPTIONS = {"innodb-redo-log-capacity": "33554432", "innodb-buffer-pool-size": "64M"}
@@ -44,43 +44,43 @@ class MySqlTemplate(BaseTemplate):
         super().__init__(runtime, folder)
         self.version = version
         self.lower_case = lower_case
-        self._facts: dict[str, Any] | None = None
+        self._cached_metadata: dict[str, Any] | None = None
 
     def settings(self) -> list[dict[str, Any]]:
         """Return a fresh server's variables, as rows with `name` and `setting`."""
-        return [{"name": name, "setting": value} for name, value in self._read_facts()["settings"].items()]
+        return [{"name": name, "setting": value} for name, value in self._read_metadata()["settings"].items()]
 
-    def _read_facts(self) -> dict[str, Any]:
-        if self._facts is None:
-            self._facts = json.loads(
+    def _read_metadata(self) -> dict[str, Any]:
+        if self._cached_metadata is None:
+            self._cached_metadata = json.loads(
                 (self.ensure_data_dir().parent / "facts.json").read_text(encoding="utf-8")
             )
-        return self._facts
+        return self._cached_metadata
 
     def _folder_name(self) -> str:
-        scripts = _load_users_script(), system_schema.load_script(self.runtime.version())
-        inputs = (str(FORMAT_VERSION), self.runtime.build_id(), str(self.lower_case), *scripts)
+        scripts = _load_users_script(), system_schema.load_system_sql(self.runtime.version())
+        inputs = (str(TEMPLATE_FORMAT_VERSION), self.runtime.build_id(), str(self.lower_case), *scripts)
         digest = hashlib.sha256("\0".join(inputs).encode()).hexdigest()
         return f"mysql-{self.runtime.version()}-{digest[:12]}"
 
     def _create(self, target: Path) -> None:
-        runtime, staging = self.runtime, self._new_temp_path(target)
-        runtime.make_folder(staging)
-        data, password = staging / "data", secrets.token_urlsafe(24)
-        runtime.write(staging / "users.sql", _load_users_script().replace("{password}", password))
-        case = "1" if self.lower_case else "2" if is_case_insensitive(staging / "users.sql") else "0"
-        init_options = {"init-file": str(staging / "users.sql"), LOWER_CASE_TABLE_NAMES: case}
+        runtime, temp_dir = self.runtime, self._new_temp_path(target)
+        runtime.make_folder(temp_dir)
+        data, password = temp_dir / "data", secrets.token_urlsafe(24)
+        runtime.write(temp_dir / "users.sql", _load_users_script().replace("{password}", password))
+        case = "1" if self.lower_case else "2" if is_case_insensitive(temp_dir / "users.sql") else "0"
+        init_options = {"init-file": str(temp_dir / "users.sql"), LOWER_CASE_TABLE_NAMES: case}
         runtime.run_to_completion(
             data, **{"initialize-insecure": "ON", **init_options, **_INITIALIZE_OPTIONS}
         )
-        (staging / "users.sql").unlink()
+        (temp_dir / "users.sql").unlink()
         if case != "0":
             runtime.write(data / LOWER_CASE_TABLE_NAMES, case)
         tls = Path("server-cert.pem"), Path("server-key.pem")
         settings = build_server_options(
             {}, identifier="template", version=self.version, reader=False, name="template", tls=tls, data=data
         )
-        server = runtime.start(ServerSpec("template", staging, data, find_free_port(), settings))
+        server = runtime.start(ServerSpec("template", temp_dir, data, find_free_port(), settings))
         try:
             with connect(server.address, password, None) as connection, connection.cursor() as cursor:
                 cursor.execute("SET sql_log_bin = 0")
@@ -88,15 +88,15 @@ class MySqlTemplate(BaseTemplate):
                 for statement in _time_zone_statements(runtime, self.folder):
                     cursor.execute(statement)
                 cursor.execute("SHOW GLOBAL VARIABLES")
-                facts = {"settings": dict(cursor.fetchall())}
+                metadata = {"settings": dict(cursor.fetchall())}
         finally:
             server.stop()
         for pattern in _SERVER_FILES:
             for file in data.glob(pattern):
                 file.unlink()
-        runtime.write(staging / "facts.json", format_json(facts))
-        runtime.flush(staging)
-        staging.rename(target)
+        runtime.write(temp_dir / "facts.json", format_json(metadata))
+        runtime.flush(temp_dir)
+        temp_dir.rename(target)
 
 
 def _time_zone_statements(runtime: MySqlRuntime, folder: Path) -> Iterator[str]:
@@ -118,5 +118,5 @@ def _load_users_script() -> str:
 
 
 def is_case_insensitive(file: Path) -> bool:
-    """Whether the file system of an existing file is case-insensitive."""
+    """Return whether the file system of an existing file is case-insensitive."""
     return file.with_name(file.name.swapcase()).exists()

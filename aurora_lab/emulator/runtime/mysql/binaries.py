@@ -216,7 +216,7 @@ def _ensure_downloaded(version: str) -> Path:
             return target
     except OSError as error:
         raise RuntimeUnavailableError(
-            f"MySQL {mysql_version} could not be put into {target} ({error})"
+            f"MySQL {mysql_version} could not be installed in {target} ({error})"
         ) from error
 
 
@@ -259,7 +259,7 @@ def _probe_binaries(folder: Path, source: str) -> Binaries:
     if result.returncode or match is None or "MariaDB" in result.stdout:
         last_lines = (result.stderr or result.stdout).strip().splitlines()[-1:] or ["no output"]
         raise RuntimeUnavailableError(
-            f"{source}: {program} is no MySQL server that runs here ({last_lines[0][:200]})"
+            f"{source}: {program} is not a working MySQL server ({last_lines[0][:200]})"
         )
     binaries = MySqlBinaries(folder, match[1], source, {})
     binaries.path("mysql_tzinfo_to_sql")  # required to create a cluster

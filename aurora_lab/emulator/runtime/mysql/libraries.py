@@ -1,6 +1,6 @@
 """Locates the libraries that every MySQL server loads. `aurora.c` and `neighbours.c` describe them.
 
-Builds for Linux are checked in under `find_compiled_library` (`runtime/rebuild.py`), so that users need no compiler.
+Builds for Linux are checked in under `compiled/` (`runtime/rebuild.py`), so that users need no compiler.
 Other systems compile `aurora.c` on first use (`local_build.py`), and run without `neighbours.c`.
 """
 

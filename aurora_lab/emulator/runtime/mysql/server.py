@@ -102,7 +102,7 @@ class MySqlRuntime(EmbeddedRuntime):
             if timeout.expired(server.cpu_seconds):
                 server.kill()
                 raise ServerStartError(
-                    f"MySQL {spec.name} accepted no connections, did nothing for {seconds:g} s and was stopped. "
+                    f"MySQL {spec.name} was stopped because its startup made no progress for {seconds:g} s. "
                     f"Its log {spec.log_file} ends: {_first_logged_error(spec.log_file)}"
                 )
             time.sleep(POLL_SECONDS)
@@ -139,7 +139,7 @@ class MySqlRuntime(EmbeddedRuntime):
         except ToolError as error:
             if _is_permanent_failure(log):
                 raise PermanentStartError(
-                    f"MySQL refuses to make a data directory: {_first_logged_error(log)}"
+                    f"MySQL refuses to create a data directory: {_first_logged_error(log)}"
                 ) from error
             raise ToolError(f"{error} {_first_logged_error(log)}") from error
         finally:
@@ -256,8 +256,7 @@ def _read_log_since_start(log: Path) -> str:
     with contextlib.suppress(OSError), log.open("rb") as file:
         file.seek(max(0, os.fstat(file.fileno()).st_size - 65536))
         text = file.read().decode("utf-8", "replace")
-        start_marker = (
-            "Server - start." if "Server - start." in text else "starting as process"
-        )  # the wording of 8.4, or of 8.0
+        # MySQL 8.4 logs the first wording, and 8.0 the second.
+        start_marker = "Server - start." if "Server - start." in text else "starting as process"
         return text.rpartition(start_marker)[2]
     return ""

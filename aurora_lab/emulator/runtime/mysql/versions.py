@@ -25,7 +25,10 @@ LENIENT_MARKER = "lenient"
 
 
 def has_lenient_sql_mode(data: Path) -> bool:
-    """Whether a data directory comes from a release with Aurora's `sql_mode`. That release also added this table."""
+    """Whether a data directory was created with Aurora's non-strict `sql_mode`.
+
+    The release of the lab that adopted that mode also added the table `rds_configuration`.
+    """
     return (data / "mysql" / "rds_configuration.ibd").exists()
 
 

@@ -162,7 +162,7 @@ class FakeAccount:
     def open(self, arn: str = "", session: Any = None, **settings: Any) -> RealAws:
         """Return a `RealAws` for one user of this account."""
         session = session or boto3.Session("key", "secret", region_name=HOME_REGION)
-        account = RealAws(session, say=self.printed.append, regions=tuple(self.regions), **settings)
+        account = RealAws(session, print_line=self.printed.append, regions=tuple(self.regions), **settings)
         caller = {"Account": self.account_id, "Arn": arn or self.arn}
         clients = {
             "sts": SimpleNamespace(get_caller_identity=lambda: caller),

@@ -16,7 +16,7 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.attribution import identify_submitters, is_late
+from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
 from aurora_lab.grader.submissions.discovery import collect_submissions
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
 from aurora_lab.grader.submissions.scoring import max_points_by_exercise
@@ -82,7 +82,7 @@ class GradedClass:
                     student_id=person.id,
                     digest=grading_digest(data, lesson),
                     content=content_hash(data),
-                    late=is_late(file),
+                    late=is_marked_late(file),
                     feedback=person.feedback_path,
                 )
                 grades.add(submission)

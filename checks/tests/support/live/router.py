@@ -165,7 +165,7 @@ def start_router(
         ],
         authority.certificate,
         authority.key,
-        context_for=authority.tls_context,
+        tls_context=authority.tls_context,
         **options,
     )
     harness = RouterHarness(authority, zone, resolver, router, 0)

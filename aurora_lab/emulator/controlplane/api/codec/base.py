@@ -36,7 +36,7 @@ class Codec(Protocol):
         """Return the fields that are set in the request, but that `parse_params` skips because the model lacks them."""
         ...
 
-    def validation_error(self, problems: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
+    def validation_error(self, violations: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
         """Return the error that reports invalid parameters in this protocol."""
         ...
 
@@ -53,24 +53,24 @@ def find_operation(service: ServiceModel, name: str) -> OperationModel | None:
     return service.operation_model(name) if name in service.operation_names else None
 
 
-def json_validation_error(problems: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
-    """Return the JSON protocols' validation error, which lists the problems in AWS's wording."""
-    marker = next((p for p in problems if p.rule == "marker"), None)
-    modelled = {error_code(shape): shape for shape in operation.error_shapes}
+def json_validation_error(violations: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
+    """Return the JSON protocols' validation error, which lists the violations in AWS's wording."""
+    marker_violation = next((p for p in violations if p.rule == "marker"), None)
+    error_shapes = {error_code(shape): shape for shape in operation.error_shapes}
     service = operation.service_model.service_name
-    if marker is not None and "InvalidNextTokenException" in modelled:
+    if marker_violation is not None and "InvalidNextTokenException" in error_shapes:
         return aws_error(
             "InvalidNextTokenException", "The next token is not one that this operation returned.", service
         )
-    count = len(problems)
+    count = len(violations)
     message = f"{count} validation error{'s' if count > 1 else ''} detected: " + "; ".join(
         f"Value {_format_value(p)} at '{_format_member_path(p.path)}' failed to satisfy constraint: "
         f"{_format_constraint(p)}"
-        for p in problems[:10]
+        for p in violations[:10]
     )
     for code in ("ValidationException", "BadRequestException"):
-        if code in modelled:
-            return aws_error(code, message, service, **_reason_field(modelled[code]))
+        if code in error_shapes:
+            return aws_error(code, message, service, **_reason_field(error_shapes[code]))
     return AwsError("ValidationException", message)
 
 
@@ -80,8 +80,8 @@ def _reason_field(shape: Shape) -> dict[str, str]:
     return {"reason": "fieldValidationFailed"} if "reason" in members else {}
 
 
-def _format_value(problem: ParamViolation) -> str:
-    return "null" if problem.rule == "required" else f"'{truncate_value(problem.value)}'"
+def _format_value(violation: ParamViolation) -> str:
+    return "null" if violation.rule == "required" else f"'{truncate_value(violation.value)}'"
 
 
 def _format_member_path(path: ParamPath) -> str:
@@ -91,20 +91,20 @@ def _format_member_path(path: ParamPath) -> str:
     return ".".join(steps)
 
 
-def _format_constraint(problem: ParamViolation) -> str:
-    low, high = problem.minimum, problem.maximum
+def _format_constraint(violation: ParamViolation) -> str:
+    low, high = violation.minimum, violation.maximum
     bounds = {
         "range": ("value greater than or equal to", "value less than or equal to"),
         "length": ("length greater than or equal to", "length less than or equal to"),
     }
-    if problem.rule in bounds:
-        lower, upper = bounds[problem.rule]
+    if violation.rule in bounds:
+        lower, upper = bounds[violation.rule]
         texts = [f"Member must have {lower} {low}"] if low is not None else []
         return ", ".join(texts + ([f"Member must have {upper} {high}"] if high is not None else []))
     return {
         "required": "Member must not be null",
-        "enum": f"Member must satisfy enum value set: [{problem.expected}]",
-        "pattern": f"Member must satisfy regular expression pattern: {problem.expected}",
-        "union": f"Exactly one of these members must be set: {problem.expected}",
+        "enum": f"Member must satisfy enum value set: [{violation.expected}]",
+        "pattern": f"Member must satisfy regular expression pattern: {violation.expected}",
+        "union": f"Exactly one of these members must be set: {violation.expected}",
         "marker": "Member must be a token that this operation returned",
-    }.get(problem.rule, f"Member must be {problem.expected}")
+    }.get(violation.rule, f"Member must be {violation.expected}")

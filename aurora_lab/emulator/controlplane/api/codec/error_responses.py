@@ -1,4 +1,4 @@
-"""Serializes errors in each AWS protocol's format, with its codes for errors that are common to all services."""
+"""Serializes errors in each AWS protocol's format, and translates the codes that differ between protocols."""
 
 from __future__ import annotations
 
@@ -25,6 +25,10 @@ JSON_ERROR_CODES = {
 
 _INVALID_XML_CHARACTERS = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 _ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "\r": "&#13;"})
+
+
+_needs_no_escaping = re.compile(r"[ !#-%'-;=?-~]*").fullmatch
+"""Matches ASCII text without characters that XML escapes."""
 
 
 class WireProtocol(StrEnum):
@@ -99,12 +103,11 @@ def _error_xml(error: AwsError, protocol: WireProtocol, request_id: str, namespa
     )
 
 
-_needs_no_escaping = re.compile(r"[ !#-%'-;=?-~]*").fullmatch
-"""Matches ASCII text without characters that XML escapes."""
-
-
 def escape_xml(text: str) -> str:
-    """Characters that XML 1.0 forbids become U+FFFD. A carriage return is escaped, so that parsers keep it."""
+    """Escape text for XML.
+
+    Characters that XML 1.0 forbids become U+FFFD. A carriage return is escaped, so that parsers keep it.
+    """
     if _needs_no_escaping(text):  # nearly every text
         return text
     return _INVALID_XML_CHARACTERS.sub("\ufffd", text).translate(_ENTITIES)

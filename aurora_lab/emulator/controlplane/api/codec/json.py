@@ -49,7 +49,7 @@ NON_BODY_LOCATIONS = ("uri", "querystring", "header", "headers", "statusCode")
 
 
 def parse_json_body(body: bytes) -> Any:
-    """Parse a request's body. An empty one is an empty object. Raise AwsError if it isn't JSON."""
+    """Parse a request's body. An empty body counts as `{}`. Raise AwsError if it isn't JSON."""
     if not body:
         return {}
     try:
@@ -237,8 +237,8 @@ class JsonCodec:
         document = self.parse_body(request.body)
         if operation.input_shape is None:
             return {}
-        parameters: dict[str, Any] = decode_value(operation.input_shape, document)
-        return parameters
+        params: dict[str, Any] = decode_value(operation.input_shape, document)
+        return params
 
     def unmodelled_params(self, request: HttpRequest, operation: OperationModel) -> list[str]:
         shape = operation.input_shape
@@ -248,8 +248,8 @@ class JsonCodec:
         """Return the document in a request's body. Raise AwsError."""
         return parse_json_body(body)
 
-    def validation_error(self, problems: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
-        return json_validation_error(problems, operation)
+    def validation_error(self, violations: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
+        return json_validation_error(violations, operation)
 
     def serialize_result(
         self, output: dict[str, Any], operation: OperationModel, request_id: str

@@ -31,7 +31,7 @@ MAX_FIELD_DEPTH = 12
 """The maximum number of dots in a field's name. No operation needs as many."""
 
 MAX_FIELDS = 10_000
-"""Many times what a request needs that lists all parameters of a parameter group."""
+"""Far more than are needed to set all parameters of a parameter group in one request."""
 
 LIST_INDEX_PATTERN = re.compile(r"[1-9][0-9]{0,9}")
 
@@ -39,12 +39,12 @@ EMPTY_MEANS_UNSET_PREFIXES = ("Describe", "Create", "Restore")
 """In these operations, an empty string counts as missing. In a modification, it may mean "remove the value"."""
 
 PROTOCOL_FIELDS = frozenset({"Action", "Version", "DestinationRegion", "SourceRegion"})
-"""Fields of the protocol, and those that SDKs add by themselves to copy from another Region."""
+"""The protocol's own fields, and those that SDKs add when they copy from another Region."""
 UNSET_FIELD_VALUES = (None, "", "false", "0")
 
 
 class FieldNode:
-    """A node in the tree of dotted form field names, such as `Tags.Tag.1.EventKey`."""
+    """A node in the tree of dotted form field names, such as `Tags.Tag.1.Key`."""
 
     __slots__ = ("children", "value")
 
@@ -63,7 +63,7 @@ class QueryCodec:
         self.namespace = str(service.metadata.get("xmlNamespace", ""))
 
     def resolve_operation(self, request: HttpRequest) -> OperationModel:
-        """Return the operation named by the field `Action`. `InstalledVersion` must be the API's only version."""
+        """Return the operation named by the field `Action`. The field `Version` must be the API's only version."""
         if request.method not in ("GET", "POST"):
             raise AwsError(
                 "MethodNotAllowed",
@@ -91,11 +91,11 @@ class QueryCodec:
         shape = operation.input_shape
         if shape is None:
             return {}
-        parameters = _parse_structure(shape, _build_field_tree(_read_fields(request)), ())
+        params = _parse_structure(shape, _build_field_tree(_read_fields(request)), ())
         if not operation.name.startswith(EMPTY_MEANS_UNSET_PREFIXES):
-            return parameters
+            return params
         return {
-            name: value for name, value in parameters.items() if value != "" or name in shape.required_members
+            name: value for name, value in params.items() if value != "" or name in shape.required_members
         }
 
     def unmodelled_params(self, request: HttpRequest, operation: OperationModel) -> list[str]:
@@ -109,13 +109,13 @@ class QueryCodec:
         shape = operation.input_shape
         return list(fields if shape is None else _find_unmodelled(shape, _build_field_tree(fields), ""))
 
-    def validation_error(self, problems: Sequence[ParamViolation], _operation: OperationModel) -> AwsError:
-        """Return the error for the first problem, in RDS's wording."""
-        problem = next((p for p in problems if p.rule == "required"), problems[0])
-        name = _field_name(problem.path)
-        if problem.rule == "required":
+    def validation_error(self, violations: Sequence[ParamViolation], _operation: OperationModel) -> AwsError:
+        """Return the error for the first violation, in RDS's wording. A missing parameter takes precedence."""
+        violation = next((p for p in violations if p.rule == "required"), violations[0])
+        name = _field_name(violation.path)
+        if violation.rule == "required":
             return AwsError("MissingParameter", f"The request must contain the parameter {name}")
-        return AwsError("InvalidParameterValue", _format_violation(problem, name))
+        return AwsError("InvalidParameterValue", _format_violation(violation, name))
 
     def serialize_result(
         self, output: dict[str, Any], operation: OperationModel, request_id: str
@@ -266,28 +266,28 @@ def _field_name(path: ParamPath) -> str:
     return ".".join(f"member.{step}" if isinstance(step, int) else step for step in path)
 
 
-def _format_violation(problem: ParamViolation, name: str) -> str:
-    value, low, high = truncate_value(problem.value), problem.minimum, problem.maximum
+def _format_violation(violation: ParamViolation, name: str) -> str:
+    value, low, high = truncate_value(violation.value), violation.minimum, violation.maximum
     if low is not None and high is not None:
         bounds = f"between {low} and {high}"
     else:
         bounds = f"at least {low}" if low is not None else f"at most {high}"
-    if problem.rule == "range":
+    if violation.rule == "range":
         return f"Invalid value {value} for {name}. Must be {bounds}"
-    if problem.rule == "length":
-        if problem.value == "":
+    if violation.rule == "length":
+        if violation.value == "":
             return f"The parameter {name} must be provided and must not be blank."
-        unit = "items" if isinstance(problem.value, list) else "characters"
-        return f"Invalid length of the parameter {name}: {len(problem.value)} {unit}. Must be {bounds}"
+        unit = "items" if isinstance(violation.value, list) else "characters"
+        return f"Invalid length of the parameter {name}: {len(violation.value)} {unit}. Must be {bounds}"
     return f"Invalid value {value} for {name}. " + {
-        "enum": f"Must be one of: {problem.expected}",
-        "pattern": f"Must match the pattern {problem.expected}",
-        "union": f"Must have exactly one of: {problem.expected}",
-        "marker": "Must be a marker that an earlier answer to this operation returned",
-    }.get(problem.rule, f"Must be {problem.expected}")
+        "enum": f"Must be one of: {violation.expected}",
+        "pattern": f"Must match the pattern {violation.expected}",
+        "union": f"Must have exactly one of: {violation.expected}",
+        "marker": "Must be a marker that this operation returned earlier",
+    }.get(violation.rule, f"Must be {violation.expected}")
 
 
-def _write(parts: list[str], name: str, shape: Any, value: Any) -> None:
+def _write_value(parts: list[str], name: str, shape: Any, value: Any) -> None:
     kind = shape.type_name
     if kind == "structure":
         _write_structure(parts, name, shape, value)
@@ -303,7 +303,7 @@ def _write_structure(parts: list[str], name: str, shape: Any, value: Mapping[str
     parts.append(f"<{name}>")
     for key, member in shape.members.items():
         if (item := value.get(key)) is not None:
-            _write(parts, _wire_name(member, key), member, item)
+            _write_value(parts, _wire_name(member, key), member, item)
     parts.append(f"</{name}>")
 
 
@@ -312,11 +312,11 @@ def _write_list(parts: list[str], name: str, shape: Any, value: Sequence[Any]) -
         raise TypeError(f"{name} must be a list, not {type(value).__name__}")
     if shape.serialization.get("flattened"):
         for item in value:
-            _write(parts, shape.member.serialization.get("name", name), shape.member, item)
+            _write_value(parts, shape.member.serialization.get("name", name), shape.member, item)
         return
     parts.append(f"<{name}>")
     for item in value:
-        _write(parts, shape.member.serialization.get("name", "member"), shape.member, item)
+        _write_value(parts, shape.member.serialization.get("name", "member"), shape.member, item)
     parts.append(f"</{name}>")
 
 
@@ -326,8 +326,8 @@ def _write_map(parts: list[str], name: str, shape: Any, value: Mapping[str, Any]
         parts.append(f"<{name}>")
     for key, item in value.items():
         parts.append(f"<{name}>" if flat else "<entry>")
-        _write(parts, _wire_name(shape.key, "key"), shape.key, key)
-        _write(parts, _wire_name(shape.value, "value"), shape.value, item)
+        _write_value(parts, _wire_name(shape.key, "key"), shape.key, key)
+        _write_value(parts, _wire_name(shape.value, "value"), shape.value, item)
         parts.append(f"</{name}>" if flat else "</entry>")
     if not flat:
         parts.append(f"</{name}>")

@@ -1,4 +1,4 @@
-"""Validates a request's parameters against the service model. Each codec words the resulting errors."""
+"""Validates a request's parameters against the service model. The codecs format the error messages."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 ParamPath = tuple[str | int, ...]
 """The member names and 1-based list positions that lead to a nested parameter."""
 MAX_LISTED_ENUM_VALUES = 40
-"""No AWS message lists hundreds of allowed values."""
+"""A message lists at most this many allowed values, because no AWS message lists hundreds."""
 
 JAVA_CHARACTER_CLASSES = {r"\p{Print}": "[ -~]", r"\p{ASCII}": r"[\x00-\x7f]", r"\p{Alnum}": "[0-9A-Za-z]"}
 NESTED_REPETITION = re.compile(r"\(\?:(-\?)(\[[a-zA-Z0-9-]*\])\+\)")
@@ -39,15 +39,15 @@ class ParamViolation:
 class InvalidInputError(Exception):
     """A request's parameters violate the service model."""
 
-    def __init__(self, *problems: ParamViolation) -> None:
-        super().__init__(problems)
-        self.problems = problems
+    def __init__(self, *violations: ParamViolation) -> None:
+        super().__init__(violations)
+        self.violations = violations
 
 
-def validate_params(parameters: dict[str, Any], shape: Shape | None) -> None:
+def validate_params(params: dict[str, Any], shape: Shape | None) -> None:
     """Raise InvalidInputError with all violations, if there are any."""
-    if shape is not None and (problems := tuple(find_violations(shape, parameters, ()))):
-        raise InvalidInputError(*problems)
+    if shape is not None and (violations := tuple(find_violations(shape, params, ()))):
+        raise InvalidInputError(*violations)
 
 
 def find_violations(shape: Any, value: Any, path: ParamPath) -> Iterator[ParamViolation]:

@@ -63,13 +63,15 @@ def _raw_path(environ: WSGIEnvironment) -> str:
     return quote(environ.get("PATH_INFO", "").encode("latin-1"), safe="/") or "/"
 
 
-def read_request_body(environ: WSGIEnvironment, limit: int) -> bytes:
-    """Raise AwsError if the body is longer than `limit` bytes."""
+def read_request_body(environ: WSGIEnvironment, max_bytes: int) -> bytes:
+    """Return the request's body. Raise AwsError if it is longer than `max_bytes`."""
     length = environ.get("CONTENT_LENGTH") or "0"
     size = int(length) if length.isascii() and length.isdigit() else 0
-    if size > limit:
+    if size > max_bytes:
         raise AwsError(
-            "RequestEntityTooLarge", f"The request's body has {size} bytes; at most {limit} are allowed.", 413
+            "RequestEntityTooLarge",
+            f"The request's body has {size} bytes; at most {max_bytes} are allowed.",
+            413,
         )
     return environ["wsgi.input"].read(size) if size else b""
 

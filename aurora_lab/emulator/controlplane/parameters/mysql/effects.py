@@ -6,11 +6,11 @@ from collections.abc import Mapping
 
 from aurora_lab.emulator.controlplane.parameters.formulas import (
     FormulaError,
-    Host,
+    HostSpec,
     evaluate_formula,
     is_formula,
 )
-from aurora_lab.emulator.controlplane.parameters.mysql.table import load_table
+from aurora_lab.emulator.controlplane.parameters.mysql.table import load_parameter_table
 from aurora_lab.emulator.controlplane.parameters.parameter import BOOLEAN_SPELLINGS, Parameter
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 
@@ -24,12 +24,12 @@ DERIVED_CHARACTER_SETS = (
 """Variables without a server option. They equal `character_set_server` unless a client sets them."""
 
 
-def server_options(values: Mapping[str, str], host: Host) -> dict[str, str]:
+def mysql_server_options(values: Mapping[str, str], host: HostSpec) -> dict[str, str]:
     """Return the server options for the values that users have set, keyed by name with underscores.
 
     Each option has the name of its variable, except `default_time_zone`, which sets `time_zone`.
     """
-    table = load_table()
+    table = load_parameter_table()
     options = {
         name: resolved
         for name, value in values.items()
@@ -48,20 +48,19 @@ def validate_character_sets(values: Mapping[str, str]) -> None:
     collation = values.get("collation_server")
     if collation is not None and not _is_compatible_collation(collation, values):
         raise invalid_parameter_combination(
-            f"collation_server {collation} is not one of character_set_server {_server_character_set(values)}: "
+            f"collation_server {collation} does not belong to character_set_server {_server_character_set(values)}: "
             "set both."
         )
     for name in DERIVED_CHARACTER_SETS:
         if name in values and _normalize_character_set(values[name]) != _server_character_set(values):
             raise invalid_parameter_combination(
-                f"{name} {values[name]} is not character_set_server, which is {_server_character_set(values)} "
-                "and which a server "
-                "here uses for both: set both, or let clients name their character set."
+                f"{name} {values[name]} differs from character_set_server {_server_character_set(values)} "
+                "(the lab's servers use it for both): set both, or let clients name their character set."
             )
     connection_collation = values.get("collation_connection")
     if connection_collation is not None and connection_collation != collation:
         raise invalid_parameter_combination(
-            f"collation_connection {connection_collation} is not collation_server, which a server here uses for "
+            f"collation_connection {connection_collation} differs from collation_server, which the lab uses for "
             "both: set both."
         )
 
@@ -79,7 +78,7 @@ def _is_compatible_collation(collation: str, values: Mapping[str, str]) -> bool:
     return collation.partition("_")[0] == _server_character_set(values)
 
 
-def _resolve_value(parameter: Parameter, value: str, host: Host) -> str | None:
+def _resolve_value(parameter: Parameter, value: str, host: HostSpec) -> str | None:
     if parameter.kind == "boolean":
         return BOOLEAN_SPELLINGS[value.lower()].upper()
     if parameter.kind == "list":
@@ -91,4 +90,4 @@ def _resolve_value(parameter: Parameter, value: str, host: Host) -> str | None:
     except FormulaError:
         return None
     low, high = parameter.bounds
-    return str(int(min(max(number, low), high, load_table().maximums.get(parameter.name, high))))
+    return str(int(min(max(number, low), high, load_parameter_table().maximums.get(parameter.name, high))))

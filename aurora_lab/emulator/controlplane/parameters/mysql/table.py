@@ -26,7 +26,7 @@ class ParameterTable(NamedTuple):
 
 
 @cache
-def load_table() -> ParameterTable:
+def load_parameter_table() -> ParameterTable:
     """Load the table on first use, because most regions never run MySQL."""
     data = tomllib.loads(Path(__file__).with_name("parameters.toml").read_text(encoding="utf-8"))
     rows = sorted((*data["cluster"], *data["both"]), key=lambda row: str(row["name"]))
@@ -49,11 +49,13 @@ def mysql_parameters(family: str, level: str) -> dict[str, Parameter]:
     """Return a family's parameters by name. `level` is `cluster` or `instance`."""
     is_80 = family.endswith("8.0")
     excluded, defaults = (
-        (load_table().added_in_84, {}) if is_80 else (frozenset[str](), load_table().defaults_in_84)
+        (load_parameter_table().added_in_84, {})
+        if is_80
+        else (frozenset[str](), load_parameter_table().defaults_in_84)
     )
     return {
         name: replace(item, value=defaults[name], source="system") if name in defaults else item
-        for name, item in load_table().parameters.items()
+        for name, item in load_parameter_table().parameters.items()
         if level in item.levels and name not in excluded
     }
 
