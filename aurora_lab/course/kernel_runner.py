@@ -82,7 +82,7 @@ class KernelRunner:
         )
         # Make the kernel record the evidence variables for the checks.
         self._stream_output(
-            self._execute(f"from aurora_lab import lab\nlab.follow({self._lesson!r})\ndel lab")
+            self._execute(f"from aurora_lab import lab\nlab.track_evidence({self._lesson!r})\ndel lab")
         )
 
     def _execute(self, source: str) -> str:

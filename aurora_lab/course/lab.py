@@ -32,16 +32,17 @@ from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
 from aurora_lab.course.region_view import DNS_TTL_SECONDS
 from aurora_lab.course.resume import is_answered_by_checkpoint, resume_lesson
 from aurora_lab.course.review_prompt import review_in_notebook
-from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import build_drill_magic
+from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.helpers import LabHelpers
-from aurora_lab.course.scenarios.incidents import inject_fault
 from aurora_lab.course.scenarios.mysql_helpers import MySqlHelpers
 from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE
 from aurora_lab.course.views.live_map import LiveMap, LiveMapManager
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.moved import old_names
 
 if TYPE_CHECKING:
     from aurora_lab.course.views.cluster_bill import ClusterBill
@@ -86,6 +87,7 @@ def _card_instead_of_error(method: LabMethod) -> LabMethod:
     return wrapper
 
 
+@old_names(follow="track_evidence", notice="record_evidence")
 class Lab(LabHelpers, MySqlHelpers):
     """The API of one kernel. `from aurora_lab import lab` creates the only instance."""
 
@@ -249,9 +251,9 @@ class Lab(LabHelpers, MySqlHelpers):
         """After a kernel restart, restore the lesson's definitions up to the current exercise."""
         return resume_lesson(self._home, lesson, _ipython_shell())
 
-    def cluster(self, name: str, region: str | None = None) -> ExperimentCluster:
+    def cluster(self, name: str, region: str | None = None) -> LabCluster:
         """Return a cluster by name, with helpers to add an instance, wait, query the writer, or delete it."""
-        return ExperimentCluster(name, region, self.dns_ttl, self._inject_fault)
+        return LabCluster(name, region, self.dns_ttl, self._inject_fault)
 
     def minute(self) -> float:
         """Return how many real seconds a minute on the lab clock takes."""
@@ -288,7 +290,7 @@ class Lab(LabHelpers, MySqlHelpers):
         )
 
     @_card_instead_of_error
-    def follow(self, lesson: str) -> None:
+    def track_evidence(self, lesson: str) -> None:
         """From now on, record the variables that this lesson's checks need after each cell."""
         self.exercises(lesson)
 
@@ -298,7 +300,7 @@ class Lab(LabHelpers, MySqlHelpers):
             self._metadata[item["id"]] = item
         return [item for item in self._metadata.values() if item["id"].startswith(f"{lesson}.")]
 
-    def notice(self, *_: object) -> None:
+    def record_evidence(self, *_: object) -> None:
         """Record the evidence variables after a cell, for checks that run outside the notebook."""
         for metadata in self._metadata.values():
             values = {
@@ -446,5 +448,5 @@ def connect() -> Lab:
         configure_ipython(shell)
         shell.register_magic_function(lab.real_aws.run_cell, magic_kind="cell", magic_name="real_aws")
         shell.register_magic_function(build_drill_magic(lab.cluster), magic_kind="cell", magic_name="drill")
-        shell.events.register("post_run_cell", lab.notice)
+        shell.events.register("post_run_cell", lab.record_evidence)
     return lab

@@ -22,9 +22,10 @@ MUTATING_CALLS = re.compile(
     r"(create|modify|restore|delete|put|register|deregister|failover|switchover|promote|reboot|start|stop|enable)_\w+"
     r"|(open|allow)_(?!window)\w+|add|remove|create|delete|fail_over|fault|clock|mend|deploy|deployment|incident|proxy"
     r"|mysql|wait|wait_for|settle|becomes"
+    r"|add_instance|inject_fault|set_up|ensure_mysql|describe_deployment|wait_until_available|wait_for_status"
 )
 """Calls that change the region permanently, or wait for such a change."""
-COMMAND_CALLS = frozenset({"ask", "execute", "system", "getoutput", "run_cell_magic"})
+COMMAND_CALLS = frozenset({"ask", "query", "execute", "system", "getoutput", "run_cell_magic"})
 """Calls that run SQL or a shell command. Their effect depends on that text."""
 WRITE_KEYWORDS = re.compile(
     r"\b(create|insert|update|delete|alter|drop|grant|truncate|copy|vacuum|analyze|modify|restore|failover"

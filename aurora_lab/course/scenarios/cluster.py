@@ -8,11 +8,13 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from aurora_lab.course.cards import Status
 from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
 from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
+from aurora_lab.course.scenarios.old_names import OLD_NAMES, resolve_old_name
 from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending, query_with_retry, wait_while
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
@@ -40,45 +42,80 @@ METRIC_WAIT_MINUTES = 15.0
 class LabCluster:
     """A DB cluster, identified by name. Each method is a few boto3 and psycopg calls that you could write yourself."""
 
-    def __init__(self, name: str, region: str | None, dns_ttl: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        name: str,
+        region: str | None,
+        dns_ttl: Callable[[], float],
+        fault: Callable[..., object] | None = None,
+    ) -> None:
+        """`dns_ttl` and `fault` work as `lab.dns_ttl` and `lab.fault` do."""
         self.name = name
-        self._region = region
-        self._dns_ttl = dns_ttl
+        self.region = region
+        self.dns_ttl = dns_ttl
+        self._fault = fault
 
     def __repr__(self) -> str:
         return (
-            f"The cluster {self.name}. .add('{self.name}-2', 'us-west-2b') makes an instance, .remove('{self.name}-2') "
-            "deletes one, .settle() waits until all are available, .instances() lists them by name, .writer() is the "
-            "name of the one that writes, .ask('select 1') asks it, .becomes('stopped') waits for a status, "
-            ".metric('VolumeBytesUsed') waits for CloudWatch, .delete() deletes the cluster with its instances."
+            f"The cluster {self.name}. .add_instance('{self.name}-2', 'us-west-2b') creates an instance, .instances() "
+            "lists them, .writer() names the writer, .query('select 1') runs SQL on it, and .delete() deletes the "
+            "cluster with its instances. help(...) lists all methods."
         )
+
+    if not TYPE_CHECKING:  # otherwise mypy would accept any attribute
+
+        def __getattr__(self, name: str) -> Any:
+            return resolve_old_name(self, name)
+
+        def __dir__(self) -> list[str]:
+            """Include the old names in tab completion. `help()` looks at the class, so it doesn't list them."""
+            return [*super().__dir__(), *OLD_NAMES]
 
     @cached_property
     def rds(self) -> Any:
         """The RDS client of the cluster's Region."""
-        return self._client("rds")
+        return self.client("rds")
 
-    def about(self) -> Document:
+    @cached_property
+    def cloudwatch(self) -> Any:
+        """The CloudWatch client of the cluster's Region."""
+        return self.client("cloudwatch")
+
+    def describe(self) -> Document:
         """Return the cluster's entry in DescribeDBClusters."""
         cluster: Document = self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0]
         return cluster
 
     def instances(self) -> dict[str, Document]:
         """Return the DescribeDBInstances entries of the cluster's instances, by name."""
-        instances = self.rds.describe_db_instances(Filters=self._cluster_filters)["DBInstances"]
+        instances = self.rds.describe_db_instances(Filters=self.filters)["DBInstances"]
         return {item["DBInstanceIdentifier"]: item for item in instances}
 
     def writer(self) -> str:
         """Return the name of the writer instance."""
-        members = self.about()["DBClusterMembers"]
+        members = self.describe()["DBClusterMembers"]
         return next((item["DBInstanceIdentifier"] for item in members if item["IsClusterWriter"]), "nobody")
 
-    def create(self, **more: Any) -> None:
+    def readers(self) -> dict[str, Document]:
+        """Return the DescribeDBInstances entries of the available readers, by name."""
+        writer, instances = self.writer(), self.instances()
+        return {
+            name: instances[name]
+            for name in sorted(instances)
+            if name != writer and instances[name]["DBInstanceStatus"] == "available"
+        }
+
+    def events(self, name: str) -> list[tuple[datetime, str]]:
+        """Return the time and message of each event of an instance, oldest first."""
+        response = self.rds.describe_events(SourceIdentifier=name, SourceType="db-instance", Duration=24 * 60)
+        return [(item["Date"], item["Message"]) for item in response["Events"]]
+
+    def create(self, **params: Any) -> None:
         """Create the cluster with `$PGUSER`, `$PGPASSWORD` and `$PGDATABASE`, and wait until it is available.
 
         Keyword arguments are passed to CreateDBCluster. An existing cluster is left unchanged.
         """
-        if not self.rds.describe_db_clusters(Filters=self._cluster_filters)["DBClusters"]:
+        if not self.rds.describe_db_clusters(Filters=self.filters)["DBClusters"]:
             login = {
                 "MasterUsername": "PGUSER",
                 "MasterUserPassword": "PGPASSWORD",
@@ -88,11 +125,11 @@ class LabCluster:
                 DBClusterIdentifier=self.name,
                 Engine="aurora-postgresql",
                 **{name: os.environ[variable] for name, variable in login.items()},
-                **more,
+                **params,
             )
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
 
-    def add(
+    def add_instance(
         self,
         name: str = "",
         zone: str = "",
@@ -110,31 +147,31 @@ class LabCluster:
             DBInstanceIdentifier=name or f"{self.name}-1",
             DBClusterIdentifier=self.name,
             DBInstanceClass=size,
-            Engine=self.about()["Engine"],
+            Engine=self.describe()["Engine"],
             **params,
         )
         if wait:
             wait_until_available(self.rds, name or f"{self.name}-1")
 
-    def remove(self, *names: str) -> None:
+    def delete_instances(self, *names: str) -> None:
         """Delete instances one by one with DeleteDBInstance, and wait until they are gone."""
         for name in names:
             wait_until_available(self.rds, name)
             self.rds.delete_db_instance(DBInstanceIdentifier=name)
             self.rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
 
-    def settle(self) -> None:
+    def wait_until_available(self) -> None:
         """Wait until the cluster and its instances are available, and the cluster endpoint resolves to the writer.
 
         In a global database, also wait until the cluster is synchronized.
         """
-        cluster = self.about()
+        cluster = self.describe()
         is_global = wait_for_global_sync(self.rds, cluster)
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
         if instances := self.instances():
-            self.rds.get_waiter("db_instance_available").wait(Filters=self._cluster_filters)
+            self.rds.get_waiter("db_instance_available").wait(Filters=self.filters)
         if is_global or cluster["Engine"] == MYSQL_ENGINE:
-            time.sleep(self._dns_ttl())  # its endpoint may just have moved
+            time.sleep(self.dns_ttl())  # its endpoint may just have moved
         elif instances and SERVERLESS_CLASS not in {item["DBInstanceClass"] for item in instances.values()}:
             self._wait_until_writer_reachable()  # A connection would wake a serverless instance.
 
@@ -146,7 +183,7 @@ class LabCluster:
         """
         import psycopg  # noqa: PLC0415
 
-        host = self.about()["Endpoint"]
+        host = self.describe()["Endpoint"]
 
         def pending_reason() -> str:
             try:
@@ -158,15 +195,15 @@ class LabCluster:
 
         poll_while_pending(pending_reason, QUERY_RETRY_SECONDS, cluster_progress_probe(self.rds, self.name))
 
-    def becomes(self, status: str) -> str:
+    def wait_for_status(self, status: str) -> str:
         """Wait until the cluster's status starts with `status`, or for a minute without progress. Return the status."""
-        current = self.about()["Status"]
+        current = self.describe()["Status"]
         print_line(f"{self.name} is {current}. Waiting until it's {status} ...")
         stopped_timeout = StallTimeout(STOPPED_GRACE_SECONDS)
 
         def pending_reason() -> str:
             nonlocal current
-            current = self.about()["Status"]
+            current = self.describe()["Status"]
             stays_stopped = stopped_timeout.expired(current) and current in STOPPED_STATUSES
             return "" if current.startswith(status) or stays_stopped else f"{self.name} is {current}."
 
@@ -181,12 +218,12 @@ class LabCluster:
             print_line(f"{self.name} is still {current}. To wait longer, run this again.")
         return str(current)
 
-    def metric(self, name: str, since: datetime | None = None) -> list[float]:
+    def wait_for_metric(self, name: str, since: datetime | None = None) -> list[float]:
         """Wait for the next CloudWatch value of a metric, and return all values since `since` (by default, now).
 
         Raise StillWaitingError on a timeout.
         """
-        cloudwatch = self._client("cloudwatch")
+        cloudwatch = self.client("cloudwatch")
         since = since or datetime.now(UTC)
         initial_count: int | None = None
         points: list[Document] = []
@@ -205,25 +242,37 @@ class LabCluster:
             initial_count = len(points) if initial_count is None else initial_count
             return "" if len(points) > initial_count else f"CloudWatch has no new {name} for {self.name} yet."
 
-        wait_while(pending_reason, METRIC_WAIT_MINUTES * self._lab_minute_seconds)
+        wait_while(pending_reason, METRIC_WAIT_MINUTES * self.lab_minute_seconds)
         return [item["Maximum"] for item in sorted(points, key=lambda item: item["Timestamp"])]
 
     def fail_over(self, to: str) -> None:
         """Make an instance the writer with FailoverDBCluster if necessary, and wait until all instances are
         available.
         """
-        self.settle()
+        self.wait_until_available()
         if self.writer() != to:
             self.rds.failover_db_cluster(DBClusterIdentifier=self.name, TargetDBInstanceIdentifier=to)
-            self.settle()
+            self.wait_until_available()
 
-    def delete(self, **how: Any) -> None:
+    def kill_writer(self) -> None:
+        """Kill the writer, as `lab.fault("instance", NAME)` does."""
+        self.inject_fault("instance", self.writer())
+
+    def inject_fault(self, *args: str) -> None:
+        """Inject a fault with the arguments of `lab.fault`. Print a message only if that fails."""
+        if self._fault is None:
+            raise TypeError("Only a cluster from lab.cluster(...) can inject faults.")
+        card = self._fault(*args)
+        if getattr(card, "status", None) is Status.FAIL:
+            print_line(str(card))
+
+    def delete(self, **params: Any) -> None:
         """Delete the cluster and its instances, if it exists. Keyword arguments are passed to DeleteDBCluster.
 
         The cluster leaves its global database first. If it is the primary, the other members leave too. A running
         upgrade is allowed to finish. Raise StillWaitingError on a timeout; it is safe to call this again.
         """
-        clusters = self.rds.describe_db_clusters(Filters=self._cluster_filters)["DBClusters"]
+        clusters = self.rds.describe_db_clusters(Filters=self.filters)["DBClusters"]
         if not clusters:
             return
         if wait_for_global_sync(self.rds, clusters[0]):
@@ -239,7 +288,9 @@ class LabCluster:
                 self.rds.delete_db_instance(DBInstanceIdentifier=name)
             wait_while(partial(self._pending_deletion_reason, name), CREATE_SECONDS, progress)
         if self._status() not in ("", "deleting"):
-            self.rds.delete_db_cluster(DBClusterIdentifier=self.name, **(how or {"SkipFinalSnapshot": True}))
+            self.rds.delete_db_cluster(
+                DBClusterIdentifier=self.name, **(params or {"SkipFinalSnapshot": True})
+            )
         wait_while(self._pending_deletion_reason, CREATE_SECONDS, progress)
 
     def _pending_deletion_reason(self, instance: str = "") -> str:
@@ -249,44 +300,46 @@ class LabCluster:
 
     def _status(self) -> str:
         """Return the cluster's status, or "" if it doesn't exist."""
-        clusters = self.rds.describe_db_clusters(Filters=self._cluster_filters)["DBClusters"]
+        clusters = self.rds.describe_db_clusters(Filters=self.filters)["DBClusters"]
         return str(clusters[0]["Status"]) if clusters else ""
 
-    def ask(self, query: str, *values: Any) -> list[tuple[Any, ...]] | None:
+    def query(self, query: str, *values: Any) -> list[tuple[Any, ...]] | None:
         """Run a query on the writer as `$PGUSER`. Return its rows, or None if the statement returns none.
 
         While the writer is unreachable, retry for up to 15 seconds without progress. The writer of a blue/green
         deployment's green cluster is read-only.
         """
-        cluster = self.about()
+        cluster = self.describe()
         writer = {"host": cluster["Endpoint"], "target_session_attrs": "primary"}
         # Retrying is pointless without an instance, or on MySQL, which doesn't speak PostgreSQL's protocol.
         can_connect = cluster["DBClusterMembers"] and cluster["Engine"] != MYSQL_ENGINE
         seconds = QUERY_RETRY_SECONDS if can_connect else 0.0
         progress = cluster_progress_probe(self.rds, self.name)
         return query_with_retry(
-            lambda: {**writer, **self._managed_password_params(cluster)}, query, values, seconds, progress
+            lambda: {**writer, **self.managed_password_params(cluster)}, query, values, seconds, progress
         )
 
-    def _managed_password_params(self, cluster: Document) -> dict[str, Any]:
+    def managed_password_params(self, cluster: Document) -> dict[str, Any]:
         """Return `{"password": …}` if RDS manages the password of `$PGUSER`, or else `{}`, so `$PGPASSWORD` applies."""
         if "MasterUserSecret" not in cluster or cluster["MasterUsername"] != os.environ.get("PGUSER"):
             return {}
-        secret = self._client("secretsmanager").get_secret_value(
+        secret = self.client("secretsmanager").get_secret_value(
             SecretId=cluster["MasterUserSecret"]["SecretArn"]
         )
         return {"password": json.loads(secret["SecretString"])["password"]}
 
-    def _client(self, service: str) -> Any:
+    def client(self, service: str) -> Any:
+        """Return a new boto3 client for the cluster's Region."""
         import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
-        return boto3.client(service, region_name=self._region)
+        return boto3.client(service, region_name=self.region)
 
     @property
-    def _lab_minute_seconds(self) -> float:
+    def lab_minute_seconds(self) -> float:
         """The length of a lab minute in real seconds, derived from the DNS TTL of five lab seconds."""
-        return 12 * self._dns_ttl()
+        return 12 * self.dns_ttl()
 
     @property
-    def _cluster_filters(self) -> list[Document]:
+    def filters(self) -> list[Document]:
+        """The `Filters` parameter that limits a Describe call to this cluster."""
         return [{"Name": "db-cluster-id", "Values": [self.name]}]

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
 from aurora_lab.course.scenarios.trials import CREATE_TRIALS_SQL, SEEDS
@@ -21,10 +22,10 @@ REPLAY_DATABASE = "replay"
 """Replays use a separate database, because the check still needs the drill's data."""
 
 
-class DrilledCluster(LabCluster):
-    """A cluster on which faults are injected while a learner's program writes to it."""
+class DrillScenario(Scenario):
+    """Runs a learner's program on a cluster while faults are injected."""
 
-    def drill(self, program: str, *incidents: str) -> None:
+    def run_drill(self, program: str, *incidents: str) -> None:
         """Run a Python program while these incidents happen to the cluster, and report how it handled them.
 
         The incidents are those of `aurora-lab drill --list`, except those that change a cluster permanently. The
@@ -49,9 +50,9 @@ class DrilledCluster(LabCluster):
 
         query = "insert into trials (seed, ended) values (%s, case when %s then clock_timestamp() end)"
         login = {
-            "host": self.about()["Endpoint"],
+            "host": self.cluster.describe()["Endpoint"],
             "dbname": DRILL_DATABASE,
-            **self._managed_password_params(self.about()),
+            **self.cluster.managed_password_params(self.cluster.describe()),
         }
         with psycopg.connect(**login) as session:
             session.execute(CREATE_TRIALS_SQL)
@@ -69,31 +70,35 @@ class DrilledCluster(LabCluster):
         from aurora_lab.testing.cluster import Login  # noqa: PLC0415
 
         if not (incidents or seeds) or not ALLOWED_INCIDENTS.keys() >= set(incidents):
-            print_line(f"What should happen to {self.name}? One or more of: {', '.join(ALLOWED_INCIDENTS)}.")
-            return None
-        self.settle()
-        if len(self.instances()) < 2:
             print_line(
-                f"{self.name} needs a second instance that can take over. Add one, and run this cell again:\n"
-                f'lab.cluster("{self.name}").add("{self.name}-9", "us-west-2b")'
+                f"What should happen to {self.cluster.name}? One or more of: {', '.join(ALLOWED_INCIDENTS)}."
             )
             return None
-        self.ask(f"drop database if exists {database} with (force)")
-        self.ask(f"create database {database}")
+        self.cluster.wait_until_available()
+        if len(self.cluster.instances()) < 2:
+            print_line(
+                f"{self.cluster.name} needs a second instance that can take over. Add one, and run this cell again:\n"
+                f'lab.cluster("{self.cluster.name}").add_instance("{self.cluster.name}-9", "us-west-2b")'
+            )
+            return None
+        self.cluster.query(f"drop database if exists {database} with (force)")
+        self.cluster.query(f"create database {database}")
         home = Home(default_home())
-        home.region = self._region or ""
-        password = self._managed_password_params(self.about()).get("password", os.environ["PGPASSWORD"])
+        home.region = self.cluster.region or ""
+        password = self.cluster.managed_password_params(self.cluster.describe()).get(
+            "password", os.environ["PGPASSWORD"]
+        )
         login = Login(os.environ["PGUSER"], password, database)
-        return run_cell_drill(program, NotebookCluster(home, self.name, login), incidents, seeds)
+        return run_cell_drill(program, NotebookCluster(home, self.cluster.name, login), incidents, seeds)
 
 
-def build_drill_magic(get_cluster: Callable[[str], DrilledCluster]) -> Callable[[str, str], None]:
+def build_drill_magic(get_cluster: Callable[[str], LabCluster]) -> Callable[[str, str], None]:
     """Return the `%%drill` cell magic. Its first line names a cluster, followed by incidents."""
 
     def drill(line: str, program: str) -> None:
         name, *incidents = line.split() or [""]
         if name:
-            get_cluster(name).drill(program, *incidents)
+            DrillScenario(get_cluster(name)).run_drill(program, *incidents)
         else:
             print_line("The first line names a cluster, and what happens to it, as in: %%drill toll crash")
 

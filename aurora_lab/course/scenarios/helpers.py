@@ -1,6 +1,6 @@
-"""Helper methods of `lab`, such as `lab.ask` and `lab.take_orders`, which keep routine code out of the lessons.
+"""Helper methods of `lab`, such as `lab.query` and `lab.take_orders`, which keep routine code out of the lessons.
 
-Each is code that you could write yourself; in a notebook, `lab.ask??` shows it. Every wait prints its reason and has
+Each is code that you could write yourself; in a notebook, `lab.query??` shows it. Every wait prints its reason and has
 a timeout.
 """
 
@@ -22,6 +22,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.moved import old_names
 
 if TYPE_CHECKING:
     from psycopg import Connection
@@ -46,8 +47,9 @@ NODE_SYNC_SQL = (
 )
 
 
+@old_names(look="print_state")
 class BackgroundStatement(Thread):
-    """A statement that runs in a background thread. `look()` prints whether it has been confirmed."""
+    """A statement that runs in a background thread. `print_state()` prints whether it has been confirmed."""
 
     def __init__(self, host: str, statement: str, values: tuple[Any, ...]) -> None:
         super().__init__(daemon=True)
@@ -81,12 +83,22 @@ class BackgroundStatement(Thread):
         finally:
             self._connected.set()
 
-    def look(self, seconds: float = 2.0) -> None:
+    def print_state(self, seconds: float = 2.0) -> None:
         """Wait up to `seconds` for the statement to finish, and print its state."""
         self.join(seconds)
         print_line(repr(self))
 
 
+@old_names(
+    ask="query",
+    wait_for="wait_until_available",
+    remove="delete_instances",
+    later="run_in_background",
+    load="plot_load",
+    mend="restore_storage",
+    slow="slow_storage_node",
+    rehearse="run_conflict_trials",
+)
 class LabHelpers:
     """A mixin of `lab` with shortcuts for queries, instances, workloads and storage faults."""
 
@@ -94,7 +106,7 @@ class LabHelpers:
     """Like `lab.fault`, but doesn't display its card."""
     dns_ttl: Callable[..., float]
 
-    def ask(self, host: str, query: str, *values: Any) -> list[tuple[Any, ...]]:
+    def query(self, host: str, query: str, *values: Any) -> list[tuple[Any, ...]]:
         """Run a query on a host as `$PGUSER`, and return its rows. Retry for 30 seconds while the host is
         unreachable.
         """
@@ -104,21 +116,21 @@ class LabHelpers:
         """Repeat the trial with this seed, and print what happened to its connections, step by step."""
         replay_trial(seed)
 
-    def rehearse(self, sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, Any]:
+    def run_conflict_trials(self, sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, Any]:
         """Sell to 20 customers while a rival buys their seats first. The result for the same `sell` is cached."""
         return run_conflict_trials(sell, sale, connect)
 
-    def wait_for(self, *instances: str) -> None:
+    def wait_until_available(self, *instances: str) -> None:
         """Wait until DB instances are available. Print the reason for waiting, and give up within a minute."""
         rds = _rds_client()
         for name in instances:
             wait_until_available(rds, name)
 
-    def remove(self, *instances: str) -> None:
+    def delete_instances(self, *instances: str) -> None:
         """Delete DB instances without a final snapshot, and wait until they and their DNS records are gone."""
         rds = _rds_client()
         for name in instances:
-            self.wait_for(name)
+            self.wait_until_available(name)
             rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
             rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
         time.sleep(self.dns_ttl())
@@ -182,18 +194,18 @@ class LabHelpers:
         print_line(f"{shop}: orders {first} to {last} are confirmed. The longest wait was {longest:.1f} s.")
         return round(longest, 1)
 
-    def later(self, host: str, statement: str, *values: Any) -> BackgroundStatement:
-        """Run a statement in the background, so that the notebook isn't blocked. `look()` prints its state."""
+    def run_in_background(self, host: str, statement: str, *values: Any) -> BackgroundStatement:
+        """Run a statement in the background, so that the notebook isn't blocked. `print_state()` prints its state."""
         return BackgroundStatement(host, statement, values)
 
-    def load(self, instance: str = "", minutes: float = 2.0) -> None:
+    def plot_load(self, instance: str = "", minutes: float = 2.0) -> None:
         """Plot an instance's database load by wait event, and print the statements that caused it.
 
         Performance Insights must be enabled for the instance.
         """
         show_database_load(instance, minutes)
 
-    def mend(self, host: str = "") -> None:
+    def restore_storage(self, host: str = "") -> None:
         """Restore all AZs and storage nodes. Given a cluster endpoint, wait until its six nodes are in sync."""
         for zone in ZONES:
             self._inject_fault("az", zone, "undo")
@@ -203,14 +215,14 @@ class LabHelpers:
 
         def pending_reason() -> str:
             nonlocal min_scl
-            ((lagging, min_scl),) = self.ask(host, NODE_SYNC_SQL)
+            ((lagging, min_scl),) = self.query(host, NODE_SYNC_SQL)
             return f"{lagging} of the six storage nodes are still catching up." if lagging else ""
 
-        wait_while(pending_reason, CHANGE_SECONDS, lambda: min_scl, "Call `lab.mend` again.")
+        wait_while(pending_reason, CHANGE_SECONDS, lambda: min_scl, "Call `lab.restore_storage` again.")
         print_line("All six storage nodes are in sync.")
 
     @contextmanager
-    def slow(self, node: str, cluster: str) -> Iterator[None]:
+    def slow_storage_node(self, node: str, cluster: str) -> Iterator[None]:
         """Make a storage node slow while the block runs, by pausing it repeatedly for half a second."""
         done = Event()
 
@@ -253,7 +265,7 @@ def wait_until_available(rds: Any, name: str) -> None:
             "back."
         )
 
-    advice = "To wait longer, call `lab.wait_for` with its name."
+    advice = "To wait longer, call `lab.wait_until_available` with its name."
     wait_while(pending_reason, CREATE_SECONDS if is_new else CHANGE_SECONDS, then=advice)
 
 

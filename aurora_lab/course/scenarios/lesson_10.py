@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.cluster import QUERY_RETRY_SECONDS, LabCluster
-from aurora_lab.course.scenarios.incidents import inject_fault
+from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.waiting import query_with_retry
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, default_home
@@ -152,7 +152,7 @@ def sell_until_region_outage(cluster: LabCluster, sell: Sell) -> dict[int, str]:
 
     Raise ScenarioError unless Oregon has the writer.
     """
-    cluster.settle()
+    cluster.wait_until_available()
     global_cluster, home = _describe_global_cluster(cluster), Home(default_home())
     if _primary_cluster_name(global_cluster) != HOME_CLUSTER:
         raise ScenarioError(
@@ -217,7 +217,7 @@ def _high_replication_lag() -> Iterator[None]:
 def _wait_until_all_available(clusters: Sequence[LabCluster]) -> None:
     """Wait for every cluster, including the old primary. Until it replicates again, a switchover is refused."""
     for cluster in clusters:
-        cluster.settle()
+        cluster.wait_until_available()
 
 
 def _wait_for_attempts(box_offices: Sequence[BoxOffice]) -> None:

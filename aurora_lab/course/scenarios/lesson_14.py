@@ -17,7 +17,8 @@ from threading import Barrier, BoundedSemaphore, BrokenBarrierError
 from typing import Any
 
 from aurora_lab.course.output import print_line
-from aurora_lab.course.scenarios.incidents import WatchedCluster, summarize_error
+from aurora_lab.course.scenarios.attempts import summarize_error
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.waiting import wait_while
 
 CUSTOMERS, CONCURRENT_CUSTOMERS = 42, 7
@@ -49,38 +50,40 @@ CREATE_TABLES_SQL = (
 )
 
 
-class ConnectedCluster(WatchedCluster):
-    """A cluster with a shop whose programs hold long-lived connections."""
+class FlowerShopScenario(Scenario):
+    """A flower shop whose programs hold long-lived connections to a cluster."""
 
-    def open_shop(self) -> None:
+    def set_up(self) -> None:
         """Create the shop's tables, unless they exist."""
         for statement in (CREATE_OPENED_FUNCTION_SQL, *CREATE_TABLES_SQL):
-            self.ask(statement)
+            self.cluster.query(statement)
 
-    def rush(self, sell: Callable[[int], object], name: str) -> None:
+    def run_rush(self, sell: Callable[[int], object], name: str) -> None:
         """Send 42 customers, seven at a time. Each calls `sell(number)` once, and doesn't retry after an error."""
         self._send_customers(sell, name, CUSTOMERS)
 
-    def bad_day(self, sell: Callable[[int], object], name: str) -> None:
+    def fail_over_with_stale_dns(self, sell: Callable[[int], object], name: str) -> None:
         """Fail over while the client's DNS cache ignores the TTL. Once DNS is correct again, send a rush."""
-        self.settle()
+        self.cluster.wait_until_available()
         _pool_errors.listen()
-        old_writer = self.writer()
-        new_writer = next((name for name in self.instances() if name != old_writer), old_writer)
-        self._inject_fault("dns", self.name)
+        old_writer = self.cluster.writer()
+        new_writer = next((name for name in self.cluster.instances() if name != old_writer), old_writer)
+        self.cluster.inject_fault("dns", self.cluster.name)
         try:
-            self.rds.failover_db_cluster(DBClusterIdentifier=self.name, TargetDBInstanceIdentifier=new_writer)
-            self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
-            self.rds.get_waiter("db_instance_available").wait(Filters=self._cluster_filters)
+            self.cluster.rds.failover_db_cluster(
+                DBClusterIdentifier=self.cluster.name, TargetDBInstanceIdentifier=new_writer
+            )
+            self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
+            self.cluster.rds.get_waiter("db_instance_available").wait(Filters=self.cluster.filters)
             print_line(f"The writer is {new_writer} now, but on this machine, DNS still says {old_writer}.")
             self._send_customers(sell, f"{name}, right after the failover", CUSTOMERS_AFTER_FAILOVER)
         finally:
-            self._inject_fault("dns", self.name, "undo")
+            self.cluster.inject_fault("dns", self.cluster.name, "undo")
         print_line("DNS is right again. The next rush begins in a few seconds.")
         time.sleep(POOL_BACKOFF_SECONDS)
         self._send_customers(sell, name, CUSTOMERS, new_writer)
 
-    def each(self, pool: Any, query: str) -> list[tuple[Any, ...]]:
+    def query_each_connection(self, pool: Any, query: str) -> list[tuple[Any, ...]]:
         """Take all connections of a pool at once, run the query on each, and return one row per connection."""
         sessions = [pool.getconn() for _ in range(pool.get_stats()["pool_size"])]
         try:
@@ -89,28 +92,32 @@ class ConnectedCluster(WatchedCluster):
             for session in sessions:
                 pool.putconn(session)
 
-    def proxy(self) -> str:
+    def create_proxy(self) -> str:
         """Create an RDS proxy for the cluster, with this shell's login in a secret. Return the proxy's host name."""
         login = {"username": os.environ["PGUSER"], "password": os.environ["PGPASSWORD"]}
         existing = [
-            item for item in self.rds.describe_db_proxies()["DBProxies"] if item["DBProxyName"] == self.name
+            item
+            for item in self.cluster.rds.describe_db_proxies()["DBProxies"]
+            if item["DBProxyName"] == self.cluster.name
         ]
         if not existing:
-            secret = self._client("secretsmanager").create_secret(
-                Name=f"{self.name}-login-{time.time_ns()}", SecretString=json.dumps(login)
+            secret = self.cluster.client("secretsmanager").create_secret(
+                Name=f"{self.cluster.name}-login-{time.time_ns()}", SecretString=json.dumps(login)
             )
-            groups = self.rds.describe_db_subnet_groups()["DBSubnetGroups"]
-            self.rds.create_db_proxy(
-                DBProxyName=self.name,
+            groups = self.cluster.rds.describe_db_subnet_groups()["DBSubnetGroups"]
+            self.cluster.rds.create_db_proxy(
+                DBProxyName=self.cluster.name,
                 EngineFamily="POSTGRESQL",
                 Auth=[{"SecretArn": secret["ARN"], "IAMAuth": "DISABLED"}],
                 RoleArn=PROXY_ROLE_ARN,
                 VpcSubnetIds=[item["SubnetIdentifier"] for item in groups[0]["Subnets"]],
             )
-            self.rds.register_db_proxy_targets(DBProxyName=self.name, DBClusterIdentifiers=[self.name])
+            self.cluster.rds.register_db_proxy_targets(
+                DBProxyName=self.cluster.name, DBClusterIdentifiers=[self.cluster.name]
+            )
 
         def describe_proxy() -> dict[str, str]:
-            return dict(self.rds.describe_db_proxies(DBProxyName=self.name)["DBProxies"][0])
+            return dict(self.cluster.rds.describe_db_proxies(DBProxyName=self.cluster.name)["DBProxies"][0])
 
         def pending_reason() -> str:
             status = describe_proxy()["Status"]
@@ -119,7 +126,7 @@ class ConnectedCluster(WatchedCluster):
         wait_while(pending_reason, PROXY_SECONDS, then="Run this cell again.")
         return describe_proxy()["Endpoint"]
 
-    def visit(self, host: str, start: str | None, name: str) -> None:
+    def run_clients(self, host: str, start: str | None, name: str) -> None:
         """Let 20 clients connect to a host, run `start` once, and then write ten rows each, with pauses.
 
         Print how many database connections they used.
@@ -143,7 +150,7 @@ class ConnectedCluster(WatchedCluster):
                 all_connected.abort()  # the others need not wait
                 raise
 
-        self.ask("delete from visits where name = %s", name)
+        self.cluster.query("delete from visits where name = %s", name)
         with ThreadPoolExecutor(CLIENTS) as executor:
             futures = [executor.submit(run_client, number) for number in range(CLIENTS)]
         errors = Counter(
@@ -154,10 +161,10 @@ class ConnectedCluster(WatchedCluster):
         if errors:
             print_line(f"{name}: {_format_error_counts(errors)}")
             return
-        rows = self.ask("select count(distinct backend) from visits where name = %s", name) or []
+        rows = self.cluster.query("select count(distinct backend) from visits where name = %s", name) or []
         print_line(f"{name}: {CLIENTS} clients used {rows[0][0]} database connections.")
 
-    def alive(self, sessions: Sequence[Any]) -> int:
+    def count_live_connections(self, sessions: Sequence[Any]) -> int:
         """Return how many of these connections still work. Duplicates count once."""
         import psycopg  # noqa: PLC0415
 
@@ -174,7 +181,7 @@ class ConnectedCluster(WatchedCluster):
             print_line(_format_error_counts(errors).strip())
         return len(distinct) - errors.total()
 
-    def again(self, login: Callable[[], Any], name: str, meanwhile: Callable[[], object]) -> int:
+    def log_in_twice(self, login: Callable[[], Any], name: str, meanwhile: Callable[[], object]) -> int:
         """Connect twice with the parameters from `login()`, and call `meanwhile()` in between.
 
         Each connection is recorded in the table `logins`. Return how many of the two succeeded.
@@ -203,18 +210,18 @@ class ConnectedCluster(WatchedCluster):
                 meanwhile()
         return 2
 
-    def close_shop(self) -> None:
+    def tear_down(self) -> None:
         """Delete the proxy, if it exists, and the cluster with its instances."""
-        for item in self.rds.describe_db_proxies()["DBProxies"]:
-            if item["DBProxyName"] == self.name:
-                self.rds.delete_db_proxy(DBProxyName=self.name)
-        self.delete()
+        for item in self.cluster.rds.describe_db_proxies()["DBProxies"]:
+            if item["DBProxyName"] == self.cluster.name:
+                self.cluster.rds.delete_db_proxy(DBProxyName=self.cluster.name)
+        self.cluster.delete()
 
     def _send_customers(
         self, sell: Callable[[int], object], name: str, customers: int, moved_to: str | None = None
     ) -> None:
         # Use the writer's instance endpoint, because the cluster endpoint's DNS record may be stale.
-        host = self.instances()[self.writer()]["Endpoint"]["Address"]
+        host = self.cluster.instances()[self.cluster.writer()]["Endpoint"]["Address"]
         first = self._record_rush(host, name, customers, moved_to)
         errors: Counter[str] = Counter()
         _pool_errors.listen()

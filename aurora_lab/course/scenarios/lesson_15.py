@@ -11,15 +11,16 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 from aurora_lab.course.output import print_line
-from aurora_lab.course.scenarios.global_database import Document
-from aurora_lab.course.scenarios.incidents import (
+from aurora_lab.course.scenarios.attempts import (
     ATTEMPT_PAUSE_SECONDS,
     INCIDENT_DELAY_SECONDS,
     RECOVERED_ATTEMPTS,
     Attempts,
     ReconnectingClient,
-    WatchedCluster,
 )
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.cluster import LabCluster
+from aurora_lab.course.scenarios.global_database import Document
 from aurora_lab.course.waiting import cluster_progress_probe, wait_while
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
@@ -67,24 +68,24 @@ CUSTOMS_SCHEMA_SQL = (
 LOGICAL_REPLICATION = "rds.logical_replication"
 
 
-class UpgradedCluster(WatchedCluster):
-    """A cluster with a parcel depot, which is upgraded while the depot keeps working."""
+class ParcelDepotScenario(Scenario):
+    """A parcel depot that keeps working while its cluster is upgraded."""
 
-    def open_depot(self) -> None:
+    def set_up(self) -> None:
         """Create and fill the depot's two databases, unless they exist."""
-        if self.ask("select to_regclass('nightly')") != [(None,)]:
+        if self.cluster.query("select to_regclass('nightly')") != [(None,)]:
             return
         # The maintenance window must not open during the lesson, and the backup must not run during the day.
         night = datetime.now(UTC).replace(hour=MAINTENANCE_HOUR_UTC, minute=0) + timedelta(days=3)
         self._set_windows(night, backup=night - timedelta(hours=3))
         hours = [hour for hour, percent in enumerate(PARCEL_PERCENT_BY_HOUR) for _ in range(percent)]
         for statement in DEPOT_SCHEMA_SQL:
-            self.ask(statement, *((hours, PARCELS) if "%s" in statement else ()))
-        self.ask("create database customs")
+            self.cluster.query(statement, *((hours, PARCELS) if "%s" in statement else ()))
+        self.cluster.query("create database customs")
         for statement in CUSTOMS_SCHEMA_SQL:
             self._execute("customs", statement)
 
-    def scan(self, belt: str, change: Callable[[], object] | object) -> Attempts:
+    def scan_parcels_during(self, belt: str, change: Callable[[], object] | object) -> Attempts:
         """Scan parcels one by one while `change()` runs, and until everything is available again. Return the
         attempts.
 
@@ -98,8 +99,8 @@ class UpgradedCluster(WatchedCluster):
                 "The change must be a function. Leave out its parentheses, or write lambda: before the call."
             )
             return attempts
-        self.settle()
-        host = self.about()["Endpoint"]
+        self.cluster.wait_until_available()
+        host = self.cluster.describe()["Endpoint"]
         client = ReconnectingClient(
             lambda: psycopg.connect(host=host, autocommit=True, connect_timeout=5), INSERT_SCAN_SQL, belt
         )
@@ -122,24 +123,24 @@ class UpgradedCluster(WatchedCluster):
         change_future.result()  # show the learner any error from the change
         return attempts
 
-    def open_window(self) -> None:
+    def run_maintenance_window(self) -> None:
         """Move the maintenance window to now, wait until pending changes are applied, and move it back."""
-        cluster = self.about()
+        cluster = self.cluster.describe()
         original_windows = {
             name: cluster[name] for name in ("PreferredMaintenanceWindow", "PreferredBackupWindow")
         }
         now = datetime.now(UTC)
         self._set_windows(now - timedelta(minutes=1), backup=now + timedelta(hours=12))
-        pending = f"{self.name} is still waiting for its maintenance window."
-        self._wait_while(lambda: pending if self.about().get("PendingModifiedValues") else "")
+        pending = f"{self.cluster.name} is still waiting for its maintenance window."
+        self._wait_while(lambda: pending if self.cluster.describe().get("PendingModifiedValues") else "")
         self._wait_until_stable()
-        self.rds.modify_db_cluster(DBClusterIdentifier=self.name, **original_windows)
+        self.cluster.rds.modify_db_cluster(DBClusterIdentifier=self.cluster.name, **original_windows)
 
-    def allow_logical_replication(self) -> None:
+    def enable_logical_replication(self) -> None:
         """Attach a custom parameter group with `rds.logical_replication` = 1, and reboot the writer."""
-        major = self.about()["EngineVersion"].partition(".")[0]
+        major = self.cluster.describe()["EngineVersion"].partition(".")[0]
         if not self._has_parameter_group():
-            self.rds.create_db_cluster_parameter_group(
+            self.cluster.rds.create_db_cluster_parameter_group(
                 DBClusterParameterGroupName=self._parameter_group_name,
                 DBParameterGroupFamily=f"aurora-postgresql{major}",
                 Description="For blue/green deployments",
@@ -149,16 +150,16 @@ class UpgradedCluster(WatchedCluster):
             "ParameterValue": "1",
             "ApplyMethod": "pending-reboot",
         }
-        self.rds.modify_db_cluster_parameter_group(
+        self.cluster.rds.modify_db_cluster_parameter_group(
             DBClusterParameterGroupName=self._parameter_group_name, Parameters=[parameter]
         )
-        self.rds.modify_db_cluster(
-            DBClusterIdentifier=self.name, DBClusterParameterGroupName=self._parameter_group_name
+        self.cluster.rds.modify_db_cluster(
+            DBClusterIdentifier=self.cluster.name, DBClusterParameterGroupName=self._parameter_group_name
         )
         self._wait_until_stable()
-        self.rds.reboot_db_instance(DBInstanceIdentifier=self.writer())
+        self.cluster.rds.reboot_db_instance(DBInstanceIdentifier=self.cluster.writer())
 
-    def deployment(self, until: str = "") -> Document:
+    def describe_deployment(self, until: str = "") -> Document:
         """Return the cluster's entry in DescribeBlueGreenDeployments, or `{}` if it has no deployment.
 
         With `until`, wait for that status (such as AVAILABLE) and print the progress. `gone` waits for the deletion.
@@ -182,39 +183,44 @@ class UpgradedCluster(WatchedCluster):
                 else min(SHORT_STALL_SECONDS, CHANGE_SECONDS)
             )
             if timeout.expired(f"{status} {deployment.get('Tasks')}") or status in FINAL_STATUSES:
-                advice = f'To wait longer: deployment = {self.name}.deployment("{until}")'
+                advice = f'To wait longer: deployment = {self.cluster.name}.deployment("{until}")'
                 print_line(f"It isn't {until}. {deployment.get('StatusDetails') or advice}")
                 return deployment
             time.sleep(0.2)
 
-    def close_depot(self) -> None:
+    def tear_down(self) -> None:
         """Delete the blue/green deployment, the cluster, and everything that upgrades have left behind."""
         if deployment := self._find_deployment():
             has_green_cluster = deployment["Status"] != "SWITCHOVER_COMPLETED" and "Target" in deployment
-            self.rds.delete_blue_green_deployment(
+            self.cluster.rds.delete_blue_green_deployment(
                 BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"],
                 DeleteTarget=has_green_cluster,
             )
-            self.deployment(GONE)
-        clusters = [item["DBClusterIdentifier"] for item in self.rds.describe_db_clusters()["DBClusters"]]
+            self.describe_deployment(GONE)
+        clusters = [
+            item["DBClusterIdentifier"] for item in self.cluster.rds.describe_db_clusters()["DBClusters"]
+        ]
         for name in clusters:
-            if name.startswith((f"{self.name}-old", f"{self.name}-green")):
-                type(self)(name, self._region, self._dns_ttl, self._fault).delete()
-        self.delete()
-        for item in self.rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]:
-            if item["DBClusterSnapshotIdentifier"].startswith(f"preupgrade-{self.name}-"):
-                self.rds.delete_db_cluster_snapshot(
+            if name.startswith((f"{self.cluster.name}-old", f"{self.cluster.name}-green")):
+                LabCluster(name, self.cluster.region, self.cluster.dns_ttl).delete()
+        self.cluster.delete()
+        snapshots = self.cluster.rds.describe_db_cluster_snapshots(SnapshotType="manual")
+        for item in snapshots["DBClusterSnapshots"]:
+            if item["DBClusterSnapshotIdentifier"].startswith(f"preupgrade-{self.cluster.name}-"):
+                self.cluster.rds.delete_db_cluster_snapshot(
                     DBClusterSnapshotIdentifier=item["DBClusterSnapshotIdentifier"]
                 )
         if self._has_parameter_group():
-            self.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=self._parameter_group_name)
+            self.cluster.rds.delete_db_cluster_parameter_group(
+                DBClusterParameterGroupName=self._parameter_group_name
+            )
 
     @property
     def _parameter_group_name(self) -> str:
-        return f"{self.name}-logical"
+        return f"{self.cluster.name}-logical"
 
     def _has_parameter_group(self) -> bool:
-        groups = self.rds.describe_db_cluster_parameter_groups()["DBClusterParameterGroups"]
+        groups = self.cluster.rds.describe_db_cluster_parameter_groups()["DBClusterParameterGroups"]
         return self._parameter_group_name in {item["DBClusterParameterGroupName"] for item in groups}
 
     def _apply_change_and_wait(self, change: Callable[[], object]) -> None:
@@ -228,8 +234,8 @@ class UpgradedCluster(WatchedCluster):
 
     def _describe_running_change(self) -> str:
         """Describe the change in progress on the cluster, an instance or the deployment. Return "" if there is none."""
-        statuses = {self.name: self.about()["Status"]}
-        statuses |= {name: item["DBInstanceStatus"] for name, item in self.instances().items()}
+        statuses = {self.cluster.name: self.cluster.describe()["Status"]}
+        statuses |= {name: item["DBInstanceStatus"] for name, item in self.cluster.instances().items()}
         if self._find_deployment().get("Status") == "SWITCHOVER_IN_PROGRESS":
             return "The blue/green deployment is switching over."
         return next(
@@ -240,12 +246,16 @@ class UpgradedCluster(WatchedCluster):
         """Wait while `pending_reason()` returns a message. Raise StillWaitingError on a timeout."""
         advice = "Once `lab.map()` shows that the cluster is available, run this cell again."
         wait_while(
-            pending_reason, CHANGE_SECONDS, cluster_progress_probe(self.rds, self.name), advice, **options
+            pending_reason,
+            CHANGE_SECONDS,
+            cluster_progress_probe(self.cluster.rds, self.cluster.name),
+            advice,
+            **options,
         )
 
     def _find_deployment(self) -> Document:
-        arn_suffix = f":cluster:{self.name}"
-        deployments = self.rds.describe_blue_green_deployments()["BlueGreenDeployments"]
+        arn_suffix = f":cluster:{self.cluster.name}"
+        deployments = self.cluster.rds.describe_blue_green_deployments()["BlueGreenDeployments"]
         matches = [
             item
             for item in deployments
@@ -256,8 +266,8 @@ class UpgradedCluster(WatchedCluster):
     def _set_windows(self, maintenance: datetime, backup: datetime) -> None:
         """Start the weekly maintenance window and the daily backup window at these times. They must not overlap."""
         end = maintenance + WINDOW_LENGTH
-        self.rds.modify_db_cluster(
-            DBClusterIdentifier=self.name,
+        self.cluster.rds.modify_db_cluster(
+            DBClusterIdentifier=self.cluster.name,
             PreferredMaintenanceWindow=f"{_weekday_name(maintenance)}:{maintenance:%H:%M}-{_weekday_name(end)}:{end:%H:%M}",
             PreferredBackupWindow=f"{backup:%H:%M}-{backup + WINDOW_LENGTH:%H:%M}",
         )
@@ -265,7 +275,9 @@ class UpgradedCluster(WatchedCluster):
     def _execute(self, database: str, statement: str) -> None:
         import psycopg  # noqa: PLC0415
 
-        with psycopg.connect(host=self.about()["Endpoint"], dbname=database, autocommit=True) as session:
+        with psycopg.connect(
+            host=self.cluster.describe()["Endpoint"], dbname=database, autocommit=True
+        ) as session:
             session.execute(statement.encode())
 
 

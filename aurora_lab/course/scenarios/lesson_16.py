@@ -11,7 +11,7 @@ from random import Random
 from typing import Any
 
 from aurora_lab.course.output import print_line
-from aurora_lab.course.scenarios.cluster import LabCluster
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, ProgramFactory, find_incident_error
 from aurora_lab.course.scenarios.pizzeria_programs import Program, running_programs, stop_programs
 from aurora_lab.course.scenarios.pizzeria_schema import (
@@ -45,15 +45,15 @@ IDLE_IN_TRANSACTION_SQL = """select exists (select from pg_stat_activity
   where application_name = %s and state = 'idle in transaction')"""
 
 
-class OnCallCluster(LabCluster):
-    """A cluster with a pizzeria, whose programs keep running while the learner repairs the database."""
+class PizzeriaScenario(Scenario):
+    """A pizzeria whose programs keep running while the learner repairs the database."""
 
-    def open_pizzeria(self) -> None:
-        """Create the tables, and start the programs. They run in the background until `close_pizzeria`."""
+    def set_up(self) -> None:
+        """Create the tables, and start the programs. They run in the background until `tear_down`."""
         self._start_programs(0, 0, {})
         print_line(f"The pizzeria is open: {TILLS} tills are selling.")
 
-    def incident(self, number: int, seed: int, **functions: Callable[..., Any]) -> None:
+    def start_incident(self, number: int, seed: int, **functions: Callable[..., Any]) -> None:
         """Start an incident, with fresh tables and connections. The same seed produces the same incident.
 
         Two incidents need a function from the notebook: `till=sell` or `scooters=save`.
@@ -65,7 +65,7 @@ class OnCallCluster(LabCluster):
         time.sleep(CALL_DELAY_SECONDS)
         print_line(f'The phone rings:\n"{INCIDENTS[number].call}"')
 
-    def night(self, seed: int) -> None:
+    def start_unattended_incident(self, seed: int) -> None:
         """Repeat incident 2 unattended: a program leaves its transaction open, and nobody terminates it.
 
         The settings of the programs' database users are kept.
@@ -80,7 +80,7 @@ class OnCallCluster(LabCluster):
         ended = wait_until(lambda: not blocker.is_alive(), NIGHT_SECONDS, 0.05)
         blocked_seconds = time.monotonic() - started_at
         time.sleep(COMPLAINT_SECONDS * load_factor())
-        self.ask("update incidents set ended_by = %s", blocker.error)
+        self.cluster.query("update incidents set ended_by = %s", blocker.error)
         if ended:
             print_line(f"After {blocked_seconds:.0f} seconds, they're selling again. PostgreSQL says:")
             print_line(blocker.error)
@@ -92,7 +92,7 @@ class OnCallCluster(LabCluster):
         import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
         for name, function in functions.items():
-            programs = [program for program in running_programs(self.name) if program.program == name]
+            programs = [program for program in running_programs(self.cluster.name) if program.program == name]
             workloads = [
                 program.work
                 for program in programs
@@ -112,7 +112,7 @@ class OnCallCluster(LabCluster):
                 workload.function = function
             self._wait_until_deployed(name, programs)
 
-    def table(self, query: str) -> None:
+    def print_query(self, query: str) -> None:
         """Run a query on the writer, and print the result as a table."""
         import psycopg  # noqa: PLC0415
 
@@ -127,31 +127,31 @@ class OnCallCluster(LabCluster):
             line = "  ".join(text.ljust(width) for text, width in zip(row, widths, strict=True))
             print_line(line[:MAX_TABLE_CHARS].rstrip())
 
-    def close_pizzeria(self) -> None:
+    def tear_down(self) -> None:
         """Stop the programs, and delete the cluster with its instances."""
         self._stop_programs()
-        self.delete()
+        self.cluster.delete()
 
     @property
     def _host(self) -> str:
-        return str(self.about()["Endpoint"])
+        return str(self.cluster.describe()["Endpoint"])
 
     def _start_programs(
         self, number: int, seed: int, functions: dict[str, Callable[..., Any]], *, keep_settings: bool = False
     ) -> list[Program]:
-        self.settle()
+        self.cluster.wait_until_available()
         self._stop_programs()
         factory = ProgramFactory(self._host, number, seed, functions)
-        instances = self.instances()
+        instances = self.cluster.instances()
         unmonitored = [name for name, item in instances.items() if not item.get("PerformanceInsightsEnabled")]
         for name in unmonitored:
-            self.rds.modify_db_instance(
+            self.cluster.rds.modify_db_instance(
                 DBInstanceIdentifier=name, EnablePerformanceInsights=True, ApplyImmediately=True
             )
         if unmonitored:
-            self.settle()
+            self.cluster.wait_until_available()
         self._recreate_schema(factory, keep_settings=keep_settings)
-        self.ask(
+        self.cluster.query(
             "insert into incidents (number, seed, instances) values (%s, %s, %s)",
             number,
             seed,
@@ -177,21 +177,24 @@ class OnCallCluster(LabCluster):
             for name, column in LOOKUP_COLUMNS.items():
                 if factory.number != 1 or name != factory.culprit:
                     session.execute(CREATE_INDEX_SQL.format(column=column).encode())
-        self.ask("vacuum analyze orders")
+        self.cluster.query("vacuum analyze orders")
 
     def _stop_programs(self) -> None:
         def terminate_sessions() -> None:
-            with suppress(self.rds.exceptions.DBClusterNotFoundFault):  # a deleted cluster has no sessions
-                self.ask(TERMINATE_SESSIONS_SQL, [*PROGRAM_USERS, MIGRATION_PROGRAM])
+            with suppress(
+                self.cluster.rds.exceptions.DBClusterNotFoundFault
+            ):  # a deleted cluster has no sessions
+                self.cluster.query(TERMINATE_SESSIONS_SQL, [*PROGRAM_USERS, MIGRATION_PROGRAM])
 
-        stop_programs(running_programs(self.name), terminate_sessions)
+        stop_programs(running_programs(self.cluster.name), terminate_sessions)
 
     def _wait_for_open_transaction(self, program: Program) -> None:
         """Wait until a program has opened its transaction, or has already lost it to a short timeout."""
 
         def pending_reason() -> str:
             has_begun = (
-                self.ask(IDLE_IN_TRANSACTION_SQL, program.program) == [(True,)] or not program.is_alive()
+                self.cluster.query(IDLE_IN_TRANSACTION_SQL, program.program) == [(True,)]
+                or not program.is_alive()
             )
             return "" if has_begun else f"The program {program.program} hasn't begun. {program.error}".strip()
 

@@ -15,7 +15,8 @@ from threading import Event
 from typing import Any, NamedTuple
 
 from aurora_lab.course.output import print_line
-from aurora_lab.course.scenarios.incidents import WatchedCluster, summarize_error
+from aurora_lab.course.scenarios.attempts import summarize_error
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.waiting import poll_while_pending
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
@@ -68,20 +69,20 @@ class PageView(NamedTuple):
     seconds: float
 
 
-class ReadCluster(WatchedCluster):
-    """A cluster with an auction house that reads from its readers."""
+class AuctionScenario(Scenario):
+    """An auction house that reads from a cluster's readers."""
 
-    def open_auction(self) -> None:
+    def set_up(self) -> None:
         """Create the auction's tables, and give the last instance a custom parameter group."""
-        if self.ask("select to_regclass('visits')") == [(None,)]:
+        if self.cluster.query("select to_regclass('visits')") == [(None,)]:
             for statement in AUCTION_SCHEMA_SQL:
-                self.ask(statement, *((LOTS,) if "%s" in statement else ()))
-        last_instance = max(self.instances())
+                self.cluster.query(statement, *((LOTS,) if "%s" in statement else ()))
+        last_instance = max(self.cluster.instances())
         if last_instance not in {
             item["DBParameterGroupName"] for item in self._parameter_groups(last_instance)
         }:
-            major = self.about()["EngineVersion"].partition(".")[0]
-            self.rds.create_db_parameter_group(
+            major = self.cluster.describe()["EngineVersion"].partition(".")[0]
+            self.cluster.rds.create_db_parameter_group(
                 DBParameterGroupName=last_instance,
                 DBParameterGroupFamily=f"aurora-postgresql{major}",
                 Description="for the reader with the reports",
@@ -91,17 +92,19 @@ class ReadCluster(WatchedCluster):
                 "ParameterValue": STANDBY_DELAY_MS,
                 "ApplyMethod": "immediate",
             }
-            self.rds.modify_db_parameter_group(DBParameterGroupName=last_instance, Parameters=[setting])
-            self.rds.modify_db_instance(
+            self.cluster.rds.modify_db_parameter_group(
+                DBParameterGroupName=last_instance, Parameters=[setting]
+            )
+            self.cluster.rds.modify_db_instance(
                 DBInstanceIdentifier=last_instance, DBParameterGroupName=last_instance, ApplyImmediately=True
             )
-            self.settle()
-            self.rds.reboot_db_instance(
+            self.cluster.wait_until_available()
+            self.cluster.rds.reboot_db_instance(
                 DBInstanceIdentifier=last_instance
             )  # a new group takes effect after a reboot
-        self.settle()
+        self.cluster.wait_until_available()
 
-    def customers(self, visit: Callable[[], bool]) -> None:
+    def count_fresh_visits(self, visit: Callable[[], bool]) -> None:
         """Call `visit()` for a hundred customers. It must return whether the customer saw their own bid."""
 
         def count_fresh_reads() -> int:
@@ -111,10 +114,10 @@ class ReadCluster(WatchedCluster):
 
         if has_too_many_fresh_reads(count_fresh_reads(), CUSTOMERS):
             print_line(BUSY_MACHINE_MESSAGE)
-            with self._connect(self.writer()) as writer, self._block_reader_replay(writer):
+            with self._connect(self.cluster.writer()) as writer, self._block_reader_replay(writer):
                 count_fresh_reads()
 
-    def evening(self, page: Callable[[str, int], Any], name: str = "evening") -> None:
+    def take_bids(self, page: Callable[[str, int], Any], name: str = "evening") -> None:
         """Take 30 bids, and call `page(bidder, position)` after each. Its rows must end with the serving instance.
 
         `position` is the writer's durable LSN after the bid. The last five bidders raise an earlier bid while both
@@ -132,7 +135,7 @@ class ReadCluster(WatchedCluster):
         insert_bid = "insert into bids (price, bidder, lot) values (%s, %s, 7)"
         raise_bid = "update bids set price = %s where bidder = %s"
         with ExitStack() as stack:
-            writer = stack.enter_context(self._connect(self.writer()))
+            writer = stack.enter_context(self._connect(self.cluster.writer()))
             writer.execute("delete from pages where evening = %s", [name])  # first, since `page` may raise
             writer.cursor().executemany(
                 insert_bid, [(OLD_PRICE, bidder) for bidder in bidders[BIDDERS_WITHOUT_LAG:]]
@@ -164,70 +167,74 @@ class ReadCluster(WatchedCluster):
         )
         return fresh_by_instance.total()
 
-    def rivals(self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any]) -> None:
+    def run_rival_bids(self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any]) -> None:
         """On each of ten lots, Ann bids 100 and Bo bids 90 right after. Then the catalog is read."""
-        last = self.ask("select greatest(100, max(lot)) from bids") or [(100,)]
+        last = self.cluster.query("select greatest(100, max(lot)) from bids") or [(100,)]
         first, readers = last[0][0] + 1, list[str]()
-        self.ask("delete from rounds")  # first, since `bid` may raise
+        self.cluster.query("delete from rounds")  # first, since `bid` may raise
         with ExitStack() as stack:
-            writer = stack.enter_context(self._connect(self.writer()))
+            writer = stack.enter_context(self._connect(self.cluster.writer()))
             for lot in range(first, first + ROUNDS):
                 if lot == first + ROUNDS - LAGGING_ROUNDS:
                     stack.enter_context(self._block_reader_replay(writer))
                 for bidder, price in (("Ann", 100), ("Bo", 90)):
                     bid(lot, bidder, price)
                 readers.append(_serving_instance(first_row_values(catalog())))
-                self.ask("insert into rounds (lot) values (%s)", lot)
+                self.cluster.query("insert into rounds (lot) values (%s)", lot)
         accepted = dict(
-            self.ask("select bidder, count(*) from bids where lot >= %s group by bidder", first) or []
+            self.cluster.query("select bidder, count(*) from bids where lot >= %s group by bidder", first)
+            or []
         )
-        self.ask("delete from pages where evening = 'catalog'")
+        self.cluster.query("delete from pages where evening = 'catalog'")
         for instance in readers:
-            self.ask("insert into pages (evening, by) values ('catalog', %s)", instance)
+            self.cluster.query("insert into pages (evening, by) values ('catalog', %s)", instance)
         print_line(
             f"Of {ROUNDS} bids each, {accepted.get('Ann', 0)} of Ann's and {accepted.get('Bo', 0)} of Bo's were taken. "
             f"The catalog came from {', '.join(sorted(set(readers))) or 'nowhere'}."
         )
 
-    def screens(self) -> None:
+    def start_idle_transactions(self) -> None:
         """Start two programs that read the lots on the last instance, and leave their transactions open."""
-        for session in _screen_sessions.pop(self.name, []):
+        for session in _screen_sessions.pop(self.cluster.name, []):
             session.close()
-        last_instance = max(self.instances())
+        last_instance = max(self.cluster.instances())
         for program, level in (("guide", "read committed"), ("screen", "repeatable read")):
             session = self._connect(last_instance, autocommit=False, application_name=program)
             session.execute(f"set transaction isolation level {level}".encode())
             session.execute("select sum(price) from lots")
-            _screen_sessions.setdefault(self.name, []).append(session)
+            _screen_sessions.setdefault(self.cluster.name, []).append(session)
         # The reader sends hot standby feedback periodically.
         feedback_query = (
             "select count(*) from aurora_replica_status() where server_id = %s and feedback_xmin::text <> '0'"
         )
         reason = f"{last_instance} hasn't told the writer about the two programs yet."
         if poll_while_pending(
-            lambda: "" if self.ask(feedback_query, last_instance) == [(1,)] else reason, FEEDBACK_SECONDS
+            lambda: "" if self.cluster.query(feedback_query, last_instance) == [(1,)] else reason,
+            FEEDBACK_SECONDS,
         ):
             print_line(f"{reason} VACUUM won't notice them. Run this cell again.")
 
-    def vacuum(self) -> None:
+    def update_and_vacuum(self) -> None:
         """Update every lot's price, run VACUUM on the writer, and print its message about dead rows."""
         notices: list[str] = []
-        self.ask("update lots set price = price + 1")
-        ((xmax,),) = self.ask("select pg_snapshot_xmax(pg_current_snapshot())::text::bigint") or [(0,)]
+        self.cluster.query("update lots set price = price + 1")
+        ((xmax,),) = self.cluster.query("select pg_snapshot_xmax(pg_current_snapshot())::text::bigint") or [
+            (0,)
+        ]
         # Each second, a reader reports the oldest transaction whose dead rows it still needs.
         feedback_query = (
             "select count(*) from aurora_replica_status() where feedback_xmin::text::bigint between 1 and %s"
         )
         seconds = FEEDBACK_INTERVAL_SECONDS if self._has_idle_reader_snapshot() else FEEDBACK_SECONDS
-        wait_until(lambda: self.ask(feedback_query, xmax - 1) == [(0,)], seconds, 0.1)
+        wait_until(lambda: self.cluster.query(feedback_query, xmax - 1) == [(0,)], seconds, 0.1)
         # Use a separate session, because PostgreSQL counts an update's dead rows when its session ends.
-        with self._connect(self.writer()) as writer:
+        with self._connect(self.cluster.writer()) as writer:
             writer.add_notice_handler(lambda notice: notices.append(notice.message_primary or ""))
             writer.execute("vacuum (verbose) lots")
         lines = [line for text in notices if ".lots" in text for line in text.splitlines() if "dead" in line]
         print_line(lines[0] if lines else "VACUUM said nothing about dead rows.")
 
-    def report(self, host: str | dict[str, Any]) -> None:
+    def run_report_during_ddl(self, host: str | dict[str, Any]) -> None:
         """Run a report on the last instance, while a column is added and visitors connect to `host`."""
         if not isinstance(host, str):
             print_line(
@@ -235,8 +242,8 @@ class ReadCluster(WatchedCluster):
                 "The endpoint itself exists now: delete it before you run the cell again, or choose another name."
             )
             return
-        self.settle()
-        last_instance, report_started, report_ended = max(self.instances()), Event(), Event()
+        self.cluster.wait_until_available()
+        last_instance, report_started, report_ended = max(self.cluster.instances()), Event(), Event()
         visits: list[tuple[float, float, str]] = []
         started_at = time.monotonic()
         with ThreadPoolExecutor(64) as executor:
@@ -250,51 +257,55 @@ class ReadCluster(WatchedCluster):
                     change_future = executor.submit(self._add_gift_column)
                 executor.submit(self._record_visit, host, now, visits)
             outcome, seconds = report_future.result(), time.monotonic() - started_at
-        rows = self.ask("insert into reports (ended, seconds) values (%s, %s) returning id", outcome, seconds)
-        with self._connect(self.writer()) as writer:
+        rows = self.cluster.query(
+            "insert into reports (ended, seconds) values (%s, %s) returning id", outcome, seconds
+        )
+        with self._connect(self.cluster.writer()) as writer:
             insert = "insert into visits values (%s, %s, %s, %s, %s)"
             writer.cursor().executemany(insert, [((rows or [(0,)])[0][0], host, *visit) for visit in visits])
         plot_visits(visits, change_at, seconds)
         print_line(f"The report {'is finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
 
-    def close_auction(self) -> None:
+    def tear_down(self) -> None:
         """Close the screens' sessions, and delete the cluster with its instances, endpoints and parameter group."""
-        for session in _screen_sessions.pop(self.name, []):
+        for session in _screen_sessions.pop(self.cluster.name, []):
             session.close()
         groups = [
-            item["DBParameterGroupName"] for name in self.instances() for item in self._parameter_groups(name)
+            item["DBParameterGroupName"]
+            for name in self.cluster.instances()
+            for item in self._parameter_groups(name)
         ]
-        self.delete()
+        self.cluster.delete()
         for group in set(groups):
             if not group.startswith("default."):
-                self.rds.delete_db_parameter_group(DBParameterGroupName=group)
+                self.cluster.rds.delete_db_parameter_group(DBParameterGroupName=group)
 
     def _has_idle_reader_snapshot(self) -> bool:
         """Return whether an idle transaction on a reader holds a snapshot. If so, the feedback xmin won't advance."""
         query = (
             "select 1 from pg_stat_activity where state = 'idle in transaction' and backend_xmin is not null"
         )
-        for name in self.instances().keys() - {self.writer()}:
+        for name in self.cluster.instances().keys() - {self.cluster.writer()}:
             with self._connect(name) as session:
                 if session.execute(query).fetchall():
                     return True
         return False
 
     def _parameter_groups(self, instance: str) -> Sequence[dict[str, str]]:
-        groups: Sequence[dict[str, str]] = self.instances()[instance]["DBParameterGroups"]
+        groups: Sequence[dict[str, str]] = self.cluster.instances()[instance]["DBParameterGroups"]
         return groups
 
     def _connect(self, instance: str, **options: Any) -> Any:
         import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
-        host = self.instances()[instance]["Endpoint"]["Address"]
+        host = self.cluster.instances()[instance]["Endpoint"]["Address"]
         return psycopg.connect(host=host, **{"autocommit": True, **options})
 
     @contextmanager
     def _block_reader_replay(self, writer: Any) -> Iterator[None]:
         """Make the readers lag. A session on each reads a table, which the writer then locks exclusively."""
         with ExitStack() as stack:
-            for name in self.instances().keys() - {self.writer()}:
+            for name in self.cluster.instances().keys() - {self.cluster.writer()}:
                 session = self._connect(name, autocommit=False)
                 stack.callback(
                     session.close
@@ -321,7 +332,7 @@ class ReadCluster(WatchedCluster):
             ended.set()
 
     def _add_gift_column(self) -> None:
-        with self._connect(self.writer()) as writer:
+        with self._connect(self.cluster.writer()) as writer:
             writer.execute("alter table lots drop column if exists gift")
             writer.execute("alter table lots add column gift boolean")
 

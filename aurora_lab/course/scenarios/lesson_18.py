@@ -12,7 +12,7 @@ from threading import Event, Thread
 from typing import Any
 
 from aurora_lab.course.output import print_line
-from aurora_lab.course.scenarios.incidents import WatchedCluster
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.trials import MAX_CALL_SECONDS, call_with_timeout
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
@@ -59,53 +59,53 @@ MISTAKE_MARGIN_SECONDS = 2.0
 """The time between the accidental `delete` and the grades that are entered before and after it."""
 
 
-class SchoolCluster(WatchedCluster):
-    """An Aurora MySQL cluster with a school's database."""
+class SchoolScenario(Scenario):
+    """A school's database on an Aurora MySQL cluster."""
 
-    def create_dump(self, file: str) -> None:
+    def write_dump(self, file: str) -> None:
         """Write the dump of the school's old server to a file."""
         Path(file).write_text(DUMP, encoding="utf-8")
 
-    def create_group(self, name: str) -> None:
+    def create_parameter_group(self, name: str) -> None:
         """Create a DB cluster parameter group for this cluster's version, unless it exists."""
-        with suppress(self.rds.exceptions.DBParameterGroupAlreadyExistsFault):
-            self.rds.create_db_cluster_parameter_group(
+        with suppress(self.cluster.rds.exceptions.DBParameterGroupAlreadyExistsFault):
+            self.cluster.rds.create_db_cluster_parameter_group(
                 DBClusterParameterGroupName=name,
-                DBParameterGroupFamily="aurora-mysql" + self.about()["EngineVersion"][:3],
+                DBParameterGroupFamily="aurora-mysql" + self.cluster.describe()["EngineVersion"][:3],
                 Description="for the school",
             )
 
-    def delete_group(self, name: str) -> None:
+    def delete_parameter_group(self, name: str) -> None:
         """Delete a DB cluster parameter group, if it exists."""
-        with suppress(self.rds.exceptions.DBParameterGroupNotFoundFault):
-            self.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=name)
+        with suppress(self.cluster.rds.exceptions.DBParameterGroupNotFoundFault):
+            self.cluster.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=name)
 
     def connect(self) -> Any:
         """Return a PyMySQL connection to the writer endpoint, as the master user and with autocommit."""
-        return self._connect_mysql(self.about()["Endpoint"])
+        return self._connect_mysql(self.cluster.describe()["Endpoint"])
 
-    def sql(self, statement: str) -> list[tuple[Any, ...]]:
+    def query(self, statement: str) -> list[tuple[Any, ...]]:
         """Run a statement on the writer, and return its rows."""
         return self._execute_on_writer(statement)
 
-    def logged(self, statement: str) -> None:
+    def print_binlog_events(self, statement: str) -> None:
         """Run a statement, and list the events that it adds to the binlog."""
-        file, size, _ = self.sql("show binary logs")[-1]
-        self.sql(statement)
+        file, size, _ = self.query("show binary logs")[-1]
+        self.query(statement)
         query = f"show binlog events in '{file}' from {size}"
-        events = self.sql(query)
+        events = self.query(query)
         print_line(f"mysql> {query}")
         for _, begin, kind, _, end, _ in events:
             print_line(f"{kind:12}{end - begin:7,} bytes")
         print_line(f"{len(events)} events were logged.")
 
-    def exam(self, hand_in: Callable[[int], object]) -> None:
+    def run_exam_with_failover(self, hand_in: Callable[[int], object]) -> None:
         """Let ten students call `hand_in(number)`, retrying after errors. Halfway through, the cluster fails over."""
-        self.settle()
-        old_writer = self.writer()
-        new_writer = next((name for name in self.instances() if name != old_writer), None)
+        self.cluster.wait_until_available()
+        old_writer = self.cluster.writer()
+        new_writer = next((name for name in self.cluster.instances() if name != old_writer), None)
         if new_writer is None:
-            print_line(f"{self.name} has no reader that could take over. Add one first.")
+            print_line(f"{self.cluster.name} has no reader that could take over. Add one first.")
             return
         if not self._execute_on_writer("show tables like 'outcomes'"):
             self._execute_on_writer(*EXAM_SCHEMA_SQL)
@@ -127,25 +127,25 @@ class SchoolCluster(WatchedCluster):
 
     def _hand_in_with_stale_dns(self, hand_in: Callable[[int], object], number: int, new_writer: str) -> str:
         """Fail over, and let one student start while DNS still resolves to the old writer. Return their last error."""
-        old_writer = self.writer()
-        self._inject_fault("dns", self.name)
+        old_writer = self.cluster.writer()
+        self.cluster.inject_fault("dns", self.cluster.name)
         finished = Event()
 
         def expire_stale_dns() -> None:
             # Use a stall timeout, like the call's time limit. Otherwise a load spike could make this one the longer.
             if not wait_until(finished.is_set, MAX_STALE_DNS_SECONDS, 0.05):
-                self._inject_fault("dns", self.name, "undo")
+                self.cluster.inject_fault("dns", self.cluster.name, "undo")
 
         expiry = Thread(target=expire_stale_dns, daemon=True)
         try:
-            self.fail_over(new_writer)
+            self.cluster.fail_over(new_writer)
             print_line(f"-- Failover: {new_writer} is the writer. For a moment, DNS still says {old_writer}.")
             expiry.start()
             error = _hand_in_with_retries(hand_in, number, STALE_DNS_ATTEMPTS)
         finally:
             finished.set()
-            self._inject_fault("dns", self.name, "undo")
-        time.sleep(self._dns_ttl())
+            self.cluster.inject_fault("dns", self.cluster.name, "undo")
+        time.sleep(self.cluster.dns_ttl())
         print_line(f"-- DNS says {new_writer} now.")
         return (
             _hand_in_with_retries(hand_in, number, MAX_ATTEMPTS - STALE_DNS_ATTEMPTS)
@@ -153,9 +153,9 @@ class SchoolCluster(WatchedCluster):
             else error
         )
 
-    def delete_by_mistake(self) -> datetime:
+    def delete_grades_by_mistake(self) -> datetime:
         """Enter a grade, delete all grades, and enter one more. Return the time of the `delete`."""
-        self.settle()
+        self.cluster.wait_until_available()
         self._execute_on_writer(
             "create table if not exists diary (at datetime(6) default (utc_timestamp(6)), did text)",
             "delete from grades where id = 10",
@@ -187,9 +187,9 @@ class SchoolCluster(WatchedCluster):
         """Connect as the master user with `$MYSQL_PWD`. The default host is the writer's instance endpoint."""
         import pymysql  # noqa: PLC0415 - only MySQL users pay for the import
 
-        cluster = self.about()
+        cluster = self.cluster.describe()
         return pymysql.connect(
-            host=host or self.instances()[self.writer()]["Endpoint"]["Address"],
+            host=host or self.cluster.instances()[self.cluster.writer()]["Endpoint"]["Address"],
             port=cluster["Port"],
             user=cluster["MasterUsername"],
             password=os.environ["MYSQL_PWD"],

@@ -1,4 +1,4 @@
-"""`lab.load`: plots an instance's database load second by second, from Performance Insights."""
+"""`lab.plot_load`: plots an instance's database load second by second, from Performance Insights."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`lab.mysql()`: installs MySQL, so that the region can run Aurora MySQL."""
+"""`lab.ensure_mysql()`: installs MySQL, so that the region can run Aurora MySQL."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError
 from aurora_lab.emulator.client.launchers import write_mysql_launchers
 from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.moved import old_names
 
 DOWNLOAD_NOTICE_SECONDS = 3.0
 """A request that takes longer is downloading MySQL. Finding it installed, or having no network, is faster."""
@@ -24,12 +25,13 @@ MYSQL_OPTIONAL_MESSAGE = (
 MYSQL_REQUIRED_MESSAGE = "Every exercise of this lesson needs it, and no other lesson does."
 
 
+@old_names(mysql="ensure_mysql")
 class MySqlHelpers:
-    """A mixin of `lab` that provides `lab.mysql()`."""
+    """A mixin of `lab` that provides `lab.ensure_mysql()`."""
 
     _home: Home
 
-    def mysql(self, *, needed: bool = False) -> bool:
+    def ensure_mysql(self, *, needed: bool = False) -> bool:
         """Download MySQL for the region if necessary, print the result, and return whether MySQL is available.
 
         With `needed`, a failure prints its cause.

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from threading import Event, Thread
 from typing import Any
 
-from aurora_lab.course.scenarios.incidents import summarize_error
+from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
 Session = Any

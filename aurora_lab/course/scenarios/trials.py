@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from aurora_lab.course.output import overwrite_line, print_line
-from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.scenarios.incidents import summarize_error
+from aurora_lab.course.scenarios.attempts import summarize_error
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.moved import old_names
@@ -89,10 +89,10 @@ class TrialResult:
         return f"its row {phrases.get(self.rows, f'is there {self.rows} times')}"
 
 
-class TriedCluster(LabCluster):
-    """A cluster whose connections are cut while a function writes to it."""
+class ConnectionCutScenario(Scenario):
+    """Cuts a function's connections at random times while it writes to a cluster."""
 
-    def trials(self, call: Callable[[int], object], count: str, seeds: Sequence[int] = SEEDS) -> None:
+    def run_trials(self, call: Callable[[int], object], count: str, seeds: Sequence[int] = SEEDS) -> None:
         """Call `call(number)` with a new number for each seed, and cut its connections at random times.
 
         `count` is a query that counts the rows for a number. A trial passes if there is exactly one.
@@ -136,10 +136,14 @@ class TriedCluster(LabCluster):
         """Route this process's new connections through a relay, and yield a runner that uses it."""
         import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
-        self.settle()
-        self.ask(CREATE_TRIALS_SQL)
-        cluster = self.about()
-        login = {"host": cluster["Endpoint"], "autocommit": True, **self._managed_password_params(cluster)}
+        self.cluster.wait_until_available()
+        self.cluster.query(CREATE_TRIALS_SQL)
+        cluster = self.cluster.describe()
+        login = {
+            "host": cluster["Endpoint"],
+            "autocommit": True,
+            **self.cluster.managed_password_params(cluster),
+        }
         original_env = {name: os.environ[name] for name in ("PGHOSTADDR", "PGPORT")}
         with psycopg.connect(**login) as session:
             relay = CutRelay((original_env["PGHOSTADDR"], int(original_env["PGPORT"])))

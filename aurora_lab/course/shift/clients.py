@@ -8,7 +8,7 @@ from collections.abc import Callable
 from random import Random
 from threading import Event
 
-from aurora_lab.course.scenarios.incidents import summarize_error
+from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.pizzeria_programs import Program, Session
 from aurora_lab.course.scenarios.pizzeria_schema import ORDERS, PRODUCTS
 

@@ -49,7 +49,7 @@ def account(**settings: Any) -> RealAws:
     """An account that nothing is sent to: whose it is, and its plan, are known."""
     session = boto3.Session("key", "secret", region_name=settings.pop("region", "us-east-1"))
     found = RealAws(session, **settings)
-    found.__dict__.update(_person=identify_owner(ADA), free_plan=False)
+    found.__dict__.update(_owner=identify_owner(ADA), is_free_plan=False)
     found.skip_preflight()
     return found
 

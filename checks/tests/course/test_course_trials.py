@@ -20,7 +20,7 @@ import pytest
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.lesson_source import find_solution
 from aurora_lab.course.scenarios import random_cuts, trials
-from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_drill
 from aurora_lab.course.scenarios.replays import replay_trial
 from aurora_lab.testing.cluster import Login
@@ -62,7 +62,7 @@ def name(region: LocalRegion) -> str:
 
 
 @pytest.fixture
-def cluster(region: LocalRegion, name: str, monkeypatch: pytest.MonkeyPatch) -> ExperimentCluster:
+def cluster(region: LocalRegion, name: str, monkeypatch: pytest.MonkeyPatch) -> LabCluster:
     for variable, value in region.environment().items():
         monkeypatch.setitem(os.environ, variable, value)
     monkeypatch.setitem(os.environ, "PGUSER", MASTER_USERNAME)
@@ -107,7 +107,7 @@ def report(number):
 """
 
 
-def notebook_with(lesson: str, answer: str, cluster: ExperimentCluster) -> dict[str, Any]:
+def notebook_with(lesson: str, answer: str, cluster: LabCluster) -> dict[str, Any]:
     """What a notebook has after an answer, which may use the lesson's own `sent`. Pauses take a tenth of the time."""
     given = [cell.source for cell in load_source(lesson).cells if "def sent(" in cell.source]
     notebook: dict[str, Any] = {
@@ -124,27 +124,27 @@ def notebook_with(lesson: str, answer: str, cluster: ExperimentCluster) -> dict[
     return notebook
 
 
-def pay(cluster: ExperimentCluster, answer: str, seeds: range) -> None:
+def pay(cluster: LabCluster, answer: str, seeds: range) -> None:
     """Try a `take` of 08.7."""
     notebook = notebook_with("08", answer, cluster)
     cluster.ask(notebook.get("TABLE", "create table ledger (key uuid primary key, customer text, cents int)"))
     cluster.trials(lambda number: notebook["take"](f"trial {number}", 250), LEDGER, seeds)
 
 
-def report(cluster: ExperimentCluster, answer: str, seeds: range) -> None:
+def report(cluster: LabCluster, answer: str, seeds: range) -> None:
     """Try a `report` of 13.5."""
     notebook = notebook_with("13", answer, cluster)
     cluster.trials(lambda number: notebook["report"](-number), REPORTS, seeds)
 
 
-Attempt = Callable[[ExperimentCluster, str, range], None]
+Attempt = Callable[[LabCluster, str, range], None]
 
 
 @in_full
 @pytest.mark.usefixtures("patient")
 @pytest.mark.parametrize(("exercise", "attempt"), [("08.7", pay), ("13.5", report)])
 def test_a_solution_holds_two_hundred_times(
-    exercise: str, attempt: Attempt, cluster: ExperimentCluster, capsys: pytest.CaptureFixture[str]
+    exercise: str, attempt: Attempt, cluster: LabCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     attempt(cluster, find_solution(load_source(exercise[:2]), exercise), range(1, 201))
     assert "\r200 of 200 held.\n" in capsys.readouterr().out
@@ -183,7 +183,7 @@ def test_the_seed_shows_why_an_answer_fails(
     seed: int,
     why: str,
     *,
-    cluster: ExperimentCluster,
+    cluster: LabCluster,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     attempt(cluster, answer, range(1, 5))
@@ -194,9 +194,7 @@ def test_the_seed_shows_why_an_answer_fails(
     assert CAUSES[seed] in capsys.readouterr().out
 
 
-def sent_through(
-    region: LocalRegion, cluster: ExperimentCluster, program: str, seeds: range
-) -> dict[int, bool]:
+def sent_through(region: LocalRegion, cluster: LabCluster, program: str, seeds: range) -> dict[int, bool]:
     """What came of a program of 08.9 whose connections broke, for each seed."""
     cluster.ask("drop database if exists drill with (force)")
     cluster.ask("create database drill")
@@ -219,7 +217,7 @@ def program(change: tuple[str, str] = ("", "")) -> str:
 
 @in_full
 @pytest.mark.usefixtures("patient")
-def test_a_program_comes_through_two_hundred_times(region: LocalRegion, cluster: ExperimentCluster) -> None:
+def test_a_program_comes_through_two_hundred_times(region: LocalRegion, cluster: LabCluster) -> None:
     assert sent_through(region, cluster, program(), range(1, 201)) == dict.fromkeys(range(1, 201), True)
 
 
@@ -241,7 +239,7 @@ def test_a_seed_is_too_much_for_a_program(
     change: tuple[str, str],
     said: str,
     region: LocalRegion,
-    cluster: ExperimentCluster,
+    cluster: LabCluster,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     *held, last = sent_through(region, cluster, program(change), range(1, 9)).values()

@@ -13,7 +13,7 @@ from psycopg_pool import ConnectionPool
 from sqlalchemy import create_engine, text
 
 from aurora_lab.course.scenarios import lesson_14
-from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from support import marks
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion
@@ -23,7 +23,7 @@ ORDER = "insert into orders (number) values (%s)"
 
 
 @pytest.fixture
-def shop(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
+def shop(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabCluster]:
     """A cluster with a writer and a reader, and the shop's tables."""
     monkeypatch.setattr(lesson_14, "CUSTOMERS", 14)
     made = make_experiment_cluster(region, monkeypatch, region.scale)
@@ -35,7 +35,7 @@ def shop(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[Exper
     made.close_shop()
 
 
-def pooled(shop: ExperimentCluster, **more: Any) -> ConnectionPool[Any]:
+def pooled(shop: LabCluster, **more: Any) -> ConnectionPool[Any]:
     login = {"host": shop.about()["Endpoint"], "autocommit": True, **more}
     return ConnectionPool(kwargs=login, min_size=4, max_size=7, timeout=5, open=True)
 
@@ -51,7 +51,7 @@ def seller(pool: ConnectionPool[Any]) -> Sell:
 
 @marks.experiments
 def test_a_pool_keeps_connections_that_cannot_write_until_it_is_told_not_to(
-    shop: ExperimentCluster, capsys: pytest.CaptureFixture[str]
+    shop: LabCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with closing(pooled(shop)) as pool:
         shop.rush(seller(pool), "Monday")
@@ -86,7 +86,7 @@ def test_a_pool_keeps_connections_that_cannot_write_until_it_is_told_not_to(
 
 
 @marks.experiments
-def test_clients_share_what_a_proxy_has(shop: ExperimentCluster, capsys: pytest.CaptureFixture[str]) -> None:
+def test_clients_share_what_a_proxy_has(shop: LabCluster, capsys: pytest.CaptureFixture[str]) -> None:
     proxy = shop.proxy()
     assert shop.proxy() == proxy, "it is there"
     shop.visit(proxy, "set timezone to 'Europe/Dublin'", "pinned")
@@ -109,7 +109,7 @@ def test_clients_share_what_a_proxy_has(shop: ExperimentCluster, capsys: pytest.
         session.close()
 
 
-def test_a_program_connects_again(shop: ExperimentCluster, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_program_connects_again(shop: LabCluster, capsys: pytest.CaptureFixture[str]) -> None:
     host = shop.about()["Endpoint"]
     passwords = iter(["", "wrong-one-1"])
 

@@ -9,15 +9,15 @@ import pytest
 from matplotlib import pyplot as plt
 
 from aurora_lab.course.scenarios import capacity, incidents
-from aurora_lab.course.scenarios.all import ExperimentCluster
-from aurora_lab.course.scenarios.incidents import Attempts
+from aurora_lab.course.scenarios.attempts import Attempts
+from aurora_lab.course.scenarios.cluster import LabCluster
 from support import marks
 from support.live.experiments import make_experiment_cluster
 from support.live.region import FAST_CLOCK_SCALE, LocalRegion
 
 
 @pytest.fixture
-def toll(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
+def toll(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabCluster]:
     monkeypatch.setattr(plt, "show", plt.close)
     made = make_experiment_cluster(region, monkeypatch, region.scale)
     made.create()
@@ -39,7 +39,7 @@ def test_the_longest_gap_and_the_errors_of_a_watch() -> None:
 
 @marks.experiments
 def test_a_client_is_watched_while_its_writer_dies(
-    toll: ExperimentCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    toll: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     toll.ask("create table payment (id int generated always as identity, by text)")
     pay = "insert into payment (by) values (aurora_db_instance_identifier() || %s)"
@@ -74,7 +74,7 @@ def test_a_client_is_watched_while_its_writer_dies(
 
 
 @marks.experiments
-def test_a_settled_cluster_lets_clients_in(toll: ExperimentCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_settled_cluster_lets_clients_in(toll: LabCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its endpoint may have led to one that had just died, and was still shown as available."""
     answers = [
         psycopg.OperationalError('FATAL: the instance "toll-1" is not accepting connections'),
@@ -92,7 +92,7 @@ def test_a_settled_cluster_lets_clients_in(toll: ExperimentCluster, monkeypatch:
     assert left == []
 
 
-def test_a_commit_whose_answer_is_lost_is_stored(toll: ExperimentCluster) -> None:
+def test_a_commit_whose_answer_is_lost_is_stored(toll: LabCluster) -> None:
     toll.ask("create table ticket (car int)")
     session = psycopg.connect(host=toll.about()["Endpoint"])
     session.execute("insert into ticket values (601)")

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from aurora_lab.course.scenarios import lesson_16, pizzeria_programs
-from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, choose_culprit
 from aurora_lab.course.scenarios.pizzeria_schema import LOOKUP_COLUMNS
 from support import marks
@@ -26,7 +26,7 @@ BLOCKED_BY = """select distinct other.application_name from pg_stat_activity til
 
 
 @pytest.fixture
-def pizza(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
+def pizza(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabCluster]:
     """A cluster with a writer, whose callers are quick to call."""
     monkeypatch.setattr(lesson_16, "CALL_DELAY_SECONDS", 0.5)
     made = make_experiment_cluster(region, monkeypatch, region.scale)
@@ -36,13 +36,13 @@ def pizza(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[Expe
     made.close_pizzeria()
 
 
-def one(pizza: ExperimentCluster, query: str, *values: Any) -> Any:
+def one(pizza: LabCluster, query: str, *values: Any) -> Any:
     rows = pizza.ask(query, *values)
     assert rows is not None
     return rows[0][0]
 
 
-def sold(pizza: ExperimentCluster) -> Callable[[], bool]:
+def sold(pizza: LabCluster) -> Callable[[], bool]:
     """Whether the tills have sold something since this call."""
     before = one(pizza, "select max(id) from orders")
     return lambda: one(pizza, "select max(id) from orders") > before + 10
@@ -57,7 +57,7 @@ def test_the_seed_says_who_is_behind_an_incident() -> None:
 
 @marks.experiments
 def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
-    pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
+    pizza: LabCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     pizza.open_pizzeria()
     eventually(sold(pizza), "the tills sell")
@@ -87,7 +87,7 @@ def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
 
 @marks.experiments
 def test_an_index_is_built_while_the_tills_sell(
-    pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
+    pizza: LabCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     pizza.incident(1, SEED)
     column = LOOKUP_COLUMNS[choose_culprit(1, SEED)]
@@ -110,7 +110,7 @@ def test_an_index_is_built_while_the_tills_sell(
 
 @marks.experiments
 def test_new_software_takes_over_while_the_program_runs(
-    pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
+    pizza: LabCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def slow(session: Any, price: int, pay: Callable[[], object]) -> None:
         with session.transaction():
@@ -153,7 +153,7 @@ def test_new_software_takes_over_while_the_program_runs(
 
 
 @marks.experiments
-def test_a_report_lets_in_who_gives_up_and_keeps_waiting_who_does_not(pizza: ExperimentCluster) -> None:
+def test_a_report_lets_in_who_gives_up_and_keeps_waiting_who_does_not(pizza: LabCluster) -> None:
     pizza.incident(5, SEED)
     eventually(lambda: one(pizza, WAITING) == 6, "all tills wait")
     assert pizza.ask(BLOCKED_BY) == [("migration",)]
@@ -174,7 +174,7 @@ def test_a_report_lets_in_who_gives_up_and_keeps_waiting_who_does_not(pizza: Exp
     assert one(pizza, "select max(seconds) from queues") > 2.5
 
 
-def test_programs_end_with_the_pizzeria(pizza: ExperimentCluster) -> None:
+def test_programs_end_with_the_pizzeria(pizza: LabCluster) -> None:
     pizza.open_pizzeria()
     assert pizzeria_programs.running_programs(pizza.name)
     pizza.delete()

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 from aurora_lab.course.scenarios import lesson_15
-from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion
 
@@ -24,7 +24,7 @@ WINDOWS = ("PreferredMaintenanceWindow", "PreferredBackupWindow")
 
 
 @pytest.fixture
-def depot(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
+def depot(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabCluster]:
     """A cluster of the oldest version, with a depot."""
     made = make_experiment_cluster(region, monkeypatch, region.scale)
     made.create(EngineVersion=versions(made)[0])
@@ -35,19 +35,19 @@ def depot(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[Expe
     made.close_depot()
 
 
-def versions(cluster: ExperimentCluster) -> list[str]:
+def versions(cluster: LabCluster) -> list[str]:
     found = cluster.rds.describe_db_engine_versions(Engine="aurora-postgresql")["DBEngineVersions"]
     return [item["EngineVersion"] for item in found]
 
 
-def asked(cluster: ExperimentCluster, version: str, **more: Any) -> None:
+def asked(cluster: LabCluster, version: str, **more: Any) -> None:
     cluster.rds.modify_db_cluster(
         DBClusterIdentifier=cluster.name, EngineVersion=version, AllowMajorVersionUpgrade=True, **more
     )
 
 
 def test_a_belt_stands_still_while_its_cluster_is_upgraded(
-    depot: ExperimentCluster, capsys: pytest.CaptureFixture[str]
+    depot: LabCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     old, minor, *_, major = versions(depot)
     was = {name: depot.about()[name] for name in WINDOWS}
@@ -80,7 +80,7 @@ def test_a_belt_stands_still_while_its_cluster_is_upgraded(
 
 
 def test_a_deployment_is_waited_for_and_nothing_is_left_behind(
-    depot: ExperimentCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    depot: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert depot.deployment() == {}
     assert depot.scan("reboot", depot.allow_logical_replication).gap > 0
@@ -93,7 +93,7 @@ def test_a_deployment_is_waited_for_and_nothing_is_left_behind(
     deployment = depot.deployment("AVAILABLE")
     assert deployment["Status"] == "AVAILABLE"
     assert "CREATING_READ_REPLICA_OF_SOURCE" in capsys.readouterr().out
-    green = ExperimentCluster(deployment["Target"].split(":")[-1], None, lambda: 0.1, lambda *_: None)
+    green = LabCluster(deployment["Target"].split(":")[-1], None, lambda: 0.1, lambda *_: None)
     assert green.ask("show transaction_read_only") == [("on",)], "it is asked all the same"
     identifier = {"BlueGreenDeploymentIdentifier": deployment["BlueGreenDeploymentIdentifier"]}
     switched = depot.scan("switchover", lambda: depot.rds.switchover_blue_green_deployment(**identifier))

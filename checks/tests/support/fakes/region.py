@@ -289,7 +289,7 @@ class FakeRegion(Region):
         super().__init__(home, FakeRuntime(), scale, home.data / "template")  # type: ignore[arg-type]
         self.planes = planes
         settings = json.loads(PG_SETTINGS_FILE.read_text(encoding="utf-8"))
-        template = SimpleNamespace(ensure=lambda: None, settings=lambda: settings, folder=home.data)
+        template = SimpleNamespace(ensure_data_dir=lambda: None, settings=lambda: settings, folder=home.data)
         self.engines.default.template = template  # type: ignore[assignment]
         self.rds = ValidatingClient(RdsProvider(self))
         transaction = self.store.transaction

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request
 from support.live.region import PASSWORD, LocalRegion, unique_name
 
 
-def make_experiment_cluster(
-    region: LocalRegion, patch: pytest.MonkeyPatch, scale: float
-) -> ExperimentCluster:
+def make_experiment_cluster(region: LocalRegion, patch: pytest.MonkeyPatch, scale: float) -> LabCluster:
     """Return the cluster object that a lesson's kernel would have, and set that kernel's environment."""
     for name, value in region.environment().items():
         patch.setenv(name, value)
@@ -22,4 +20,4 @@ def make_experiment_cluster(
     def inject_fault(kind: str, name: str, action: str | None = None, cluster: str | None = None) -> object:
         return client.call_lab_api(region.home, "fault", build_fault_request(kind, name, action, cluster))
 
-    return ExperimentCluster(unique_name("toll"), region.info.region, lambda: 5 / scale, inject_fault)
+    return LabCluster(unique_name("toll"), region.info.region, lambda: 5 / scale, inject_fault)

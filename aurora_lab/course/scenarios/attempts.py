@@ -1,0 +1,70 @@
+"""A client that keeps running a query through an incident, and the record of its attempts."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+INCIDENT_DELAY_SECONDS = 0.5
+"""How long the client runs undisturbed before the incident."""
+RECOVERED_ATTEMPTS = 40
+"""A watch ends after this many consecutive successful attempts."""
+ATTEMPT_PAUSE_SECONDS = 0.02
+FAULT_PREFIX = "fault: "
+
+
+class Attempts(list[tuple[float, str]]):
+    """A client's attempts, each as (seconds since the incident, error). The error is "" after a success."""
+
+    faults: tuple[str, ...] = ()
+    """The faults that were injected during the attempts."""
+
+    @property
+    def story(self) -> str:
+        """The faults and the errors as text, for a check to read."""
+        return "\n".join([*(f"{FAULT_PREFIX}{fault}" for fault in self.faults), str(self)])
+
+    @property
+    def gap(self) -> float:
+        """The downtime: the longest time without a successful attempt, in seconds."""
+        from aurora_lab.testing.write_probe import longest_gap  # noqa: PLC0415 - it imports psycopg
+
+        success_times = [at for at, error in self if not error]
+        return round(
+            longest_gap([*success_times, *(at for at, _ in self[-1:])]), 2
+        )  # the outage may be ongoing
+
+    def __str__(self) -> str:
+        counts = Counter(error for _, error in self if error)
+        return "\n".join(f"{count:4} × {error}" for error, count in counts.items()) or "no errors"
+
+
+class ReconnectingClient:
+    """A client that keeps the connection from `connect()`, and opens a new one after an error."""
+
+    def __init__(self, connect: Callable[[], Any], query: str, *values: Any) -> None:
+        self._connect, self._query, self._values = connect, query, values
+        self._session: Any = None
+
+    def attempt_query(self) -> str:
+        """Run the query once. Return the error message, or "" on success."""
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        try:
+            self._session = self._session or self._connect()
+            self._session.execute(self._query, self._values)
+        except psycopg.Error as error:
+            self.close()
+            return summarize_error(error)
+        return ""
+
+    def close(self) -> None:
+        if self._session:
+            self._session.close()
+            self._session = None
+
+
+def summarize_error(error: BaseException) -> str:
+    """Return the first line of an error message, without the server's address."""
+    return str(error).splitlines()[0].split("failed: ")[-1] if str(error) else type(error).__name__
