@@ -33,6 +33,7 @@ from aurora_lab.course.verdicts import REGION_GONE, Verdict, run_check
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.emulator.runtime.timeouts import load_factor
+from aurora_lab.moved import keep_old_names
 
 CHECK_TIMEOUT_SECONDS = 60.0
 """The time limit for a check on an idle machine."""
@@ -261,3 +262,6 @@ def respond_while_graded(home: Home, request: Mapping[str, Any]) -> dict[str, An
 
 if __name__ == "__main__":
     main()
+
+
+keep_old_names(__name__, CHECK_FAILED_ITSELF="aurora_lab.course.verdicts:CHECK_CRASHED_PREFIX")

@@ -20,7 +20,7 @@ from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 from aurora_lab.emulator.client.client import RegionError, stop_region
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.moved import old_names
+from aurora_lab.moved import keep_old_names, old_names
 
 HOME_FOLDER_NAME = "region"
 """The name of the region's home inside a learner's folder."""
@@ -253,3 +253,14 @@ def _parse_attempts(entry: dict[str, Any]) -> Attempts:
         str(entry.get("prediction", "")),
         max(str(last.get("at", "")), str(entry.get("passed", ""))),
     )
+
+
+keep_old_names(
+    __name__,
+    as_json="teacher_view_json",
+    chosen="select_lesson",
+    end_regions="stop_regions",
+    for_the_room="projector_view_json",
+    homes="learner_homes",
+    look="read_class_status",
+)

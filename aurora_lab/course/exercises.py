@@ -9,9 +9,9 @@ An exercise is a decorated function:
         ...
         return Passed("what was seen")
 
-Each exercise has a file in `checks/lesson_NN/`, and shared code is in `looks.py` in that folder. A lesson may also be
+Each exercise has a file in `checks/lesson_NN/`, and shared code is in `common.py` in that folder. A lesson may also be
 a single file, `checks/lesson_NN.py`. A lesson that doesn't start from an empty region defines a setup cell, `BEGIN =
-"..."`, in `looks.py` or in its single file.
+"..."`, in `common.py` or in its single file.
 
 A check receives a read-only view of the region, and the *evidence*: the learner's notebook variables as plain data.
 It must not change anything. Each mistake has a name. If the name is a key of `wrong`, the explanation comes from
@@ -32,7 +32,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError
+from aurora_lab.course.places import SHARED_CHECKS_FILES, CourseError
 from aurora_lab.moved import old_names
 
 Evidence = Mapping[str, Any]
@@ -236,7 +236,9 @@ class Lesson:
 def load_lesson(path: Path) -> Lesson:
     """Load a lesson's checks from a file, or from the files of a folder. Raises CheckLoadError."""
     # Shared code comes first, so that exercises import its newest version.
-    files = sorted(path.glob("[!.]*.py"), key=lambda file: (file.name != SHARED_CHECKS_FILE, file)) or [path]
+    files = sorted(path.glob("[!.]*.py"), key=lambda file: (file.name not in SHARED_CHECKS_FILES, file)) or [
+        path
+    ]
     modules = [vars(_import_check_file(file, path.parent)) for file in files]
     ordered = sorted(
         (value for module in modules for value in module.values() if isinstance(value, Exercise)),

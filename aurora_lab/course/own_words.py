@@ -19,7 +19,7 @@ from functools import cache
 from pathlib import Path
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError, CoursePaths
+from aurora_lab.course.places import CourseError, CoursePaths
 
 WORD_TABLE_FILE = "own_words.toml"
 VARIANT_METADATA_KEY = "aurora_lab_own_words"
@@ -104,7 +104,7 @@ def write_lesson_variant(
             1, notebooks.new_markdown_cell(f"This is the course of {escaped}.", "whose-course")
         )
     contents = {target.lessons / paths.notebook_path(lesson).name: notebooks.dumps(notebook)}
-    for path in [paths.checks / SHARED_CHECKS_FILE, *paths.check_files(lesson)]:
+    for path in [*paths.shared_check_files(), *paths.check_files(lesson)]:
         contents[target.checks / path.relative_to(paths.checks)] = substitute(
             path.read_text(encoding="utf-8")
         )

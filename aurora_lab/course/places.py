@@ -17,8 +17,8 @@ COURSE_ENV_VAR = "AURORA_LAB_COURSE"
 WORKSPACE_ENV_VAR = "AURORA_LAB_WORKSPACE"
 """Names the learner's folder of notebooks."""
 
-SHARED_CHECKS_FILE = "looks.py"
-"""The file with shared code for checks. `checks/` has one for all lessons, and each lesson's folder may have one."""
+SHARED_CHECKS_FILES = ("common.py", "looks.py")
+"""The name, and the old name, of the file with shared code in `checks/` and in each lesson's folder."""
 
 HOME_PAGE = "Home.md"
 """The start page in the learner's folder, which says what to do next. See `home_page.py`."""
@@ -47,6 +47,10 @@ class CoursePaths:
     def solutions(self) -> Path:
         """The authored sources and the solved notebooks; in a checkout only."""
         return self.root / "solutions"
+
+    def shared_check_files(self) -> list[Path]:
+        """Return the files with code that the checks of several lessons share."""
+        return [file for name in SHARED_CHECKS_FILES if (file := self.checks / name).is_file()]
 
     def lesson_numbers(self) -> list[str]:
         """Return the numbers (`05`) of the lessons that have a source, in order."""

@@ -28,7 +28,7 @@ from aurora_lab.models.extended_support import SupportTier
 from aurora_lab.models.money import FINE_PLACES, round_dollars
 from aurora_lab.models.price_book import Price, PriceBook, PriceBookError
 from aurora_lab.models.usage import ClusterUsage, DsqlUsage, InstanceUsage, ItemUsage, RdsInstanceUsage
-from aurora_lab.moved import old_names
+from aurora_lab.moved import keep_old_names, old_names
 
 HOURS_PER_MONTH: Final = 730
 COMPUTE, STORAGE, IO, BACKUP = "compute", "storage", "I/O", "backup"
@@ -388,3 +388,13 @@ def _with_price_notes(result: Bill, lines: Iterable[LineItem] = ()) -> Bill:
                 f"[{price.fact}] each month {price.free.normalize():f} {price.unit} are free: taken off"
             )
     return replace(result, notes=tuple(dict.fromkeys((*result.notes, *notes))))
+
+
+keep_old_names(
+    __name__,
+    BreakEven="aurora_lab.models.break_even:BreakEven",
+    MINIMUM_HOURS="aurora_lab.models.usage:MIN_BILLED_HOURS",
+    NOTHING="aurora_lab.models.curves:ZERO_CURVE",
+    break_even="aurora_lab.models.break_even:compute_break_even",
+    shown="aurora_lab.models.money:format_money",
+)

@@ -22,7 +22,7 @@ from aurora_lab.models.curves import ZERO_CURVE, Curve, Number, to_fraction
 from aurora_lab.models.money import round_dollars
 from aurora_lab.models.price_book import PriceBook
 from aurora_lab.models.usage import ClusterUsage
-from aurora_lab.moved import old_names
+from aurora_lab.moved import keep_old_names, old_names
 
 SECONDS_PER_HOUR: Final = 3600
 
@@ -132,3 +132,6 @@ def _section_cost(usage: ClusterUsage, cluster_bill: Bill, section: str, unit: s
     """Return the cost of a section's lines, without secondary clusters. With `unit`, count only lines in that unit."""
     lines = (line for line in cluster_bill.lines if line.resource == usage.name and line.section == section)
     return sum((line.cost for line in lines if unit in ("", line.price.unit)), Fraction(0))
+
+
+keep_old_names(__name__, break_even="compute_break_even")

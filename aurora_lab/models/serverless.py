@@ -24,7 +24,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from aurora_lab.moved import old_names
+from aurora_lab.moved import keep_old_names, old_names
 
 ACU_STEP = 0.5
 MIN_ACUS = 0.5
@@ -165,3 +165,6 @@ def _ceil_to_step(acus: float) -> float:
 
 def _floor_to_step(acus: float) -> float:
     return math.floor(round(acus / ACU_STEP, 6)) * ACU_STEP
+
+
+keep_old_names(__name__, State="CapacityState", bounds="capacity_bounds", next_second="scale_one_second")

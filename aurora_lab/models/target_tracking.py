@@ -31,7 +31,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from aurora_lab.moved import old_names
+from aurora_lab.moved import keep_old_names, old_names
 
 DEFAULT_COOLDOWN_SECONDS = 300
 """The default for both cooldowns (FACTS 6.9)."""
@@ -268,3 +268,8 @@ def _evaluate_alarm(breaches: Sequence[bool | None], count: int, previous: Alarm
     if not known:
         return AlarmState.INSUFFICIENT_DATA
     return previous if all(known) else AlarmState.OK
+
+
+keep_old_names(
+    __name__, HIGH_POINTS="HIGH_ALARM_POINTS", LOW_POINTS="LOW_ALARM_POINTS", LOW_SHARE="LOW_THRESHOLD_RATIO"
+)

@@ -3,7 +3,7 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import describe_variable
+from ..common import describe_variable
 
 ENGINE = "aurora-postgresql"
 

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, INSTANCE, create_instances_code, delete_instances_code, require_instance
+from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_code, require_instance
 
 
 @exercise(

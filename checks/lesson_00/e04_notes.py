@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import format_names, require_cluster
-from .looks import CLUSTER, LOGIN, require_instance
+from ..common import format_names, require_cluster
+from .common import CLUSTER, LOGIN, require_instance
 
 MIN_NOTES = 3
 TEXT_TYPES = ("text", "character varying")

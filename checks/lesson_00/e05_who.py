@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import describe_variable, require_cluster, require_writer
-from .looks import CLUSTER
+from ..common import describe_variable, require_cluster, require_writer
+from .common import CLUSTER
 
 
 @exercise(

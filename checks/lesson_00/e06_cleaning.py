@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names
-from .looks import CLUSTER, INSTANCE, create_instances_code, delete_instances_code
+from ..common import format_names
+from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_code
 
 
 @exercise(

@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import from_epoch, require_cluster, require_writer
-from .looks import (
+from ..common import from_epoch, require_cluster, require_writer
+from .common import (
     CLUSTER,
     FIRST_ORDER,
     LAST_ORDER,

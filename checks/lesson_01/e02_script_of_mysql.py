@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import format_names, require_available_writer, require_cluster
-from .looks import CLUSTER, LOGIN, psql_code
+from ..common import format_names, require_available_writer, require_cluster
+from .common import CLUSTER, LOGIN, psql_code
 
 CUSTOMERS = {"Ada", "Grace"}
 

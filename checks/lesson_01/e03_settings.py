@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster
-from .looks import CLUSTER, modify_cluster_code
+from ..common import require_cluster
+from .common import CLUSTER, modify_cluster_code
 
 RETENTION_DAYS = 7
 MAINTENANCE_WINDOW = "mon:03:00-mon:04:00"

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, require_available_writer, require_cluster
-from .looks import CLUSTER, LOGIN, READER_ZONES, psql_capture_code, read_psql_number
+from ..common import format_names, require_available_writer, require_cluster
+from .common import CLUSTER, LOGIN, READER_ZONES, psql_capture_code, read_psql_number
 
 COPIES = 6
 

@@ -3,7 +3,7 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import (
+from ..common import (
     count_connections,
     describe_variable,
     format_counts,
@@ -13,7 +13,7 @@ from ..looks import (
     require_available_writer,
     require_cluster,
 )
-from .looks import CLUSTER, fetch_orders, psql_code, time_range
+from .common import CLUSTER, fetch_orders, psql_code, time_range
 
 ORDER_RANGE = (301, 330)
 READ_CONNECTIONS = 30

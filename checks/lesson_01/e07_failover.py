@@ -3,8 +3,8 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_counts, format_names, require_cluster, require_writer
-from .looks import (
+from ..common import format_counts, format_names, require_cluster, require_writer
+from .common import (
     CLUSTER,
     QUERY_WRITER_CODE,
     RESTARTED_EVENT,

@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_available_writer, require_cluster
-from .looks import (
+from ..common import require_available_writer, require_cluster
+from .common import (
     CLUSTER,
     DELETED_EVENT,
     QUERY_WRITER_CODE,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, format_names, require_available_writer, require_cluster
-from .looks import CLUSTER, fetch_orders, modify_cluster_code
+from ..common import count_connections, format_names, require_available_writer, require_cluster
+from .common import CLUSTER, fetch_orders, modify_cluster_code
 
 CAPACITY_RANGE = (0.5, 8.0)
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import read_string
-from .looks import LOGIN, PRIMARY, require_instance_available, require_rds_instance
+from ..common import read_string
+from .common import LOGIN, PRIMARY, require_instance_available, require_rds_instance
 
 STORAGE_GIB, INSTANCE_CLASS = 20, "db.r6g.large"
 

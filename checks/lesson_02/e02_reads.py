@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, read_number, require_cluster
-from .looks import CLUSTER, PRIMARY, REPLICA, require_instance_available, require_rds_instance
+from ..common import count_connections, read_number, require_cluster
+from .common import CLUSTER, PRIMARY, REPLICA, require_instance_available, require_rds_instance
 
 LATER_READER = "aurora-3"
 """The cell after this exercise adds this instance. A count made before that still passes."""

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number, require_available_writer, require_cluster
-from .looks import (
+from ..common import read_number, require_available_writer, require_cluster
+from .common import (
     AURORA_FAILOVER_COMPLETED,
     CLUSTER,
     PRIMARY,

@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_number, require_available_writer, require_cluster
-from .looks import AURORA_FAILOVER_COMPLETED, CLUSTER, az_outages, event_times, require_order_times
+from ..common import format_names, read_number, require_available_writer, require_cluster
+from .common import AURORA_FAILOVER_COMPLETED, CLUSTER, az_outages, event_times, require_order_times
 
 DELETED_EVENT = "DB instance deleted."
 ORDER_RANGE = (601, 800)

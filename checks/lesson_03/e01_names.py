@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, format_names, parse_string, read_dict, require_cluster
-from .looks import CLUSTER, instance_endpoint
+from ..common import count_connections, format_names, parse_string, read_dict, require_cluster
+from .common import CLUSTER, instance_endpoint
 
 _WRITER_HOST, _READER_HOST, _INSTANCE_HOST = (
     "tickets.cluster-{label}",

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, require_cluster, require_writer
-from .looks import CLUSTER, find_sale, instance_endpoint, last_failover_time
+from ..common import count_connections, require_cluster, require_writer
+from .common import CLUSTER, find_sale, instance_endpoint, last_failover_time
 
 _WAIT_FOR_INSTANCES = """
 for number in (1, 2, 3):

@@ -3,7 +3,7 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import (
+from ..common import (
     SECONDS_UNIT,
     format_counts,
     format_names,
@@ -12,7 +12,7 @@ from ..looks import (
     require_cluster,
     require_writer,
 )
-from .looks import CLUSTER, instance_endpoint
+from .common import CLUSTER, instance_endpoint
 
 POOL_SIZE = 20
 MIN_READER_SHARE = 0.15

@@ -4,8 +4,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_counts, format_names, require_cluster
-from .looks import CLUSTER, NEW_READER, REPORT_READER, require_custom_endpoint
+from ..common import format_counts, format_names, require_cluster
+from .common import CLUSTER, NEW_READER, REPORT_READER, require_custom_endpoint
 
 CONNECTIONS_PER_VISIT = 12
 _ADD_READER = 'add("tickets-4", "us-west-2a")\n'

@@ -3,8 +3,8 @@ from collections.abc import Iterable
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import count_connections, format_names, require_cluster, require_writer
-from .looks import CLUSTER, REPORT_READER, last_failover_time, require_custom_endpoint
+from ..common import count_connections, format_names, require_cluster, require_writer
+from .common import CLUSTER, REPORT_READER, last_failover_time, require_custom_endpoint
 
 _RUN_REPORT = '!psql -h "$REPORT" -c "select count(*) from sold"\n'
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, last_deleted_at, require_cluster, require_writer
-from .looks import CLUSTER, DATABASE, NEW_READER
+from ..common import format_names, last_deleted_at, require_cluster, require_writer
+from .common import CLUSTER, DATABASE, NEW_READER
 
 DELETED_READERS = ("tickets-1", "tickets-2", NEW_READER)
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, require_writer
-from .looks import CLUSTER, find_sale
+from ..common import count_connections, require_writer
+from .common import CLUSTER, find_sale
 
 NEW_NAME = "boxoffice"
 

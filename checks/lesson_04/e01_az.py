@@ -2,8 +2,8 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..looks import format_names, require_available, require_cluster
-from .looks import CLUSTER, FAIL_AZ_CODE, measurement_time, psql_code, storage_history, storage_state_at
+from ..common import format_names, require_available, require_cluster
+from .common import CLUSTER, FAIL_AZ_CODE, measurement_time, psql_code, storage_history, storage_state_at
 
 FAILED_ZONE = "us-west-2c"
 FAILED_NODES = frozenset({"c1", "c2"})

@@ -4,8 +4,8 @@ from datetime import datetime, timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, require_available, require_cluster
-from .looks import CLUSTER, SLOW_NODE, StorageState, nodes_down_now, psql_code, query_writer, storage_history
+from ..common import format_names, require_available, require_cluster
+from .common import CLUSTER, SLOW_NODE, StorageState, nodes_down_now, psql_code, query_writer, storage_history
 
 RUN_NAMES = ("well", "one_slow", "no_spare")
 MIN_UNBLOCKED_SPAN = timedelta(seconds=1)

@@ -2,8 +2,8 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models import lsn
 
-from ..looks import format_names, read_number, require_available, require_cluster
-from .looks import CLUSTER, SLOW_NODE, nodes_down_now, query_writer, read_case_results
+from ..common import format_names, read_number, require_available, require_cluster
+from .common import CLUSTER, SLOW_NODE, nodes_down_now, query_writer, read_case_results
 
 PAUSED_NODES = frozenset({"b1", "c1", "c2"})
 SCL_CASES = ([90, 90, 90, 90, 90, 90], [50, 40, 60, 10, 30, 20], [7, 100, 100, 100, 8, 9])

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models import lsn as lsn_module
 
-from .looks import read_case_results
+from .common import read_case_results
 
 IssuedRecords = list[tuple[int, object]]
 PgclByGroup = dict[object, int]

@@ -3,7 +3,7 @@ from collections.abc import Callable
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import decode_literal
+from ..common import decode_literal
 
 CANDIDATES = [
     (3, 2, 2),

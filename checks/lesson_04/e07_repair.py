@@ -3,8 +3,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..looks import SECONDS_UNIT, read_number, require_available, require_cluster
-from .looks import CLUSTER, cluster_events
+from ..common import SECONDS_UNIT, read_number, require_available, require_cluster
+from .common import CLUSTER, cluster_events
 
 SEGMENT_SIZES_GB = [1, 10, 100, 1000, 10000]
 MAX_RISK = 1e-8

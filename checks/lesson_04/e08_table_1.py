@@ -3,7 +3,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 from aurora_lab.models.write_path import PAPER_IOS, PAPER_SECONDS, PAPER_TRANSACTIONS, Comparison, LogOnly
 
-from ..looks import read_number
+from ..common import read_number
 
 RATIO_HINTS = {
     "faster": "It's Aurora's transactions, divided by MySQL's.",

@@ -2,8 +2,8 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView, SqlError
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..looks import read_number, require_cluster, require_writer
-from .looks import CLUSTER, DATABASE
+from ..common import read_number, require_cluster, require_writer
+from .common import CLUSTER, DATABASE
 
 MONTHLY_DOLLARS = 10.0
 """100 GB at $0.10 (FACTS 8.1)."""

@@ -1,8 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster
-from .looks import CLUSTER, DELETE_FIRST_INSTANCE_CODE, LOGIN, create_instances_code, require_available_status
+from ..common import require_cluster
+from .common import (
+    CLUSTER,
+    DELETE_FIRST_INSTANCE_CODE,
+    LOGIN,
+    create_instances_code,
+    require_available_status,
+)
 
 ENGINE = "aurora-postgresql"
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, require_cluster, require_writer
-from .looks import (
+from ..common import format_names, require_cluster, require_writer
+from .common import (
     CLUSTER,
     DELETE_FIRST_INSTANCE_CODE,
     create_instances_code,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, require_cluster, require_writer
-from .looks import CLUSTER, LOGIN, psql_code, query_value
+from ..common import format_names, require_cluster, require_writer
+from .common import CLUSTER, LOGIN, psql_code, query_value
 
 MIN_BOOKS = 3
 NUMERIC_TYPES = ("smallint", "integer", "bigint", "numeric")

@@ -3,8 +3,8 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import format_names, require_cluster, require_writer
-from .looks import CLUSTER, create_instances_code, delete_instances_code, require_available_status
+from ..common import format_names, require_cluster, require_writer
+from .common import CLUSTER, create_instances_code, delete_instances_code, require_available_status
 
 READERS = {"library-2", "library-3"}
 

@@ -3,8 +3,8 @@ import time
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, require_cluster, require_writer
-from .looks import CLUSTER, LOGIN, psql_code
+from ..common import count_connections, require_cluster, require_writer
+from .common import CLUSTER, LOGIN, psql_code
 
 STATS_TIMEOUT_SECONDS = 2.0
 

@@ -3,7 +3,7 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import (
+from ..common import (
     count_connections,
     format_counts,
     format_names,
@@ -11,7 +11,7 @@ from ..looks import (
     require_cluster,
     require_writer,
 )
-from .looks import CLUSTER
+from .common import CLUSTER
 
 MIN_CONNECTIONS = 10
 

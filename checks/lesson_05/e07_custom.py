@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, require_cluster
-from .looks import CLUSTER, DELETE_ENDPOINT_CODE, create_endpoint_code, query_value
+from ..common import format_names, require_cluster
+from .common import CLUSTER, DELETE_ENDPOINT_CODE, create_endpoint_code, query_value
 
 
 @exercise(

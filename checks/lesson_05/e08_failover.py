@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, require_cluster, require_writer
-from .looks import CLUSTER, LOGIN, fetch_book_writers
+from ..common import format_names, require_cluster, require_writer
+from .common import CLUSTER, LOGIN, fetch_book_writers
 
 _WAIT_FOR_INSTANCES = """
 for name in ("library-1", "library-2", "library-3"):

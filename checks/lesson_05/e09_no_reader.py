@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, format_names, last_deleted_at, require_cluster, require_writer
-from .looks import CLUSTER, create_instances_code, delete_instances_code, fetch_book_writers
+from ..common import count_connections, format_names, last_deleted_at, require_cluster, require_writer
+from .common import CLUSTER, create_instances_code, delete_instances_code, fetch_book_writers
 
 _INSERT_BOOK = "insert into books (title, year) values ('Through the reader endpoint', 2026)"
 _RECREATE_READERS = create_instances_code(("library-1", "us-west-2a"), ("library-3", "us-west-2c"))

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, last_deleted_at
-from .looks import (
+from ..common import format_names, last_deleted_at
+from .common import (
     CLUSTER,
     DELETE_ENDPOINT_CODE,
     create_endpoint_code,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_available, require_cluster
-from .looks import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range
+from ..common import require_available, require_cluster
+from .common import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range
 
 _DELETE_CLUSTER = """
 rds.delete_db_cluster(DBClusterIdentifier="ferry", SkipFinalSnapshot=True)

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_available, require_cluster
-from .looks import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range, query_writer
+from ..common import require_available, require_cluster
+from .common import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range, query_writer
 
 REQUIRED_CONNECTIONS = 4500
 

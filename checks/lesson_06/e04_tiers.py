@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_dict, read_number_dict, require_available, require_cluster
-from .looks import (
+from ..common import read_dict, read_number_dict, require_available, require_cluster
+from .common import (
     ABSOLUTE_TOLERANCE,
     CLUSTER,
     FOLLOWING_READER,

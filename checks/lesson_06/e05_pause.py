@@ -3,8 +3,8 @@ from datetime import datetime, timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import read_dict, require_available, require_cluster
-from .looks import (
+from ..common import read_dict, require_available, require_cluster
+from .common import (
     CLUSTER,
     PAUSING_EVENT,
     WRITER,

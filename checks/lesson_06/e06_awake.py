@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_available, require_cluster
-from .looks import CLUSTER, PAUSING_EVENT, WRITER, instance_events, is_paused, query_writer
+from ..common import require_available, require_cluster
+from .common import CLUSTER, PAUSING_EVENT, WRITER, instance_events, is_paused, query_writer
 
 DEFAULT_AUTO_PAUSE_SECONDS = 300
 """The default of `SecondsUntilAutoPause` (FACTS 5.14)."""

@@ -3,8 +3,8 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import SECONDS_UNIT, read_number, read_string, require_available, require_cluster
-from .looks import CLUSTER, WRITER, completed_resumes
+from ..common import SECONDS_UNIT, read_number, read_string, require_available, require_cluster
+from .common import CLUSTER, WRITER, completed_resumes
 
 TIMEOUT_CHOICES = (5, 10, 20, 60)
 RESUME_SECONDS, DEEP_RESUME_SECONDS = 15, 30

@@ -5,8 +5,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
 
-from ..looks import decode_literal, format_names, read_number_dict, unwrap_singleton
-from .looks import ABSOLUTE_TOLERANCE
+from ..common import decode_literal, format_names, read_number_dict, unwrap_singleton
+from .common import ABSOLUTE_TOLERANCE
 
 DAILY_PROFILES: dict[str, tuple[tuple[float, float], ...]] = {
     "office": ((0, 0.5), (8, 8), (17, 0.5)),

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_string
-from .looks import (
+from ..common import format_names, read_string
+from .common import (
     CLUSTER,
     CONNECTIONS_METRIC,
     DELETE_READERS_CODE,

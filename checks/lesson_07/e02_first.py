@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_number
-from .looks import (
+from ..common import format_names, read_number
+from .common import (
     DELETE_READERS_CODE,
     MANUAL_READERS,
     PASSENGERS,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_dict, read_names, unwrap_singleton
-from .looks import MANUAL_READERS, auto_scaled_readers, fetch_readers
+from ..common import format_names, read_dict, read_names, unwrap_singleton
+from .common import MANUAL_READERS, auto_scaled_readers, fetch_readers
 
 _DESCRIBE_READER = """
 one = readers()[max(readers(), key=lambda name: readers()[name]["PromotionTier"])]

@@ -4,8 +4,8 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.target_tracking import HIGH_ALARM_POINTS, LOW_ALARM_POINTS, LOW_THRESHOLD_RATIO
 
-from ..looks import read_number, read_numbers
-from .looks import CONNECTIONS_METRIC, require_tracking_config
+from ..common import read_number, read_numbers
+from .common import CONNECTIONS_METRIC, require_tracking_config
 
 CPU_TARGET = 70.0
 

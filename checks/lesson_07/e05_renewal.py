@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import format_names
-from .looks import AUTO_SCALED_PREFIX, PASSENGERS, USER, WRITER, auto_scaled_readers, fetch_readers
+from ..common import format_names
+from .common import AUTO_SCALED_PREFIX, PASSENGERS, USER, WRITER, auto_scaled_readers, fetch_readers
 
 SESSION_COUNT_QUERY = (
     "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"

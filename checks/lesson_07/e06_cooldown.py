@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import MINUTES_UNIT, read_number
-from .looks import (
+from ..common import MINUTES_UNIT, read_number
+from .common import (
     CLUSTER,
     CONNECTIONS_METRIC,
     fetch_readers,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_names, unwrap_singleton
-from .looks import (
+from ..common import format_names, read_names, unwrap_singleton
+from .common import (
     CLUSTER,
     DEREGISTER_CODE,
     MANUAL_READERS,

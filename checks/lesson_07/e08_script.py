@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names
-from .looks import CPU_METRIC, require_scalable_target, require_tracking_config
+from ..common import format_names
+from .common import CPU_METRIC, require_scalable_target, require_tracking_config
 
 CPU_RANGE, CPU_TARGET = (0, 3), 60.0
 

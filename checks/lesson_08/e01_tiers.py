@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster, require_writer
-from .looks import CLUSTER, completed_failovers
+from ..common import require_cluster, require_writer
+from .common import CLUSTER, completed_failovers
 
 SMALL_READER, LARGE_READER = "toll-3", "toll-2"
 

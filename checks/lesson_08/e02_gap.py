@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_dict, read_number_dict
-from .looks import fetch_gate_payments, require_failover
+from ..common import read_dict, read_number_dict
+from .common import fetch_gate_payments, require_failover
 
 TOLERANCE_SECONDS = 0.5
 

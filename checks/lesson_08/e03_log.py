@@ -3,8 +3,8 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import decode_literal
-from .looks import completed_failovers
+from ..common import decode_literal
+from .common import completed_failovers
 
 MULTI_AZ_EVENT_IDS = frozenset({"0013", "0049", "0050", "0051", "0065"})
 

@@ -3,8 +3,8 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_dict
-from .looks import completed_failovers, fetch_gate_payments, require_failover
+from ..common import read_dict
+from .common import completed_failovers, fetch_gate_payments, require_failover
 
 SLACK_SECONDS = 4.0
 """How much longer than Aurora's failover a client's downtime may be, even on a busy machine."""

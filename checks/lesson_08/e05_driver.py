@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names
-from .looks import query_writer
+from ..common import format_names
+from .common import query_writer
 
 CARS = range(501, 561)
 

@@ -3,8 +3,8 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import decode_literal, format_names, parse_number, read_dict, read_names
-from .looks import query_writer
+from ..common import decode_literal, format_names, parse_number, read_dict, read_names
+from .common import query_writer
 
 IN_DOUBT_CARS = range(601, 605)
 

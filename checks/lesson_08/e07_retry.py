@@ -4,8 +4,8 @@ from functools import partial
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, from_epoch, verify_trials
-from .looks import completed_failovers, query_writer
+from ..common import format_names, from_epoch, verify_trials
+from .common import completed_failovers, query_writer
 
 EXPECTED_PAYMENTS = Counter(f"customer-{number}" for number in range(1, 29) if number not in (11, 21))
 REPEAT_CUSTOMERS = ("customer-10", "customer-20")

@@ -4,8 +4,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster, require_writer
-from .looks import CLUSTER, GatePayments, fetch_gate_payments
+from ..common import require_cluster, require_writer
+from .common import CLUSTER, GatePayments, fetch_gate_payments
 
 AZ_OUT_EVENT = re.compile(r"AZ (\S+) is out")
 ONLY_INSTANCE = "toll-1"

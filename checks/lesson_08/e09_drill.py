@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import DRILL_DATABASE, require_available_writer, require_cluster, verify_drill
-from .looks import CLUSTER
+from ..common import DRILL_DATABASE, require_available_writer, require_cluster, verify_drill
+from .common import CLUSTER
 
 DRILL_MAGIC_LINE = "%%drill toll cut crash"
 

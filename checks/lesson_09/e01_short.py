@@ -2,8 +2,8 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.usage import MIN_BILLED_HOURS
 
-from ..looks import MINUTES_UNIT, read_number, require_cluster, require_writer
-from .looks import CLUSTER, CORRECT, classify_amount, is_close
+from ..common import MINUTES_UNIT, read_number, require_cluster, require_writer
+from .common import CLUSTER, CORRECT, classify_amount, is_close
 
 INSTANCE_CLASS = "db.r6g.xlarge"
 

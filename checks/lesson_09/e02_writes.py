@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number_dict
-from .looks import (
+from ..common import read_number_dict
+from .common import (
     CORRECT,
     MILLION,
     MONTH_SECONDS,

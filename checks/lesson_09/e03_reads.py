@@ -3,8 +3,8 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number
-from .looks import (
+from ..common import read_number
+from .common import (
     CORRECT,
     MONTH_SECONDS,
     classify_amount,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_numbers
-from .looks import (
+from ..common import read_numbers
+from .common import (
     IO_KIND_COUNT,
     advise_on_format_mistake,
     is_table_rebuilt,

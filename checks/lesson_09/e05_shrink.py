@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import SMALL_TABLE_BYTES, query_writer
+from .common import SMALL_TABLE_BYTES, query_writer
 
 UNDELIVERED = 5000
 """The number of undelivered parcels in the initial load."""

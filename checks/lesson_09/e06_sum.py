@@ -3,8 +3,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import bill
 from aurora_lab.models.price_book import price_book
 
-from ..looks import read_number_dict, require_cluster, require_writer
-from .looks import (
+from ..common import read_number_dict, require_cluster, require_writer
+from .common import (
     CLUSTER,
     CORRECT,
     MILLION,

@@ -6,8 +6,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.price_book import price_book
 
-from ..looks import read_numbers
-from .looks import (
+from ..common import read_numbers
+from .common import (
     MILLION,
     MONTH_HOURS,
     advise_on_format_mistake,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_numbers
-from .looks import MONTH_HOURS, advise_on_format_mistake, format_dollars, io_price, is_close, unit_price
+from ..common import read_numbers
+from .common import MONTH_HOURS, advise_on_format_mistake, format_dollars, io_price, is_close, unit_price
 
 DESIGNS = (
     (0.26, 1, 0, 0, False),

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number_dict
-from .looks import CORRECT, MONTH_HOURS, classify_amount, format_dollars, unit_price
+from ..common import read_number_dict
+from .common import CORRECT, MONTH_HOURS, classify_amount, format_dollars, unit_price
 
 ADVICE_BY_TEAM = {
     "A": "How many GB do all the snapshots have together? Their price is already for a month.",

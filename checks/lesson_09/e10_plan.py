@@ -10,8 +10,8 @@ from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..looks import read_number
-from .looks import MONTH_HOURS, format_dollars, is_close, parse_cluster_plan
+from ..common import read_number
+from .common import MONTH_HOURS, format_dollars, is_close, parse_cluster_plan
 
 MEMORY_GIB = {
     "t3.medium": 4,

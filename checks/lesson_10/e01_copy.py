@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, format_names, require_cluster
-from .looks import (
+from ..common import count_connections, format_names, require_cluster
+from .common import (
     CREATE_IRELAND_CODE,
     DELETE_IRELAND_CODE,
     cluster_region,

@@ -5,8 +5,8 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, from_epoch, read_dict, require_cluster
-from .looks import (
+from ..common import count_connections, from_epoch, read_dict, require_cluster
+from .common import (
     ireland_hosts,
     primary_cluster_name,
     query_cluster,

@@ -4,8 +4,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import from_epoch
-from .looks import (
+from ..common import from_epoch
+from .common import (
     PrimaryChange,
     cluster_region,
     primary_changes,

@@ -4,8 +4,8 @@ from datetime import timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections
-from .looks import (
+from ..common import count_connections
+from .common import (
     CREATE_IRELAND_CODE,
     DELETE_IRELAND_CODE,
     END_OUTAGE_COMMAND,

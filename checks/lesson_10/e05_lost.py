@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import describe_variable, read_dict
-from .looks import END_OUTAGE_COMMAND, format_seats, query_cluster, require_outage_failover
+from ..common import describe_variable, read_dict
+from .common import END_OUTAGE_COMMAND, format_seats, query_cluster, require_outage_failover
 
 _READ_IRELAND_SALES = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster
-from .looks import format_seats, query_cluster, require_oregon_up, require_outage_failover
+from ..common import require_cluster
+from .common import format_seats, query_cluster, require_oregon_up, require_outage_failover
 
 RESTORED_CLUSTER = "saturday"
 EXPECTED_LETTERS = "In `sorry`: each seat that was sold again, with its old fan, and nothing else."

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number
-from .looks import (
+from ..common import read_number
+from .common import (
     cluster_region,
     primary_cluster_name,
     require_global_cluster,

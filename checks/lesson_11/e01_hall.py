@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import SEATS, query_dsql
+from .common import SEATS, query_dsql
 
 BUYER_INDEX_QUERY = """select count(*) from pg_index join pg_attribute on attrelid = indrelid and attnum = any (indkey)
   where indrelid = 'seat'::regclass and attname = 'buyer'"""

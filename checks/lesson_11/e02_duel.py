@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import COMMITTED, CONFLICT, query_dsql, recent_transactions
+from .common import COMMITTED, CONFLICT, query_dsql, recent_transactions
 
 CONTESTED_SEAT = 7
 

@@ -3,8 +3,8 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import parse_number, read_dict, read_number
-from .looks import CONFLICT, CUSTOMERS, latest_rush_transactions, max_concurrency, query_dsql
+from ..common import parse_number, read_dict, read_number
+from .common import CONFLICT, CUSTOMERS, latest_rush_transactions, max_concurrency, query_dsql
 
 _RUN_RUSH = "happy, tries = rush(sale)\n"
 

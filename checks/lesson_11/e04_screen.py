@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import COMMITTED, latest_rush_transactions, max_concurrency, query_dsql
+from .common import COMMITTED, latest_rush_transactions, max_concurrency, query_dsql
 
 MAX_TRIES_PER_SALE = 1.6
 """When 8 offices take any free seat, a sale usually needs 1.1 tries."""

@@ -3,8 +3,8 @@ from collections.abc import Sequence
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names
-from .looks import COMMITTED, CONFLICT, Transaction, query_dsql, recent_transactions
+from ..common import format_names
+from .common import COMMITTED, CONFLICT, Transaction, query_dsql, recent_transactions
 
 _DEFINE_MAY_LEAVE = "def may_leave(session, me, other):\n"
 _READ_OTHER_GUARD = (

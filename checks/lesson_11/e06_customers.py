@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import query_dsql
+from .common import query_dsql
 
 CUSTOMERS = 10_000
 CUSTOMER_COUNTS_QUERY = (

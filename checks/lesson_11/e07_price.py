@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number
+from ..common import read_number
 
 MILLION = 1_000_000
 DPUS_PER_SALE = 0.005 + 2_048 * 0.00000183105 + 1_024 * 0.00004883

@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster, require_writer
-from .looks import (
+from ..common import require_cluster, require_writer
+from .common import (
     ADD_RESTORED_INSTANCE_CODE,
     DELETED_LOANS,
     LIBRARY,

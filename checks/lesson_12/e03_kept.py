@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import (
+from .common import (
     ADD_RESTORED_INSTANCE_CODE,
     RESTORED_CLUSTER,
     create_snapshot_code,

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number
+from ..common import read_number
 
 SNAPSHOT_GB, GB_MONTH_PRICE = 200, 0.021
 NIGHTS, MONTHS = 365, 12

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_number, require_cluster, was_cluster_deleted
-from .looks import CLONE_CLUSTER, LIBRARY, delete_cluster_code, psql_code, query_writer, restore_cluster_code
+from ..common import read_number, require_cluster, was_cluster_deleted
+from .common import CLONE_CLUSTER, LIBRARY, delete_cluster_code, psql_code, query_writer, restore_cluster_code
 
 LAST_CHANGED_NUMBER = 2000
 UPPERCASE_COUNTS_QUERY = (

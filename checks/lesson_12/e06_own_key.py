@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import read_string, require_cluster
-from .looks import (
+from ..common import read_string, require_cluster
+from .common import (
     CUSTOMER_KEY_CLUSTER,
     LIBRARY,
     TOTAL_LOANS,

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster, require_writer
-from .looks import CUSTOMER_KEY_CLUSTER, format_loan_range, loan_times
+from ..common import require_cluster, require_writer
+from .common import CUSTOMER_KEY_CLUSTER, format_loan_range, loan_times
 
 INACCESSIBLE_STATUS = "inaccessible-encryption-credentials"
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster
-from .looks import BRANCH, LIBRARY, delete_cluster_code, require_branch, restore_cluster_code
+from ..common import require_cluster
+from .common import BRANCH, LIBRARY, delete_cluster_code, require_branch, restore_cluster_code
 
 TTL_DAYS, DAY_SECONDS = 3, 24 * 60 * 60
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import require_cluster
-from .looks import BRANCH, LIBRARY, LOGIN, psql_code, query_writer, require_branch
+from ..common import require_cluster
+from .common import BRANCH, LIBRARY, LOGIN, psql_code, query_writer, require_branch
 
 _CREATE_TITLES = "create table titles (title text primary key)"
 _INSERT_TITLES = "insert into titles select distinct book from loans"

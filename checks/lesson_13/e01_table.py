@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_dict
-from .looks import CANDIDATES, RULES, parse_candidates
+from ..common import format_names, read_dict
+from .common import CANDIDATES, RULES, parse_candidates
 
 MISTAKE_BY_LINE = {
     "foreign keys": "as-it-was",

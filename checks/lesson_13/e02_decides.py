@@ -4,8 +4,8 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import read_dict
-from .looks import CANDIDATES, RULES, parse_candidates
+from ..common import read_dict
+from .common import CANDIDATES, RULES, parse_candidates
 
 STANDBY_READS, LARGE_TRANSACTIONS = "standby answers reads", "10,000 rows a transaction"
 CUSTOMERS = {

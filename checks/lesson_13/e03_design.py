@@ -5,7 +5,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.money import format_money
 from aurora_lab.models.usage import ClusterUsage
 
-from .looks import (
+from .common import (
     BUDGET_DOLLARS,
     FIRST_DAY,
     GIB_PER_ACU,

@@ -5,8 +5,8 @@ from aurora_lab.course.region_view import Document, RegionView
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS
 from aurora_lab.models.usage import ClusterUsage
 
-from ..looks import format_names, require_cluster
-from .looks import (
+from ..common import format_names, require_cluster
+from .common import (
     CLUSTER,
     FIRST_DAY,
     GIB_PER_ACU,

@@ -4,8 +4,8 @@ from itertools import pairwise
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, verify_trials
-from .looks import failed_azs, format_report_numbers, latest_ride, query_writer
+from ..common import format_names, verify_trials
+from .common import failed_azs, format_report_numbers, latest_ride, query_writer
 
 MAX_DOWNTIME_SECONDS = 60
 DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3

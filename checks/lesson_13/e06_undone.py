@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import format_report_numbers, latest_ride, query_optional_table, recorded_typos, typos_during
+from .common import format_report_numbers, latest_ride, query_optional_table, recorded_typos, typos_during
 
 TYPO_BIKE = 5
 """The typo deleted the reports of all bikes below this number, instead of only this bike's."""

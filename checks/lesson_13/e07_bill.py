@@ -8,8 +8,8 @@ from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..looks import read_number
-from .looks import (
+from ..common import read_number
+from .common import (
     BUDGET_DOLLARS,
     CLUSTER,
     MONTH_HOURS,

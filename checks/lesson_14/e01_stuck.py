@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_number, read_string, require_available_writer
-from .looks import CLUSTER, MASTER_USER, require_shop_cluster
+from ..common import format_names, read_number, read_string, require_available_writer
+from .common import CLUSTER, MASTER_USER, require_shop_cluster
 
 SESSION_COUNT_QUERY = (
     "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"

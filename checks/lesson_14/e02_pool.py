@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import verify_no_orders_lost
+from .common import verify_no_orders_lost
 
 
 def _recreate_pool_code(arguments: str) -> str:

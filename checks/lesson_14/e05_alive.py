@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import decode_literal, from_epoch, read_number_dict
-from .looks import CLUSTER, query_writer
+from ..common import decode_literal, from_epoch, read_number_dict
+from .common import CLUSTER, query_writer
 
 PROXY_CONNECTIONS = 5
 

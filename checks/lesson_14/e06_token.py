@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_number
-from .looks import latest_logins
+from ..common import format_names, read_number
+from .common import latest_logins
 
 TOKEN_LIFETIME_SECONDS = 9.0
 """15 minutes (FACTS 7.44) on a lab clock that runs 100 times faster than real time."""

@@ -3,8 +3,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, read_number
-from .looks import CLUSTER, MASTER_USER, latest_logins, require_shop_cluster
+from ..common import format_names, read_number
+from .common import CLUSTER, MASTER_USER, latest_logins, require_shop_cluster
 
 _DELETE_LOGINS = """
 with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:

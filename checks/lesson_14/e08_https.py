@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, query_writer, require_shop_cluster
+from .common import CLUSTER, query_writer, require_shop_cluster
 
 _ENABLE_DATA_API = 'arn = florist.about()["DBClusterArn"]\nrds.enable_http_endpoint(ResourceArn=arn)\n'
 _INSERT = "insert into orders (number) values (2000)"

@@ -3,8 +3,8 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_available, require_cluster
-from .looks import CLUSTER, TIME_ZONE, parse_maintenance_window, pending_engine_version, query_writer
+from ..common import require_available, require_cluster
+from .common import CLUSTER, TIME_ZONE, parse_maintenance_window, pending_engine_version, query_writer
 
 MAX_QUIET_SHARE = 0.1
 """An hour is quiet if it has at most this fraction of the busiest hour's parcels."""

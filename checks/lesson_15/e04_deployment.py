@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster
-from .looks import (
+from ..common import require_cluster
+from .common import (
     CLUSTER,
     green_cluster_name,
     has_switched_over,

@@ -3,8 +3,8 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_cluster
-from .looks import (
+from ..common import require_cluster
+from .common import (
     MINUTES_PER_DAY,
     MINUTES_PER_WEEK,
     TACOMA,

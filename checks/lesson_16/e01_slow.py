@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.pizzeria_schema import INDEX_STATUS_SQL, LOOKUP_COLUMNS
 
-from .looks import (
+from .common import (
     query_writer,
     require_incident,
     require_instances_unchanged,

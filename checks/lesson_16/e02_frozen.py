@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import (
+from .common import (
     START_INCIDENT_2_CODE,
     count_sessions,
     make_culprit_pid_finder,

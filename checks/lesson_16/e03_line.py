@@ -5,7 +5,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.pizzeria_schema import TILLS
 from aurora_lab.course.scenarios.pizzeria_workloads import PAID_LATE_MESSAGE
 
-from .looks import (
+from .common import (
     POLL_SECONDS,
     SAMPLE_COUNT,
     WITH_TRANSACTION_CODE,

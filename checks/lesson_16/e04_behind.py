@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
-from .looks import (
+from .common import (
     POLL_SECONDS,
     RETRY_ADVICE,
     WITH_TRANSACTION_CODE,

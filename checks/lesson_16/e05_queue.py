@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import (
+from .common import (
     count_sessions,
     errors_by_program,
     make_culprit_pid_finder,

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import (
+from .common import (
     START_INCIDENT_2_CODE,
     query_writer,
     require_incident,

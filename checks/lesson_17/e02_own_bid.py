@@ -3,8 +3,8 @@ from statistics import median
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import require_available_writer
-from .looks import CLUSTER, query_writer, require_auction_cluster
+from ..common import require_available_writer
+from .common import CLUSTER, query_writer, require_auction_cluster
 
 MAX_PAGE_SECONDS = 1.5
 """A page with a 0.2 s timeout is faster than this, even on a busy machine. One that waits out the lag is slower."""

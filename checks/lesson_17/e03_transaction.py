@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names, require_available_writer
-from .looks import query_writer, require_auction_cluster
+from ..common import format_names, require_available_writer
+from .common import query_writer, require_auction_cluster
 
 LOTS = 10
 

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import REPORT_READER, query_writer, require_auction_cluster
+from .common import REPORT_READER, query_writer, require_auction_cluster
 
 PROGRAM_XMIN_QUERY = """select application_name, backend_xmin is not null from pg_stat_activity
   where application_name in ('guide', 'screen')"""

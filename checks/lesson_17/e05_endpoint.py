@@ -1,7 +1,13 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, REPORT_READER, latest_report, require_auction_cluster, require_no_blocked_visitors
+from .common import (
+    CLUSTER,
+    REPORT_READER,
+    latest_report,
+    require_auction_cluster,
+    require_no_blocked_visitors,
+)
 
 _DELETE_ENDPOINT = """
 rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier="visitors")

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import REPORT_READER, latest_report, require_no_blocked_visitors
+from .common import REPORT_READER, latest_report, require_no_blocked_visitors
 
 INITIAL_DELAY_MS, MIN_DELAY_MS = 3000, 10_000
 """Values of `max_standby_streaming_delay`. The second outlasts the report, even on a busy machine."""

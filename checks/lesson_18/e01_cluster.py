@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Login, RegionView
 
-from ..looks import require_cluster
-from .looks import CLUSTER, require_cluster_and_writer
+from ..common import require_cluster
+from .common import CLUSTER, require_cluster_and_writer
 
 DAY_SECONDS = 24 * 3600
 RETRY_ADVICE = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."

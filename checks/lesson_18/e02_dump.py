@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from .looks import list_tables, require_cluster_and_writer, row_ids
+from .common import list_tables, require_cluster_and_writer, row_ids
 
 ROW_COUNTS = {"students": 4, "grades": 8}
 VIEW_DEFINER_QUERY = """select definer, exists (select 1 from mysql.user where concat(user, '@', host) = definer)

@@ -3,8 +3,8 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import count_connections, describe_variable, format_names
-from .looks import CLUSTER, require_cluster_and_writer
+from ..common import count_connections, describe_variable, format_names
+from .common import CLUSTER, require_cluster_and_writer
 
 SERVER_ID_VARIABLE, READ_ONLY_VARIABLE = "aurora_server_id", "innodb_read_only"
 

@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import format_names
-from .looks import list_tables, require_cluster_and_writer
+from ..common import format_names
+from .common import list_tables, require_cluster_and_writer
 
 ANSWERS_BEFORE_FAILOVER, TOTAL_ANSWERS = 5, 10
 LATEST_EXAM_QUERY = """select o.number, o.error, a.taken_by, a.session

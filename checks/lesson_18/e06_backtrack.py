@@ -3,7 +3,7 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CLUSTER, list_tables, require_cluster_and_writer, row_ids
+from .common import CLUSTER, list_tables, require_cluster_and_writer, row_ids
 
 EXPECTED_GRADE_IDS = set(range(1, 10))
 GRADE_9_ENTRY = "grade 9 is entered"

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import is_writer_pending_reboot, require_cluster_and_writer, set_parameter_code
+from .common import is_writer_pending_reboot, require_cluster_and_writer, set_parameter_code
 
 RETENTION_HOURS = 3 * 24
 RETENTION_QUERY = "select value from mysql.rds_configuration where name = 'binlog retention hours'"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import pkgutil
 import signal
 import sys
 import tempfile
@@ -17,6 +18,7 @@ from hypothesis import HealthCheck, settings
 
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
 from aurora_lab.emulator.runtime.select import select_runtime
+from support import fixtures
 from support.aws_cli import find_or_install_aws_cli_v2
 from support.live.region import remove_template
 from support.plugins import caching, ci_only, precompile, scheduling, shares
@@ -32,8 +34,11 @@ settings.register_profile(
 settings.load_profile("busy machine")
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the options with which `.ci/run` selects its share of the tests."""
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    """Load the shared fixtures, and add the options with which `.ci/run` selects its share of the tests."""
+    # pytest reads `pytest_plugins` only in a conftest.py at the top of the repository.
+    for module in pkgutil.iter_modules(fixtures.__path__, f"{fixtures.__name__}."):
+        pluginmanager.import_plugin(module.name)
     group = parser.getgroup("general")
     group.addoption(
         "--share", metavar="K/N", help="run one of N shares of the chosen tests; together they are all"
@@ -92,7 +97,7 @@ def pytest_collection(session: pytest.Session) -> Generator[None, object, object
     config = session.config
     worker = getattr(config, "workerinput", None)
     if worker and config.args_source is pytest.Config.ArgsSource.TESTPATHS:
-        files = sorted(Path(__file__).parent.glob("*/test_*.py"))
+        files = sorted(Path(__file__).parent.rglob("test_*.py"))
         precompile.import_worker_files(
             files, int(worker["workerid"].removeprefix("gw")), worker["workercount"]
         )

@@ -28,6 +28,7 @@ from aurora_lab.course.scenarios.pizzeria_schema import (
 from aurora_lab.course.scenarios.pizzeria_workloads import CheckoutWork, ScooterTrackingWork, dry_run_work
 from aurora_lab.course.waiting import wait_while
 from aurora_lab.emulator.runtime.timeouts import load_factor, wait_until
+from aurora_lab.moved import keep_old_names
 
 CALL_DELAY_SECONDS = 8.0
 """How long an incident runs before the call. Performance Insights samples once a second, and a plot needs data."""
@@ -218,3 +219,14 @@ class PizzeriaScenario(Scenario):
             print_line(f"{name}: the new version isn't working. {new_error()}")
         else:
             print_line(f"{name}: the new version is in use.")
+
+
+keep_old_names(
+    __name__,
+    BUILT="aurora_lab.course.scenarios.pizzeria_schema:INDEX_STATUS_SQL",
+    LOOKUPS="aurora_lab.course.scenarios.pizzeria_schema:LOOKUP_COLUMNS",
+    MIGRATION="aurora_lab.course.scenarios.pizzeria_schema:MIGRATION_PROGRAM",
+    PAID_LATE="aurora_lab.course.scenarios.pizzeria_workloads:PAID_LATE_MESSAGE",
+    USERS="aurora_lab.course.scenarios.pizzeria_schema:PROGRAM_USERS",
+    culprit="aurora_lab.course.scenarios.pizzeria_incidents:choose_culprit",
+)

@@ -14,7 +14,7 @@ from functools import cache
 from pathlib import Path
 from time import monotonic
 
-from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError, find_places
+from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.grader.report import Attempt, Submission, submission_from_dict, write_reports
 from aurora_lab.grader.submissions.roster import Submitter
 
@@ -40,7 +40,7 @@ def _checks_digest(lesson: str) -> bytes:
         course = find_places()
         files = [
             course.notebook_path(lesson),
-            course.checks / SHARED_CHECKS_FILE,
+            *course.shared_check_files(),
             *course.check_files(lesson),
         ]
         return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).digest()

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.home import Home
 from support.fakes.lab_api import RunCli, StubLabApi, serve_stub_lab_api
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def isolated_environment() -> Iterator[None]:
     """Hide the machine's settings from the test, and undo changes that a command makes to the environment."""
     original = dict(os.environ)
@@ -27,14 +27,14 @@ def isolated_environment() -> Iterator[None]:
     os.environ.update(original)
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def home(tmp_path: Path, isolated_environment: None) -> Home:  # noqa: ARG001 - orders the fixtures
     folder = tmp_path / "home"
     os.environ["AURORA_LAB_HOME"] = str(folder)
     return Home(folder)
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def course(tmp_path: Path, isolated_environment: None) -> Path:  # noqa: ARG001 - orders the fixtures
     """The lessons folder of a course with two lessons."""
     root = tmp_path / "course"
@@ -49,7 +49,7 @@ def course(tmp_path: Path, isolated_environment: None) -> Path:  # noqa: ARG001 
     return lessons
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def workspace(tmp_path: Path, isolated_environment: None) -> Path:  # noqa: ARG001 - orders the fixtures
     folder = tmp_path / "my notebooks"
     os.environ["AURORA_LAB_WORKSPACE"] = str(folder)

@@ -14,9 +14,12 @@ from botocore.stub import Stubber
 
 from aurora_lab.cli.region import aws as commands
 from aurora_lab.course.real_aws.api import RealAws
+from support import marks
 from support.course.aws_environment import patch_lab_shell, patch_plain_shell, write_profiles
 from support.fakes.lab_api import RunCli
 from support.network_guard import block_network
+
+pytestmark = marks.isolated_cli
 
 LESSON = "%%real_aws 05 | 1 Aurora db.t4g.medium\nmake()"
 

@@ -11,6 +11,9 @@ from click.testing import CliRunner
 from aurora_lab.cli.bench import command
 from aurora_lab.cli.bench.command import BENCHMARK_NAMES
 from aurora_lab.cli.bench.report import ResultRow, compare_rates
+from support import marks
+
+pytestmark = marks.isolated_cli
 
 
 class NoRegion:

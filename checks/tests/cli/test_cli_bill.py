@@ -9,7 +9,10 @@ from xml.etree import ElementTree
 
 import pytest
 
+from support import marks
 from support.fakes.lab_api import RunCli, StubLabApi
+
+pytestmark = marks.isolated_cli
 
 TWO = """
 [cluster]

@@ -8,6 +8,7 @@ import time
 import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
+from support import marks
 from support.course.browser import (
     CHROMIUM_ARGUMENTS,
     expect_output,
@@ -16,6 +17,8 @@ from support.course.browser import (
     run_cell,
 )
 from support.course.jupyterhub import Hub, start_hub
+
+pytestmark = marks.isolated_cli
 
 LEARNERS = 10
 SECONDS = 300

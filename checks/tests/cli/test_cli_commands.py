@@ -20,8 +20,11 @@ from aurora_lab.cli.region import connect
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from support import marks
 from support.commands import run_command
 from support.fakes.lab_api import DOMAIN, RunCli, StubLabApi, cluster_status, instance_status
+
+pytestmark = marks.isolated_cli
 
 NOT_RUNNING = "aurora-lab: The region is not running. Start it with `aurora-lab start`.\n"
 

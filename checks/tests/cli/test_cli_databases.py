@@ -7,6 +7,7 @@ import re
 import pytest
 
 from aurora_lab.cli.region import connect
+from support import marks
 from support.fakes.lab_api import (
     DOMAIN,
     RunCli,
@@ -15,6 +16,8 @@ from support.fakes.lab_api import (
     instance_status,
     rds_instance_status,
 )
+
+pytestmark = marks.isolated_cli
 
 
 @pytest.fixture

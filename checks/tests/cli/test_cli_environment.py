@@ -21,6 +21,9 @@ from aurora_lab.emulator.client.environment import (
 )
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
 from aurora_lab.emulator.runtime.environment import AWS_REDIRECT_VARIABLES, Audience
+from support import marks
+
+pytestmark = marks.isolated_cli
 
 HOME = Home(Path("/somewhere/home"))
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")

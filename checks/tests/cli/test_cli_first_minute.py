@@ -12,7 +12,10 @@ from aurora_lab.cli.region.doctor import check_ports
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.grader.sandbox.process import ProcessSandbox
+from support import marks
 from support.fakes.lab_api import RunCli, StubLabApi
+
+pytestmark = marks.isolated_cli
 
 
 def test_a_container_prints_its_link_between_the_words_about_it(

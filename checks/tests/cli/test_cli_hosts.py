@@ -8,7 +8,10 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.region import connect
+from support import marks
 from support.fakes.lab_api import DOMAIN, RunCli, StubLabApi
+
+pytestmark = marks.isolated_cli
 
 NAMES = {
     f"shop.cluster-{DOMAIN}": "127.9.8.7",

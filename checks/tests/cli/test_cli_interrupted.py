@@ -15,8 +15,11 @@ from typing import Any
 
 import pytest
 
+from support import marks
 from support.commands import run_command
 from support.waiting import eventually
+
+pytestmark = marks.isolated_cli
 
 SENT = "import os, signal\nos.kill(os.getpid(), signal.{0})\n"
 MOMENTS = {

@@ -25,6 +25,7 @@ from aurora_lab.cli.learning.jupyter import (
     standalone_server_arguments,
 )
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
+from support import marks
 from support.aws_cli import write_fake_aws_cli
 from support.commands import run_command
 from support.course.jupyterlab import (
@@ -38,7 +39,7 @@ from support.course.jupyterlab import (
 from support.fakes.lab_api import StubLabApi, serve_stub_lab_api
 from support.other_user import skip_unless_world_accessible
 
-pytestmark = pytest.mark.user
+pytestmark = [marks.isolated_cli, pytest.mark.user]
 
 
 @pytest.fixture(scope="module")

@@ -66,9 +66,12 @@ LAST_WORDS = {
 """What each prints once it has come through its start, or to its end."""
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
 
-pytestmark = marks.slow(
-    "aurora_lab/emulator/runtime/ownership.py", "aurora_lab/emulator/client/", "aurora_lab/cli/signals.py"
-)
+pytestmark = [
+    marks.isolated_cli,
+    marks.slow(
+        "aurora_lab/emulator/runtime/ownership.py", "aurora_lab/emulator/client/", "aurora_lab/cli/signals.py"
+    ),
+]
 
 
 class Machine:

@@ -9,7 +9,10 @@ import pytest
 
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.resolver import EndpointResolver, install_resolver
+from support import marks
 from support.fakes.lab_api import DOMAIN, StubLabApi
+
+pytestmark = marks.isolated_cli
 
 GLOBAL = "world.global-gabc.global.rds.amazonaws.com"
 

@@ -5,6 +5,9 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.cli.learning import single_exercise
+from support import marks
+
+pytestmark = marks.isolated_cli
 
 
 class SlowKernel:

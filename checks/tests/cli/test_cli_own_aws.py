@@ -13,8 +13,11 @@ from aurora_lab.emulator.client import launchers
 from aurora_lab.emulator.client.environment import activation_change, deactivation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from support import marks
 from support.aws_cli import write_fake_aws_cli
 from support.commands import run_command
+
+pytestmark = marks.isolated_cli
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 LAB = Path(launchers.lab_bin_folders()[0]) / "aws"

@@ -17,8 +17,11 @@ import websocket
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.reverse_proxy import ADDRESS_VARIABLE, detect_reverse_proxy
+from support import marks
 from support.course.jupyterlab import TIMEOUT_SECONDS, learner_environment, start_jupyterlab
 from support.fakes.lab_api import RunCli, StubLabApi
+
+pytestmark = marks.isolated_cli
 
 CODESPACE = {
     "CODESPACES": "true",

@@ -19,12 +19,13 @@ from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.client.environment import program_folders
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.processes import is_alive
+from support import marks
 from support.commands import run_command
 from support.course.jupyterlab import learner_environment as jupyter_environment
 from support.course.jupyterlab import start_jupyterlab
 from support.live.region import PASSWORD, LocalRegion, eventually, make_short_temp_folder, start_local_region
 
-pytestmark = pytest.mark.user
+pytestmark = [marks.isolated_cli, pytest.mark.user]
 
 ROOT = Path(__file__).resolve().parents[3]
 SECONDS = 120.0

@@ -9,7 +9,10 @@ import pytest
 
 from aurora_lab.cli.region.env import SHELLS, detect_shell, format_shell_commands
 from aurora_lab.emulator.client.environment import EnvironmentChange
+from support import marks
 from support.commands import run_command
+
+pytestmark = marks.isolated_cli
 
 NASTY = {
     "A_QUOTES": """it's "so" `quoted` $HOME $(id) \\ \\' !x""",

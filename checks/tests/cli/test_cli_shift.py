@@ -22,7 +22,7 @@ from support.live.region import eventually, start_local_region
 
 SECONDS = 60.0
 
-pytestmark = marks.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shift.py")
+pytestmark = [marks.isolated_cli, marks.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shift.py")]
 
 WELL = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
 

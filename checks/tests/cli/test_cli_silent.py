@@ -15,7 +15,10 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from support import marks
 from support.fakes.lab_api import RunCli
+
+pytestmark = marks.isolated_cli
 
 SILENT = """
 import signal, socket, sys, time

@@ -19,8 +19,10 @@ from aurora_lab.emulator.client.aws_cli import (
 )
 from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, configure_shell_clients
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
-from support import SCRIPTS_FOLDER, TESTS_FOLDER
+from support import SCRIPTS_FOLDER, TESTS_FOLDER, marks
 from support.commands import run_command
+
+pytestmark = marks.isolated_cli
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 

@@ -21,10 +21,11 @@ from aurora_lab.cli.region.doctor import Level
 from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from support import marks
 from support.fakes.lab_api import RunCli
 from support.temp_folders import fill_disk, mount_small_disk
 
-pytestmark = pytest.mark.user
+pytestmark = [marks.isolated_cli, pytest.mark.user]
 
 Usage = namedtuple("Usage", "total used free")
 

@@ -12,7 +12,10 @@ import pytest
 
 from aurora_lab.cli import invocation
 from aurora_lab.cli.main import main
+from support import marks
 from support.fakes.lab_api import RunCli
+
+pytestmark = marks.isolated_cli
 
 SCRIPTS = sysconfig.get_path("scripts")
 

@@ -7,7 +7,10 @@ import sys
 
 import pytest
 
+from support import marks
 from support.commands import run_command
+
+pytestmark = marks.isolated_cli
 
 WINDOWS = """
 import builtins, sys

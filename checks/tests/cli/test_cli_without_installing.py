@@ -18,9 +18,12 @@ from docker.types import Mount
 from aurora_lab.emulator.runtime import container_engine
 from aurora_lab.emulator.runtime.image import ensure_image
 from aurora_lab.grader.sandbox.base import visible_paths
+from support import marks
 from support.course.jupyterlab import TIMEOUT_SECONDS, JupyterLab, run_in_kernel
 from support.fakes.lab_api import RunCli
 from support.waiting import eventually
+
+pytestmark = marks.isolated_cli
 
 ROOT = Path(__file__).resolve().parents[3]
 DOCKERFILE = ROOT / "docker" / "workshop" / "Dockerfile"

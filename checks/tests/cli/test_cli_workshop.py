@@ -22,9 +22,12 @@ from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
+from support import marks
 from support.course.jupyterhub import Hub, HubUser, sign_in, start_hub
 from support.course.jupyterlab import TIMEOUT_SECONDS, run_in_kernel, run_in_terminal
 from support.fakes.lab_api import RunCli
+
+pytestmark = marks.isolated_cli
 
 ROOT = Path(__file__).resolve().parents[3]
 WORKSHOP = ROOT / "docker" / "workshop"

@@ -11,6 +11,9 @@ from hypothesis import strategies as st
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.workspace import Workspace, default_workspace, find_lesson, list_lessons
+from support import marks
+
+pytestmark = marks.isolated_cli
 
 LESSON = "05_hands_on_psql.ipynb"
 NOW = datetime(2026, 3, 4, 5, 6, 7, tzinfo=UTC)

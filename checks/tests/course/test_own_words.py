@@ -33,7 +33,7 @@ KEYS = [derive_learner_key("a seed", f"learner {number}") for number in range(20
 
 
 def texts(places: CoursePaths, lesson: str) -> str:
-    files = [places.notebook_path(lesson), *places.check_files(lesson), places.checks / "looks.py"]
+    files = [places.notebook_path(lesson), *places.check_files(lesson), *places.shared_check_files()]
     return "\n".join(path.read_text(encoding="utf-8") for path in files)
 
 

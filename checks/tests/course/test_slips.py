@@ -25,7 +25,7 @@ from support.plugins import slips
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
-LOOKS = importlib.import_module(f"{LESSONS['00']['00.2'].check.__module__.partition('.')[0]}.looks")
+LOOKS = importlib.import_module(f"{LESSONS['00']['00.2'].check.__module__.partition('.')[0]}.common")
 EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exercise in lesson.exercises]
 
 # The table, on every exercise.

@@ -187,7 +187,7 @@ def test_a_text_that_was_saved_after_the_notebook_is_what_is_tried(learner: Lear
 def test_a_lesson_with_words_of_ones_own_is_tried_with_them(learner: Learner, course: str) -> None:
     own = CoursePaths(learner.folder / "own")
     write_lesson_variant(PLACES, "05", derive_numbered_key(derive_learner_key("autumn", "ann"), 3), own)
-    (name,) = set(re.findall(r'CLUSTER = "(\w+)"', (own.checks / "lesson_05" / "looks.py").read_text()))
+    (name,) = set(re.findall(r'CLUSTER = "(\w+)"', (own.checks / "lesson_05" / "common.py").read_text()))
     assert name != "library"
     answer = f"""rds.create_db_cluster(DBClusterIdentifier="{name}", Engine="aurora-postgresql", DatabaseName="{name}",
     MasterUsername=os.environ["PGUSER"], MasterUserPassword=os.environ["PGPASSWORD"])

@@ -25,7 +25,7 @@ from support.live.proxies import PROXY_NETWORK_PARAMS
 from support.live.region import LocalRegion, eventually, unique_name
 
 if TYPE_CHECKING:
-    from conftest import SharedRegion
+    from support.fixtures.live_regions import SharedRegion
 
 JANE, BOB, OWN = "jane", "Bob O'Hara", "her-own-9"
 DENIED = f'PAM authentication failed for user "{JANE}"'

@@ -68,3 +68,7 @@ def slow(*paths: str) -> pytest.MarkDecorator:
     It runs locally only if something under `paths` has changed.
     """
     return pytest.mark.ci("slow tests of unchanged code", every=1, unless=paths)
+
+
+isolated_cli = pytest.mark.usefixtures("home", "course", "workspace")
+"""Runs a test of a command with a temporary home, course and workspace. The fixtures are in `cli/conftest.py`."""

@@ -20,6 +20,7 @@ from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAME
 from aurora_lab.emulator.controlplane.managed_passwords import generate_password_if_managed
 from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
+from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
 from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER_PARAMETER_GROUP,
@@ -145,7 +146,7 @@ def validate_network_type(
 
 def aurora_option_group_name(version: str) -> str:
     """Return the name of the default option group, the only one that an Aurora version has."""
-    return default_option_group(version, get_engine(version).name)
+    return default_option_group_name(version, get_engine(version).name)
 
 
 def resolve_cluster_parameter_group(region: RegionState, name: str | None, family: str) -> str:

@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
+from support import TESTS_FOLDER
+
 
 def import_worker_files(files: Sequence[Path], worker_index: int, worker_count: int) -> None:
     """Import this worker's part of `files`. Ignore errors, which recur when pytest collects the file."""
     for file in files[worker_index::worker_count]:
-        folder = str(file.parent)
-        if folder not in sys.path:
-            sys.path.append(folder)
+        module = ".".join(file.relative_to(TESTS_FOLDER).with_suffix("").parts)
         try:
-            importlib.import_module(file.stem)
+            importlib.import_module(module)
         except (Exception, pytest.skip.Exception):
-            sys.modules.pop(file.stem, None)
+            sys.modules.pop(module, None)

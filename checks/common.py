@@ -1,0 +1,423 @@
+"""Helpers that the checks of several lessons share.
+
+They inspect the region, format values for cards, and read the learner's variables.
+
+The `read_*` and `parse_*` functions accept a value as a person types it, or as psql, a driver or the AWS CLI prints
+it. They never guess: for an ambiguous value, they raise a `Mistake` that shows the value and the expected form.
+"""
+
+from __future__ import annotations
+
+import ast
+import json
+import math
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import Any
+
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, need
+from aurora_lab.course.region_view import Document, RegionView, SqlError
+
+DRILL_DATABASE = "drill"
+"""The database of the latest `%%drill`."""
+IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
+"""Gaps are ignored for this long before the last write: a concurrent program may be stopped with writes in flight."""
+
+NUMBER_PATTERN = re.compile(r"[-+]?(\d{1,3}(,\d{3})+|[\d_]+|(?=\.\d))(\.\d*)?(e[-+]?\d+)?", re.IGNORECASE)
+SECONDS_UNIT, MINUTES_UNIT = "s|secs?|seconds?", "mins?|minutes?"
+MAX_VALUE_CHARS = 100
+"""A card truncates a variable's value to this length."""
+
+
+def require_cluster(region: RegionView, name: str, explanation: str = "") -> Document:
+    """Return the cluster. Raise Mistake `no-cluster` or `renamed` if none has this name."""
+    cluster = region.cluster(name)
+    if cluster is not None:
+        return cluster
+    if new_name := region.find_renamed_cluster(name):
+        raise Mistake(
+            "renamed",
+            f"The cluster `{name}` is called `{new_name}` now.",
+            f"The cluster `{name}`: this exercise looks for it by that name.",
+            "Don't create another one. To work on this exercise, give the cluster its name back: "
+            f'`rds.modify_db_cluster(DBClusterIdentifier="{new_name}", NewDBClusterIdentifier="{name}", '
+            "ApplyImmediately=True)`.",
+        )
+    raise Mistake(
+        "no-cluster",
+        f"There is no DB cluster `{name}` in the region.",
+        f"The cluster `{name}`.",
+        explanation or "A cell above creates it. Run that cell, and read the last line it prints.",
+    )
+
+
+def require_available(cluster: Document) -> Document:
+    """Return the cluster unchanged. Raise Mistake `not-available` unless its status is "available"."""
+    if cluster["Status"] != "available":
+        raise Mistake(
+            "not-available",
+            f"`{cluster['DBClusterIdentifier']}` is {cluster['Status']}.",
+            "It is available.",
+            "Wait until `lab.map()` shows it as available, then check again.",
+        )
+    return cluster
+
+
+def require_writer(cluster: Document) -> str:
+    """Return the identifier of the cluster's writer. Raise Mistake `not-available` or `no-instance`."""
+    # Report a cluster without instances as `no-instance`, even while it is still being restored.
+    members = cluster["DBClusterMembers"] and require_available(cluster)["DBClusterMembers"]
+    for member in members:
+        if member["IsClusterWriter"]:
+            return str(member["DBInstanceIdentifier"])
+    raise Mistake(
+        "no-instance",
+        f"`{cluster['DBClusterIdentifier']}` has no DB instance, so nothing can answer.",
+        "A writer instance.",
+        "A cell above creates one. Run that cell, and read the last line it prints.",
+    )
+
+
+def require_available_writer(region: RegionView, cluster: Document) -> str:
+    """Return the writer's identifier if that instance is available. Raise Mistake `not-available` or `no-instance`."""
+    writer = require_writer(cluster)
+    instance = region.instance(writer)
+    status = instance["DBInstanceStatus"] if instance else "gone"
+    if status != "available":
+        raise Mistake(
+            "not-available",
+            f"The writer, `{writer}`, is {status}.",
+            "It is available.",
+            "Is an AZ still down? `lab.map()` shows it, and `lab.fault` brings it back. If none is, "
+            "wait a moment, then check again.",
+        )
+    return writer
+
+
+def query_instance(
+    region: RegionView, instance: str, database: str, query: str, *parameters: Any
+) -> list[tuple[Any, ...]]:
+    """Run a query on an instance and return its rows. Raise Mistake `no-table` if the table or database is missing."""
+    try:
+        return region.sql(instance, query, *parameters, database=database)
+    except SqlError as error:
+        if error.sqlstate not in ("42P01", "3D000"):
+            raise
+        raise Mistake(
+            "no-table",
+            f"`{instance}` says: {error}.",
+            "The tables of the lesson.",
+            "Run the cells above that create them.",
+        ) from error
+
+
+def count_connections(region: RegionView, host: str, since: datetime | None = None) -> Counter[str]:
+    """Count the connections to `host` by the instance that the router forwarded them to."""
+    return Counter(
+        connection.instance
+        for connection in region.connections(host)
+        if since is None or connection.at >= since
+    )
+
+
+def format_names(names: Iterable[str]) -> str:
+    """Return the names sorted and separated by commas, or "none"."""
+    return ", ".join(sorted(names)) or "none"
+
+
+def format_counts(counts: Counter[str]) -> str:
+    """Return the counts as in "2 × a, 1 × b", or "nothing"."""
+    return ", ".join(f"{count} × {name}" for name, count in sorted(counts.items())) or "nothing"
+
+
+def from_epoch(seconds: Any) -> datetime:
+    """Convert seconds since the epoch to an aware datetime in the local time zone."""
+    return datetime.fromtimestamp(float(seconds)).astimezone()
+
+
+def last_deleted_at(region: RegionView, *instances: str) -> datetime | None:
+    """Return the time of the latest deletion event of these instances, or None if there is none."""
+    deletion_times = [
+        event["Date"]
+        for name in instances
+        for event in region.events(name, "db-instance")
+        if event["Message"] == "DB instance deleted."
+    ]
+    return max(deletion_times, default=None)
+
+
+def was_cluster_deleted(region: RegionView, name: str) -> bool:
+    """Return whether the event log records the deletion of a cluster with this name."""
+    return any(event["Message"].startswith("DB cluster deleted") for event in region.events(name))
+
+
+def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query: str) -> str:
+    """Verify that each trial with a randomly broken connection stored exactly one row.
+
+    Return a summary for the card, or "" for a notebook of an earlier release that ran no trials. `count_query` counts
+    the rows of the trial `t`. Raise Mistake `not-each-time` if a trial failed.
+    """
+    if run_query("select to_regclass('trials')::text") == [(None,)]:
+        return ""
+    trials = run_query(
+        f"select seed, ended is not null, ({count_query}) from trials t "
+        "where run = (select max(run) from trials) order by number"
+    )
+    passed, attempted = (
+        sum(ended and row_count == 1 for seed, ended, row_count in trials if seed),
+        sum(bool(row[0]) for row in trials),
+    )
+    for seed, ended, row_count in trials:
+        if not ended or row_count != 1:
+            raise Mistake(
+                "not-each-time",
+                f"Connections broke at random moments, and {passed} of {attempted} trials held. "
+                f"Seed {seed} {f'left {row_count} rows' if ended else 'never ended'}: see `lab.replay({seed})`.",
+                "One row each time, wherever the connection breaks.",
+                (
+                    "After an error, nobody knows whether the row was stored. Retry until you get an answer, in a "
+                    "way that never stores the row twice."
+                ),
+            )
+    return f"It held {passed} of {passed} times when a connection broke at a random moment." if passed else ""
+
+
+def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
+    """Verify that the program of the latest `%%drill` stored each number in `table` exactly once.
+
+    Raise Mistake `no-drill`, `never-wrote`, `no-numbers`, `stopped`, `missing`, `twice` or `not-each-time`.
+    """
+    _, cluster_name, *_ = first_line.split()
+    writes = _read_drill_writes(region, first_line, table)
+    (first_at, *_), (last_at, *_) = writes[0], writes[-1]
+    failover_times = [
+        event["Date"]
+        for event in region.events(cluster_name)
+        if event["Message"].startswith("Completed failover") and event["Date"] > first_at
+    ]
+    writes_after_failover = sum(at > failover_times[0] for at, _, _ in writes) if failover_times else 0
+    if not writes_after_failover:
+        raise Mistake(
+            "stopped",
+            f"The program wrote to `{table}` {len(writes)} times, and nothing after the "
+            f"{'failover' if failover_times else 'first incident'}.",
+            "It goes on.",
+        )
+    row_counts: Counter[int] = Counter()
+    for _, operation, number in writes:
+        row_counts[number] += {"INSERT": 1, "DELETE": -1}.get(operation, 0)
+    last_required = max((number for at, _, number in writes if at < last_at - IN_FLIGHT_WINDOW), default=0)
+    missing = [number for number in range(min(row_counts), last_required) if row_counts[number] < 1]
+    twice = [number for number, count in row_counts.items() if count > 1]
+    seen = f"The program wrote to `{table}` {len(writes)} times, {writes_after_failover} of them after the failover."
+    if missing:
+        raise Mistake("missing", f"{seen} Number {missing[0]} isn't there.", "Each number, once.")
+    if twice:
+        raise Mistake("twice", f"{seen} Number {twice[0]} is there twice.", "Each number, once.")
+    if failed_seed := _find_failed_seed(region, cluster_name):
+        raise Mistake(
+            "not-each-time",
+            f"{seen} Then connections broke at random moments, and seed {failed_seed} was too much for it: see "
+            f"`lab.replay({failed_seed})`.",
+            "It goes on, wherever a connection breaks.",
+            "After an error, the next try can fail, too. Keep trying until you get an answer.",
+        )
+    return Passed(f"{seen} Each number is there once.")
+
+
+def _find_failed_seed(region: RegionView, cluster_name: str) -> int | None:
+    """Return the seed of a random connection cut that the latest drill's program didn't survive, or None."""
+    writer = require_available_writer(region, require_cluster(region, cluster_name))
+    if region.sql(writer, "select to_regclass('trials')::text", database=DRILL_DATABASE) == [(None,)]:
+        return None  # this drill had no random cuts
+    rows = region.sql(writer, "select min(seed) from trials where ended is null", database=DRILL_DATABASE)
+    return None if rows[0][0] is None else int(rows[0][0])
+
+
+def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[tuple[datetime, str, int]]:
+    """Return (time, operation, number) for each write of the drill's program to `table`.
+
+    Raise Mistake `no-drill`, `never-wrote` or `no-numbers`.
+    """
+    _, cluster_name, *incidents = first_line.split()
+    audit_table = "_".join(["notes", *incidents]).replace("-", "_")
+    query = f"""select extract(epoch from at)::float8, operation, coalesce(after, before) ->> 'number'
+      from {audit_table} where place = %s order by at"""
+    try:
+        rows = region.sql(
+            require_available_writer(region, require_cluster(region, cluster_name)),
+            query,
+            table,
+            database=DRILL_DATABASE,
+        )
+    except SqlError as error:
+        if error.sqlstate not in ("42P01", "3D000"):
+            raise
+        raise Mistake(
+            "no-drill",
+            f"No program has been through `{first_line}`, or another drill came after it.",
+            "Your program goes through this drill.",
+            "Leave the first line of the answer cell as it was, and run the cell.",
+        ) from error
+    if not rows:
+        raise Mistake(
+            "never-wrote",
+            f"The program stored nothing in a table `{table}`.",
+            f"It keeps writing to `{table}`.",
+            "Read what your answer cell printed: the drill shows the program's last lines.",
+        )
+    try:
+        return [(from_epoch(at), str(operation), int(number)) for at, operation, number in rows]
+    except (TypeError, ValueError):
+        raise Mistake(
+            "no-numbers",
+            f"Some rows in `{table}` have no `number`.",
+            "The number from the program's loop, in a column `number`.",
+            "You may add columns to the table, but keep this one.",
+        ) from None
+
+
+def read_number(evidence: Evidence, name: str, unit: str = "") -> float:
+    """Read a variable as a number, optionally followed by `unit` (a regex). Raise Mistake `not-a-number`."""
+    value = need(evidence, name)
+    match = (
+        re.fullmatch(rf"([\d.,]+) *(?:{unit})", str(unwrap_singleton(value)), re.IGNORECASE) if unit else None
+    )
+    return parse_number(match[1] if match else value, name)
+
+
+def parse_number(value: Any, name: str) -> float:
+    """Parse a number such as `12`, `"$1,234.50"` or `[[12]]`. Raise Mistake `not-a-number`."""
+    scalar = unwrap_singleton(value)
+    if isinstance(scalar, str):
+        scalar = re.sub(r"^(\$|USD)|(\$|USD|dollars)$", "", scalar).strip()
+        # The comma in "1,125" can be a thousands separator, but the one in "0,125" can't.
+        if NUMBER_PATTERN.fullmatch(scalar) and not scalar.startswith("0,"):
+            with suppress(ValueError):
+                return float(scalar.replace(",", ""))
+    elif isinstance(scalar, int) or (isinstance(scalar, float) and not math.isnan(scalar)):
+        with suppress(OverflowError):
+            return float(scalar)
+    if not isinstance(scalar, str):
+        explanation = (
+            "Which one of these do you mean?" if scalar and isinstance(scalar, list | tuple | dict) else ""
+        )
+    elif re.fullmatch(r"-?\d+,\d+", scalar):
+        explanation = "Write it with a decimal point, not a comma."
+    elif re.fullmatch(r"\D{0,10}\d[\d.,]*\D{0,20}", scalar):
+        explanation = "Give the number alone, without a unit or other words."
+    else:
+        explanation = (
+            "Is there still a `...` in the answer cell?"
+            if "..." in scalar
+            else "That's text. Is it an error?"
+        )
+    raise Mistake("not-a-number", describe_variable(name, value), "One number.", explanation)
+
+
+def read_numbers(evidence: Evidence, name: str, count: int | None = None) -> list[float]:
+    """Read a variable as a list of numbers, of length `count` if given.
+
+    Raise Mistake `not-numbers` or `not-a-number`.
+    """
+    value = need(evidence, name)
+    items = decode_literal(value)
+    if isinstance(items, str):
+        items = re.split(r"[,;]?\s+|;", items) if re.search(r"[\s;]", items) else items.split(",")
+    if not isinstance(items, list | tuple):
+        items = [items]
+    if count not in (None, len(items)) or any(
+        isinstance(unwrap_singleton(item), list | dict) for item in items
+    ):
+        raise Mistake(
+            "not-numbers", describe_variable(name, value), f"A list of {f'{count} ' if count else ''}numbers."
+        )
+    return [parse_number(item, f"{name}[{index}]") for index, item in enumerate(items)]
+
+
+def read_string(evidence: Evidence, name: str) -> str:
+    """Read a variable as one string, such as a name or a code. Raise Mistake `not-text`."""
+    return parse_string(need(evidence, name), name)
+
+
+def parse_string(value: Any, name: str) -> str:
+    """Return the value as a string, unwrapped from quotes, whitespace or a one-column row. Raise Mistake `not-text`."""
+    scalar = unwrap_singleton(value)
+    if not isinstance(scalar, str | int | float):
+        raise Mistake("not-text", describe_variable(name, value), "One piece of text, in quotes.")
+    return str(scalar)
+
+
+def read_names(evidence: Evidence, name: str) -> list[str]:
+    """Read a variable as names without spaces, given as a list, as rows or in one string. Raise Mistake `not-names`."""
+    value = need(evidence, name)
+    decoded = decode_literal(value)
+    items = (
+        [unwrap_singleton(item) for item in decoded]
+        if isinstance(decoded, list | tuple | dict)
+        else [decoded]
+    )
+    if not all(isinstance(item, str | int) for item in items):
+        raise Mistake("not-names", describe_variable(name, value), "A list of names.")
+    return [token for item in items for token in re.split(r"[,;\s]+", str(item)) if token]
+
+
+def read_dict(evidence: Evidence, name: str, *keys: str) -> dict[str, Any]:
+    """Read a variable as a dictionary that has `keys`; a list of pairs is accepted.
+
+    Raise Mistake `not-a-dictionary`.
+    """
+    value = need(evidence, name)
+    decoded = decode_literal(value)
+    if isinstance(decoded, list) and all(
+        isinstance(item, list | tuple) and len(item) == 2 for item in decoded
+    ):
+        decoded = {str(key): item for key, item in decoded}
+    expected = f"A dictionary with the keys {', '.join(map(repr, keys))}." if keys else "A dictionary."
+    if not isinstance(decoded, dict):
+        raise Mistake("not-a-dictionary", describe_variable(name, value), expected)
+    if missing := [key for key in keys if key not in decoded]:
+        raise Mistake(
+            "not-a-dictionary", describe_variable(name, value), expected, f"It has no key {missing[0]!r}."
+        )
+    return {str(key): item for key, item in decoded.items()}
+
+
+def read_number_dict(evidence: Evidence, name: str, *keys: str) -> dict[str, float]:
+    """Read a variable as a dictionary with a number for each key.
+
+    Raise Mistake `not-a-dictionary` or `not-a-number`.
+    """
+    values = read_dict(evidence, name, *keys)
+    return {key: parse_number(values[key], f'{name}["{key}"]') for key in keys}
+
+
+def decode_literal(value: Any) -> Any:
+    """Decode a value that is the text of a JSON or Python literal. Return other values as they are, strings stripped.
+
+    The text may be a list of lines, which is how `!aws` returns the JSON that the AWS CLI prints.
+    """
+    is_line_list = isinstance(value, list) and all(isinstance(line, str) for line in value)
+    text = "\n".join(value) if is_line_list else value
+    if isinstance(text, str) and text.strip().startswith(("[", "{", "(", '"', "'")):
+        for parse in (json.loads, ast.literal_eval):
+            with suppress(ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
+                return json.loads(json.dumps(parse(text.strip())))
+    return value.strip() if isinstance(value, str) else value
+
+
+def unwrap_singleton(value: Any) -> Any:
+    """Decode the value, and unwrap it from any lists, tuples or dictionaries that have only one item."""
+    value = decode_literal(value)
+    while isinstance(value, list | tuple | dict) and len(value) == 1:
+        value = decode_literal(next(iter(value.values() if isinstance(value, dict) else value)))
+    return value
+
+
+def describe_variable(name: str, value: Any) -> str:
+    """Return the sentence with which a card shows a variable's value."""
+    text = repr(value)
+    return f"`{name}` holds {text[:MAX_VALUE_CHARS]}{' …' if len(text) > MAX_VALUE_CHARS else '.'}"

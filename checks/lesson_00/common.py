@@ -1,0 +1,71 @@
+"""Shared by the checks of lesson 00: names, lookups, and notebook code for wrong answers."""
+
+from aurora_lab.course.exercises import Mistake
+from aurora_lab.course.region_view import Document, Login, RegionView
+
+from ..common import require_cluster
+
+CLUSTER = "first"
+INSTANCE = "first-1"
+LOGIN = Login("me", "first-steps-1", "postgres")
+
+
+def require_instance(region: RegionView) -> Document:
+    """Return the lesson's instance. Raise Mistake unless it is in the cluster and available."""
+    require_cluster(region, CLUSTER)
+    instances = region.instances(CLUSTER)
+    if INSTANCE not in instances and (other_instance := region.instance(INSTANCE)):
+        raise Mistake(
+            "elsewhere",
+            f"`{INSTANCE}` belongs to {other_instance.get('DBClusterIdentifier') or 'no cluster'}.",
+            f"It belongs to `{CLUSTER}`.",
+            f'An instance can\'t move. Delete it, and create it again with `DBClusterIdentifier="{CLUSTER}"` and '
+            "the engine `aurora-postgresql`.",
+        )
+    if not instances:
+        raise Mistake(
+            "no-instance",
+            f"`{CLUSTER}` has no DB instance.",
+            f"The DB instance `{INSTANCE}` in it.",
+            "Run your answer to 00.3. If it ends with an error, read the message.",
+        )
+    if INSTANCE not in instances:
+        raise Mistake(
+            "other-name",
+            f"The instances of `{CLUSTER}`: {', '.join(sorted(instances))}.",
+            f"An instance named `{INSTANCE}`.",
+        )
+    instance = instances[INSTANCE]
+    if instance["DBInstanceStatus"] != "available":
+        raise Mistake(
+            "not-available",
+            f"The status of `{INSTANCE}` is {instance['DBInstanceStatus']}.",
+            "It is available.",
+            "Start the cluster with `rds.start_db_cluster`, and wait for it."
+            if instance["DBInstanceStatus"] == "stopped"
+            else "Wait for it, then check again. `aurora-lab events` in a terminal shows what has happened.",
+        )
+    return instance
+
+
+def create_instances_code(*names: str, instance_class: str = "db.t4g.medium") -> str:
+    return f"""
+for name in {names!r}:
+    rds.create_db_instance(
+        DBInstanceIdentifier=name,
+        DBClusterIdentifier="first",
+        Engine="aurora-postgresql",
+        DBInstanceClass="{instance_class}",
+    )
+for name in {names!r}:
+    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
+"""
+
+
+def delete_instances_code(*names: str) -> str:
+    return f"""
+for name in {names!r}:
+    rds.delete_db_instance(DBInstanceIdentifier=name)
+for name in {names!r}:
+    rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
+"""

@@ -1,0 +1,119 @@
+"""Shared by the checks of lesson 04: the storage nodes' history, measurements, and notebook code for wrong answers."""
+
+import re
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from aurora_lab.course.exercises import Evidence, Mistake, need
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.runtime.timeouts import wait_until
+from aurora_lab.models.quorum import AURORA_QUORUM
+
+from ..common import (
+    describe_variable,
+    from_epoch,
+    query_instance,
+    read_numbers,
+    require_cluster,
+    require_writer,
+)
+
+CLUSTER = "weather"
+DATABASE = "weather"
+CREATED_EVENT = "DB cluster created."
+_NODE_EVENT = re.compile(r"Storage node (..) has been (killed|paused|cut|destroyed|brought back|rebuilt)\b")
+_AZ_EVENT = re.compile(r"AZ \S+(.) is (out|back)\b")
+SLOW_NODE = "b1"
+CASE_COUNT = 3
+"""The number of cases on which the lesson runs each of the learner's functions."""
+ACTIVE_INSERT_QUERY = """select 1 from pg_stat_activity
+  where state = 'active' and query like 'insert into measurements%%' and datname = %s"""
+CATCH_UP_SECONDS = 8.0
+"""How long a commit may take on an idle machine after a node is back. The node has to start and catch up."""
+
+FAIL_AZ_CODE = 'lab.fault("az", "us-west-2c")\n'
+
+
+@dataclass(frozen=True, slots=True)
+class StorageState:
+    """The storage nodes that are down from `at` until the next state, and the event message that caused it."""
+
+    at: datetime
+    down: frozenset[str]
+    message: str
+
+
+def query_writer(region: RegionView, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
+    return query_instance(
+        region, require_writer(require_cluster(region, CLUSTER)), DATABASE, query, *parameters
+    )
+
+
+def cluster_events(region: RegionView) -> list[tuple[datetime, str]]:
+    """Return (time, message) for the cluster's events since its latest creation, oldest first."""
+    events = [(event["Date"], str(event["Message"])) for event in region.events(CLUSTER)]
+    created_index = max((index for index, (_, text) in enumerate(events) if text == CREATED_EVENT), default=0)
+    return events[created_index:]
+
+
+def storage_history(region: RegionView) -> list[StorageState]:
+    """Return the storage states since the cluster was created. The last one is the current state."""
+    events = cluster_events(region)
+    history = [StorageState(events[0][0], frozenset(), "")] if events else []
+    for at, message in events:
+        down = history[-1].down
+        if az_match := _AZ_EVENT.match(message):
+            zone_nodes = {node for node in NODE_NAMES if node[0] == az_match[1]}
+            history.append(
+                StorageState(at, down | zone_nodes if az_match[2] == "out" else down - zone_nodes, message)
+            )
+        elif node_match := _NODE_EVENT.match(message):
+            is_back = node_match[2] in ("brought back", "rebuilt")
+            history.append(
+                StorageState(at, down - {node_match[1]} if is_back else down | {node_match[1]}, message)
+            )
+    return history
+
+
+def nodes_down_now(region: RegionView) -> frozenset[str]:
+    history = storage_history(region)
+    return history[-1].down if history else frozenset()
+
+
+def measurement_time(region: RegionView, number: int) -> datetime | None:
+    """Return when a measurement was sent, or None if other sessions can't see it.
+
+    If there is a write quorum, first wait for running inserts to commit.
+    """
+    if AURORA_QUORUM.can_write(AURORA_QUORUM.copies - len(nodes_down_now(region))):
+        wait_until(lambda: not query_writer(region, ACTIVE_INSERT_QUERY, DATABASE), CATCH_UP_SECONDS, 0.1)
+    rows = query_writer(
+        region, "select extract(epoch from at)::float8 from measurements where number = %s", number
+    )
+    return from_epoch(rows[0][0]) if rows else None
+
+
+def read_case_results(evidence: Evidence, name: str) -> list[float]:
+    """Read a variable as the numbers that a learner's function returned, one for each case.
+
+    Raise Mistake `no-return`, `not-numbers` or `not-a-number`.
+    """
+    value = need(evidence, name)
+    if isinstance(value, list) and None in value:
+        raise Mistake(
+            "no-return",
+            f"{describe_variable(name, value)} For case {value.index(None) + 1}, the function returned None.",
+            "A number for each case.",
+            "Does every branch of the function `return` a number?",
+        )
+    return read_numbers(evidence, name, CASE_COUNT)
+
+
+def storage_state_at(history: list[StorageState], at: datetime) -> StorageState:
+    return [state for state in history if state.at <= at][-1]
+
+
+def psql_code(statement: str) -> str:
+    return f'!psql -q -h "$WRITER" -c "{statement}"\n'

@@ -1,0 +1,104 @@
+"""Shared by the checks of lesson 07: readers, the scalable target, policies, and notebook code for wrong answers."""
+
+from collections.abc import Iterable
+from datetime import datetime
+
+from aurora_lab.course.exercises import Mistake
+from aurora_lab.course.region_view import Document, RegionView
+
+from ..common import format_names, require_cluster
+
+CLUSTER, USER = "rail", "announcer"
+WRITER = "rail-1"
+MANUAL_READERS = frozenset({"rail-2", "rail-3"})
+AUTO_SCALED_PREFIX = "application-autoscaling-"
+TRACKING_CONFIG_KEY = "TargetTrackingScalingPolicyConfiguration"
+CONNECTIONS_METRIC, CPU_METRIC = "RDSReaderAverageDatabaseConnections", "RDSReaderAverageCPUUtilization"
+TARGET_CONNECTIONS, MAX_READERS, PASSENGERS = 2.0, 6, 8
+
+DELETE_READERS_CODE = """
+board(0)
+for name in readers():
+    rds.delete_db_instance(DBInstanceIdentifier=name)
+    rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
+"""
+DEREGISTER_CODE = "scaling.deregister_scalable_target(**TARGET)\n"
+
+
+def fetch_readers(region: RegionView) -> dict[str, Document]:
+    """Return all instances except the writer, by name. Raise Mistake if the cluster or the writer is missing."""
+    instances = region.instances(CLUSTER)
+    if WRITER not in instances:
+        require_cluster(region, CLUSTER)
+        raise Mistake(
+            "no-instance",
+            f"The DB cluster `{CLUSTER}` has no instance `{WRITER}`.",
+            "This lesson's writer.",
+            "A cell at the start of the lesson creates it.",
+        )
+    return {name: instance for name, instance in instances.items() if name != WRITER}
+
+
+def auto_scaled_readers(readers: Iterable[str]) -> list[str]:
+    """Return the sorted names of the readers that auto scaling added."""
+    return sorted(name for name in readers if name.startswith(AUTO_SCALED_PREFIX))
+
+
+def require_scalable_target(region: RegionView) -> Document:
+    """Return the cluster's scalable target. Raise Mistake if it isn't registered."""
+    target = region.scalable_target(CLUSTER)
+    if target is None:
+        raise Mistake(
+            "no-target",
+            f"The readers of `{CLUSTER}` aren't registered with Application Auto Scaling.",
+            "A scalable target.",
+            "`scaling.register_scalable_target(...)` is the first of the two calls.",
+        )
+    return target
+
+
+def require_tracking_config(
+    region: RegionView,
+    metric: str,
+    mistake_name: str = "no-policy",
+    explanation: str = "`scaling.put_scaling_policy(...)` creates one.",
+) -> Document:
+    """Return the configuration of the policy that tracks `metric`. Raise Mistake `mistake_name` if there is none."""
+    policies = region.scaling_policies(CLUSTER)
+    for policy in policies.values():
+        if policy_metric(policy) == metric:
+            return dict(policy[TRACKING_CONFIG_KEY])
+    if not policies and mistake_name == "other-metric":
+        raise Mistake(
+            "no-policy",
+            "The readers are registered, but there's no policy yet.",
+            f"A target tracking policy on {metric}.",
+            "`scaling.put_scaling_policy(...)` creates one. It's the second of the two calls.",
+        )
+    raise Mistake(
+        mistake_name,
+        f"The policies: {format_names(f'{name} ({policy_metric(policy)})' for name, policy in policies.items())}.",
+        f"A target tracking policy on {metric}.",
+        explanation,
+    )
+
+
+def policy_metric(policy: Document) -> str:
+    """Return the policy's predefined metric type, or the name of its custom metric."""
+    tracking = policy[TRACKING_CONFIG_KEY]
+    predefined = tracking.get("PredefinedMetricSpecification", {}).get("PredefinedMetricType")
+    return str(predefined or tracking.get("CustomizedMetricSpecification", {}).get("MetricName"))
+
+
+def scale_out_activities(region: RegionView) -> list[Document]:
+    """Return the successful scaling activities that a high alarm caused, oldest first."""
+    return [
+        activity
+        for activity in reversed(region.scaling_activities(CLUSTER))
+        if activity["StatusCode"] == "Successful" and "-AlarmHigh-" in activity["Cause"]
+    ]
+
+
+def scale_out_times(region: RegionView) -> list[tuple[datetime, datetime]]:
+    """Return (start, end) of each scale-out, oldest first."""
+    return [(activity["StartTime"], activity["EndTime"]) for activity in scale_out_activities(region)]

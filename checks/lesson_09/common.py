@@ -1,0 +1,136 @@
+"""Shared by the checks of lesson 09: prices, comparisons of amounts, and queries."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from fractions import Fraction
+from typing import Any
+
+from aurora_lab.course.exercises import Evidence, Mistake, need
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.models.money import format_money
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.price_book import price_book
+from aurora_lab.models.usage import ClusterUsage
+
+from ..common import parse_number, query_instance, require_cluster, require_writer
+
+CLUSTER = "parcels"
+DATABASE = "parcels"
+MONTH_HOURS = 730
+MONTH_SECONDS = MONTH_HOURS * 3600
+MILLION = 1_000_000
+RELATIVE_TOLERANCE = 0.01
+"""The relative error that an amount may have, because learners round."""
+MAX_DECIMALS = 15
+"""The precision of a float."""
+CORRECT, OTHER_AMOUNT = "right", "other-amount"
+IO_KIND_COUNT = 2
+"""The notebook's `billed` returns two numbers: page reads and log writes."""
+SMALL_TABLE_BYTES = 8_000_000
+"""The loaded table is three times this size."""
+
+
+def unit_price(item: str) -> float:
+    """Return the price of an item in dollars, per the unit that the price book uses."""
+    return float(price_book().get(item).price)
+
+
+def io_price() -> float:
+    """Return the price of one I/O in dollars."""
+    return unit_price("io.standard") / MILLION
+
+
+def is_close(value: float, target: float, tolerance: float = RELATIVE_TOLERANCE) -> bool:
+    """Return whether `value` is within a relative tolerance of `target`."""
+    return abs(value - target) <= tolerance * max(abs(target), 1e-12)
+
+
+def is_rounded_from(value: float, amount: float) -> bool:
+    """Return whether `value` is `amount`, rounded or truncated to as many decimals as `value` has.
+
+    Zero never matches, since it says nothing about the amount.
+    """
+    decimals = next(
+        (decimals for decimals in range(MAX_DECIMALS) if round(value, decimals) == value), MAX_DECIMALS
+    )
+    step = 10.0**-decimals
+    return value != 0 and -step / 2 <= amount - value < step
+
+
+def classify_amount(value: float, correct: float, known_errors: Mapping[str, float]) -> str:
+    """Return CORRECT, the name of the known error that gives `value`, or OTHER_AMOUNT.
+
+    The closest match wins, because an error can be within RELATIVE_TOLERANCE of the correct amount: for example, ten
+    forgotten minutes on a long bill.
+    """
+    if is_rounded_from(value, correct):
+        return CORRECT
+    candidates = {CORRECT: correct, **known_errors}
+    matches = [
+        name
+        for name, amount in candidates.items()
+        if is_close(value, amount) or is_rounded_from(value, amount)
+    ]
+    return min(matches, key=lambda name: abs(value - candidates[name]), default=OTHER_AMOUNT)
+
+
+def format_dollars(amount: float) -> str:
+    """Format an amount as `$1,234.50`, or with six decimals if it is below a dollar."""
+    return format_money(Fraction(amount), fine=abs(amount) < 1)
+
+
+def read_io_count(evidence: Evidence, name: str) -> float:
+    """Return the page reads or log writes in a notebook variable. Raise Mistake unless it holds one number."""
+    value = need(evidence, name)
+    if isinstance(value, list | tuple) and len(value) == IO_KIND_COUNT:
+        raise Mistake(
+            "not-a-number",
+            f"`{name}` holds {str(value)[:100]}, which is two numbers.",
+            "One of them.",
+            "`billed` returns page reads and log writes, in that order: `reads, writes = billed(...)`.",
+        )
+    return parse_number(value, name)
+
+
+@contextmanager
+def advise_on_format_mistake(advice: str) -> Iterator[None]:
+    """Append `advice` to the explanation of a `not-numbers` or `not-a-dictionary` mistake from the block."""
+    try:
+        yield
+    except Mistake as mistake:
+        if mistake.name in ("not-numbers", "not-a-dictionary"):
+            mistake.explanation = f"{mistake.explanation} {advice}".strip()
+        raise
+
+
+def query_writer(region: RegionView, query: str) -> list[tuple[Any, ...]]:
+    return query_instance(region, require_writer(require_cluster(region, CLUSTER)), DATABASE, query)
+
+
+def parcel_indexes(region: RegionView) -> dict[str, str]:
+    """Return the method and columns of each index of `parcel`, keyed by index name."""
+    rows = query_writer(region, "select indexname, indexdef from pg_indexes where tablename = 'parcel'")
+    return {str(name): str(definition).partition(" USING ")[2] for name, definition in rows}
+
+
+def is_table_rebuilt(region: RegionView) -> bool:
+    """Return whether 09.5 has replaced `parcel` with a small table, which lacks the earlier exercises' indexes."""
+    ((size,),) = query_writer(region, "select pg_relation_size('parcel')")
+    return bool(size < SMALL_TABLE_BYTES)
+
+
+def table_too_small_mistake(seen: str) -> Mistake:
+    """Return the Mistake for a measurement that can't be repeated after 09.5 has shrunk the table."""
+    return Mistake(
+        "too-small",
+        f"{seen} The table is small by now.",
+        "Measurements on a table that doesn't fit in the cache.",
+        "Load it again with `billed(*LOAD)`, and run this section from its beginning.",
+    )
+
+
+def parse_cluster_plan(text: str) -> ClusterUsage:
+    """Parse the TOML lines of a plan's `[cluster]` section."""
+    usage = read_plan(f"[cluster]\n{text}\n").cluster
+    assert usage is not None
+    return usage

@@ -1,0 +1,120 @@
+"""Shared by the checks of lesson 12: queries on the loans, the branch, and notebook code for wrong answers."""
+
+from collections.abc import Iterable
+from datetime import datetime
+from typing import Any
+
+from aurora_lab.course.exercises import Mistake, Pending
+from aurora_lab.course.region_view import Document, Login, RegionView
+
+from ..common import from_epoch, query_instance, require_cluster, require_writer
+
+LIBRARY = "library"
+RESTORED_CLUSTER = "library-friday"
+DATABASE = "library"
+DELETED_LOANS, TOTAL_LOANS = 60, 80
+"""The number of loans that Pat deleted, and the total with those that came later."""
+CLONE_CLUSTER, CUSTOMER_KEY_CLUSTER = "library-try", "library-own"
+BRANCH = "pr-7"
+LOGIN = Login("librarian", "quiet-please-12", DATABASE)
+
+ADD_RESTORED_INSTANCE_CODE = "friday.add()\n"
+
+
+def query_writer(
+    region: RegionView, cluster: Document, query: str, *parameters: Any
+) -> list[tuple[Any, ...]]:
+    return query_instance(region, require_writer(cluster), DATABASE, query, *parameters)
+
+
+def loan_times(region: RegionView, cluster: Document) -> dict[int, datetime]:
+    """Return the time of each loan in a cluster, keyed by loan number. Raise Mistake if the table is missing."""
+    if cluster["DBClusterIdentifier"] != LIBRARY and not _has_loans_table(region, cluster):
+        name = cluster["DBClusterIdentifier"]
+        raise Mistake(
+            "not-restored",
+            f"`{name}` has no table `loans`.",
+            "A cluster that was restored from `library`.",
+            "Either it was created empty, or restored to a moment before there was a table. Remove it with "
+            f'`lab.cluster("{name}").delete()`, and restore it again.',
+        )
+    rows = query_writer(region, cluster, "select number, extract(epoch from at)::float8 from loans")
+    return {int(number): from_epoch(at) for number, at in rows}
+
+
+def _has_loans_table(region: RegionView, cluster: Document) -> bool:
+    try:
+        return query_writer(region, cluster, "select to_regclass('loans') is not null") == [(True,)]
+    except Mistake as mistake:
+        # A missing database means that the table is missing too.
+        if mistake.name == "no-table":
+            return False
+        raise
+
+
+def require_branch(region: RegionView) -> Document:
+    """Return the branch for the pull request. Raise Mistake if it doesn't exist, or Pending if it isn't available."""
+    branch = region.branches(LIBRARY).get(BRANCH) if region.cluster(LIBRARY) else None
+    if branch is None:
+        raise Mistake(
+            "no-branch",
+            f"`{LIBRARY}` has no branch `{BRANCH}`.",
+            f"The branch `{BRANCH}`.",
+            "`rds.create_branch` creates it. Did it print an error? If you had one, its time may be over: create "
+            "another one.",
+        )
+    if branch["Status"] != "available":
+        raise Pending(
+            "not-available",
+            f"`{BRANCH}` is {branch['Status']}.",
+            "It is available.",
+            'Wait for it with `rds.get_waiter("branch_available")`, then check again.',
+        )
+    return branch
+
+
+def accidental_delete_time(region: RegionView) -> datetime:
+    """Return when Pat deleted the loans. Raise Mistake `no-friday` if that cell hasn't run yet."""
+    query = "select extract(epoch from max(at))::float8 from diary where who = 'Pat'"
+    ((at,),) = query_writer(region, require_cluster(region, LIBRARY), query)
+    if at is None:
+        raise Mistake(
+            "no-friday",
+            "Pat hasn't been here yet: the diary is empty.",
+            "The Friday from section 1.",
+            "Run the cell where Kim lends out 60 books and Pat cleans up.",
+        )
+    return from_epoch(at)
+
+
+def format_loan_range(numbers: Iterable[int]) -> str:
+    """Format loan numbers as in "60 loans (1 to 60)"."""
+    ordered = sorted(numbers)
+    return f"{len(ordered)} loans ({ordered[0]} to {ordered[-1]})" if ordered else "no loans"
+
+
+def delete_cluster_code(cluster: str) -> str:
+    """Return notebook code that deletes a cluster, given as a Python expression."""
+    return f"{cluster}.delete()\n"
+
+
+def restore_cluster_code(cluster: str, arguments: str) -> str:
+    """Return notebook code for a point-in-time restore of `library` into a new cluster."""
+    return (
+        "rds.restore_db_cluster_to_point_in_time(\n"
+        f'    DBClusterIdentifier="{cluster}", SourceDBClusterIdentifier="library", {arguments}\n'
+        ")\n"
+    )
+
+
+def psql_code(host_variable: str, statement: str) -> str:
+    """Return notebook code that runs a statement on the host that an environment variable names."""
+    return f'!psql -q -h "${host_variable}" -c "{statement}"\n'
+
+
+def create_snapshot_code(name: str, cluster: str) -> str:
+    """Return notebook code that creates a cluster snapshot and waits for it."""
+    return (
+        f'rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="{name}", DBClusterIdentifier="{cluster}")\n'
+        f'rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier="{name}")\n'
+    )

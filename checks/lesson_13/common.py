@@ -1,0 +1,278 @@
+"""Shared by the checks of lesson 13: the brief and the plan, the rides, and the feature table."""
+
+import re
+import sys
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from fractions import Fraction
+from itertools import pairwise
+from typing import Any
+
+from aurora_lab.course.exercises import Evidence, Mistake, need
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
+from aurora_lab.models.billing import bill
+from aurora_lab.models.curves import Curve
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.plan_table import PlanError
+from aurora_lab.models.price_book import PriceBookError, price_book
+from aurora_lab.models.usage import ClusterUsage
+
+from ..common import from_epoch, query_instance, require_cluster, require_writer
+
+CLUSTER = "bikes"
+MONTH_HOURS = 730
+GIB = 1 << 30
+RUSH_GIB, QUIET_GIB = 8, 2
+RUSH_HOURS = (7, 8, 16, 17, 18)
+"""The hours of the day in which an instance needs RUSH_GIB of memory."""
+GIB_PER_ACU = 2
+"""See FACTS 5.1."""
+MONTHLY_REPORTS, MONTHLY_READS, STORAGE_GB = 105_000_000, 100_000_000, 1000
+RETENTION_DAYS, BUDGET_DOLLARS = 7, 500
+FIRST_DAY, LAST_DAY = 0, 29
+ROUNDING_FACTOR = Fraction(98, 100)
+"""Allows an average that is rounded down, such as 1.6 for 1.625."""
+END_OF_RIDES = (sys.maxsize, datetime.max.replace(tzinfo=UTC))
+"""A sentinel for the first report number and the start time of the ride after the last one."""
+CANDIDATES = ("rds", "rds-mysql", "aurora", "aurora-mysql", "global", "global-mysql", "dsql")
+"""The names that the lesson uses, simplest first."""
+AZ_OUTAGE_EVENT = re.compile(r"AZ (\S+) is out")
+
+
+def read_priced_plan(evidence: Evidence) -> tuple[ClusterUsage, Fraction]:
+    """Return the notebook's plan and its monthly cost in dollars. Raise Mistake `no-plan`."""
+    text = need(evidence, "plan")
+    try:
+        if not isinstance(text, str):
+            raise PlanError(f"`plan` holds {str(text)[:100]}, but it has to be text, in TOML.")
+        usage = read_plan(text, "`plan`").cluster
+        if usage is None:
+            raise PlanError("`plan` has no [cluster].")
+        return usage, bill(price_book(), usage, 0, MONTH_HOURS).total
+    except (PlanError, PriceBookError) as error:
+        raise Mistake(
+            "no-plan", str(error), "A plan that can be priced.", "Fix what that message complains about."
+        ) from error
+
+
+def class_has_rush_memory(instance_class: str) -> bool:
+    """Return whether a provisioned instance class has enough memory for rush hour."""
+    spec = vcpus_and_memory(instance_class)
+    return spec is not None and spec[1] >= RUSH_GIB * GIB
+
+
+def planned_instances(usage: ClusterUsage) -> tuple[Counter[str], int]:
+    """Return the plan's instance counts by class, and how many instances have enough memory all month."""
+    full_month = [item for item in usage.instances if item.spans[0].end in (None, MONTH_HOURS)]
+    large_enough = sum(class_has_rush_memory(item.spans[0].size) for item in full_month)
+    large_enough += sum(
+        has_enough_capacity(item.capacity, FIRST_DAY) and has_enough_capacity(item.capacity, LAST_DAY)
+        for item in usage.serverless
+    )
+    sizes = Counter(item.spans[0].size for item in usage.instances)
+    return sizes + Counter({SERVERLESS_CLASS: len(usage.serverless)}), large_enough
+
+
+def has_enough_capacity(capacity: Curve | None, day: int) -> bool:
+    """Return whether a capacity curve meets the brief all day. A constant curve is read as the day's average."""
+    if capacity is None:
+        return False
+    if len(set(acus_by_hour(capacity, day).values())) == 1:
+        return capacity.at(24 * day) >= sum(map(required_acus, range(24))) / 24 * ROUNDING_FACTOR
+    return not capacity_shortfalls(capacity, day)
+
+
+def required_acus(hour: Fraction | int) -> Fraction:
+    """Return the ACUs that the brief requires at a time of day."""
+    return Fraction(RUSH_GIB if int(hour) in RUSH_HOURS else QUIET_GIB, GIB_PER_ACU)
+
+
+def acus_by_hour(capacity: Curve, day: int) -> dict[Fraction, Fraction]:
+    """Return a day's ACUs at each full hour and at each change in between, keyed by time of day."""
+    changes = (at % 24 for at, _ in capacity.points if at // 24 == day)
+    return {hour: capacity.at(24 * day + hour) for hour in sorted({*map(Fraction, range(24)), *changes})}
+
+
+def capacity_shortfalls(capacity: Curve, day: int) -> list[tuple[Fraction, Fraction]]:
+    """Return the time of day and the ACUs wherever a capacity curve is below the brief."""
+    return [(hour, acus) for hour, acus in acus_by_hour(capacity, day).items() if acus < required_acus(hour)]
+
+
+def format_instances(sizes: Counter[str]) -> str:
+    """Format instance counts as in "2 × db.r6g.large"."""
+    return ", ".join(f"{count} × {size}" for size, count in sorted(sizes.items())) or "no instance"
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """A row of the table `report`."""
+
+    number: int
+    bike: int
+    at: datetime
+    taken_by: str
+
+
+@dataclass(frozen=True, slots=True)
+class Ride:
+    """One run of the bikes' workload. It ends when the next one begins, and its reports are ordered by number."""
+
+    first_number: int
+    started_at: datetime
+    ended_at: datetime
+    reports: tuple[Report, ...]
+
+    @property
+    def last_number(self) -> int:
+        """The highest stored report number."""
+        return self.reports[-1].number
+
+    @property
+    def missing_numbers(self) -> list[int]:
+        """The report numbers below the highest that weren't stored."""
+        stored = {report.number for report in self.reports}
+        return [number for number in range(self.first_number, self.last_number + 1) if number not in stored]
+
+
+def query_writer(region: RegionView, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
+    cluster = require_cluster(region, CLUSTER, "You build it in 13.4.")
+    return query_instance(region, require_writer(cluster), CLUSTER, query, *parameters)
+
+
+def query_optional_table(region: RegionView, query: str) -> list[tuple[Any, ...]]:
+    """Run a query on the writer, and return no rows if its table doesn't exist.
+
+    Some tables are created only by a later cell, and notebooks of earlier releases lack some.
+    """
+    try:
+        return query_writer(region, query)
+    except Mistake as error:
+        if error.name != "no-table":
+            raise
+        return []
+
+
+def latest_ride(region: RegionView, predicate: Callable[[Ride], bool]) -> Ride:
+    """Return the latest ride that satisfies `predicate`, or else the latest ride.
+
+    The predicate skips the rides of later exercises. Raise Mistake `no-ride` or `no-reports`.
+    """
+    ride_starts = query_writer(
+        region, "select first, extract(epoch from at)::float8 from ride order by first"
+    )
+    columns = "select number, bike, extract(epoch from at)::float8, taken_by"
+    report_rows = query_optional_table(region, f"{columns} from past") + query_writer(
+        region, f"{columns} from report"
+    )
+    reports = sorted(
+        (Report(int(n), int(bike), from_epoch(at), str(by)) for n, bike, at, by in report_rows),
+        key=lambda report: report.number,
+    )
+    rides = [
+        Ride(
+            first,
+            started_at,
+            ended_at,
+            tuple(item for item in reports if first <= item.number < next_first_number),
+        )
+        for (first, started_at), (next_first_number, ended_at) in pairwise(
+            [*((int(first), from_epoch(at)) for first, at in ride_starts), END_OF_RIDES]
+        )
+    ]
+    if not rides:
+        raise Mistake(
+            "no-ride",
+            "The bikes haven't been out yet.",
+            "A ride.",
+            "Run this section's cells, and the answer cell to its end.",
+        )
+    ride = next((ride for ride in reversed(rides) if predicate(ride)), rides[-1])
+    if not ride.reports:
+        raise Mistake(
+            "no-reports",
+            "The bikes were out, but not one report of that ride is in the table.",
+            "Every report.",
+            "What does `report(0)` do, on its own? Does it raise an error, or return without a commit? Or was "
+            "the table emptied afterward?",
+        )
+    return ride
+
+
+def format_report_numbers(numbers: list[int]) -> str:
+    """Format the count and the first four of the numbers for a message."""
+    text = ", ".join(map(str, numbers[:4])) + (", …" if len(numbers) > 4 else "")
+    return f"{len(numbers)} ({text})" if numbers else "none"
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """The candidates that meet one requirement."""
+
+    candidates: frozenset[str]
+    explanation: str
+    """The reason, with references to FACTS."""
+
+
+def _build_rule(candidates: str, explanation: str) -> Rule:
+    return Rule(frozenset(candidates.split()), explanation)
+
+
+RULES = {
+    "speaks MySQL": _build_rule(
+        "rds-mysql aurora-mysql global-mysql", "The others speak PostgreSQL [1.20] [10.1]."
+    ),
+    "PostgreSQL extensions": _build_rule(
+        "rds aurora global", "MySQL can't use them, and DSQL has none [10.21]."
+    ),
+    "10,000 rows a transaction": _build_rule(
+        "rds rds-mysql aurora aurora-mysql global global-mysql",
+        "A DSQL transaction can change at most 3,000 rows [10.11].",
+    ),
+    "standby answers reads": _build_rule(
+        "aurora aurora-mysql global global-mysql dsql", "An RDS standby doesn't serve reads [4.1]."
+    ),
+    "writers in 2 Regions": _build_rule(
+        "dsql", "A global database only writes in its primary Region [9.1]. DSQL writes in both [10.32]."
+    ),
+    "foreign keys": _build_rule(" ".join(CANDIDATES), "All of them have foreign keys [10.20]."),
+    "sleeps by itself": _build_rule(
+        "aurora aurora-mysql dsql",
+        "Serverless v2 can pause with either engine [5.2] [5.14], but not in a global database [5.18]. For an idle "
+        "DSQL cluster, you only pay for storage [10.34].",
+    ),
+    "rewind in place": _build_rule(
+        "aurora-mysql", "Only Aurora MySQL has Backtrack [11.10], and not in a global database [9.14]."
+    ),
+    "outlives a Region": _build_rule(
+        "global global-mysql dsql",
+        "A global database has a copy in another Region, with either engine [12.10]. So does DSQL [10.32].",
+    ),
+}
+"""Keyed by the requirement, in a customer's words."""
+
+
+def parse_candidates(line: Any) -> set[str]:
+    """Return the candidate names on a line of the feature table, which may be a string or a list."""
+    return set(re.findall(r"[\w-]+", str(line)))
+
+
+def recorded_typos(region: RegionView) -> list[tuple[datetime, int]]:
+    """Return the time of each typo and the number of the last report before it."""
+    query = "select extract(epoch from at)::float8, last_report from diary order by at"
+    return [
+        (from_epoch(at), int(last)) for at, last in query_optional_table(region, query) if last is not None
+    ]
+
+
+def typos_during(typos: list[tuple[datetime, int]], ride: Ride) -> list[tuple[datetime, int]]:
+    return [typo for typo in typos if ride.started_at <= typo[0] < ride.ended_at]
+
+
+def failed_azs(region: RegionView, ride: Ride) -> list[str]:
+    """Return the AZs that failed during a ride."""
+    events = [event for event in region.events(CLUSTER) if ride.started_at <= event["Date"] < ride.ended_at]
+    matches = [AZ_OUTAGE_EVENT.match(event["Message"]) for event in events]
+    return [match[1] for match in matches if match]

@@ -1,0 +1,143 @@
+"""Shared by the checks of lesson 15: maintenance windows, versions, statistics and blue/green deployments."""
+
+import re
+from dataclasses import dataclass
+from datetime import datetime
+
+from aurora_lab.course.exercises import Mistake
+from aurora_lab.course.region_view import Document, RegionView, Row, SqlError
+
+from ..common import query_instance, require_available_writer, require_cluster
+
+CLUSTER, REHEARSAL, TACOMA, DATABASE = "depot", "rehearsal", "tacoma", "depot"
+TIME_ZONE = "America/Los_Angeles"
+HOURS_PER_DAY, MINUTES_PER_DAY, MINUTES_PER_WEEK = 24, 1440, 10080
+_WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
+_WINDOW_BOUNDARY = re.compile(r"(\w{3}):(\d\d):(\d\d)")
+_UNANALYZED_TABLES_QUERY = """select c.oid::regclass::text from pg_class c
+  where c.relkind = 'r' and c.relnamespace = 'public'::regnamespace and pg_relation_size(c.oid) > 0
+    and not exists (select from pg_statistic s where s.starelid = c.oid)
+  order by 1"""
+_DATABASES_QUERY = "select datname from pg_database where datallowconn and not datistemplate order by 1"
+CELL_SECONDS = 120
+"""Some cells wait for an upgrade."""
+
+REHEARSAL_HOST_CODE, GREEN_HOST_CODE, BOTH_DATABASES_CODE = (
+    'rehearsal.about()["Endpoint"]',
+    'green.about()["Endpoint"]',
+    '("depot", "customs")',
+)
+"""Python expressions for `analyze_databases_code`."""
+
+
+@dataclass(frozen=True, slots=True)
+class MaintenanceWindow:
+    """A weekly time range, in minutes since Monday 00:00 UTC."""
+
+    begin: int
+    end: int
+    """Less than `begin` if the window ends in the next week."""
+
+    def hours_of_day(self) -> set[int]:
+        """Return the hours of the day that the window overlaps."""
+        length = (self.end - self.begin) % MINUTES_PER_WEEK
+        return {(self.begin + minute) // 60 % HOURS_PER_DAY for minute in range(length)}
+
+    def is_open(self, now: datetime) -> bool:
+        """Return whether the window contains `now`, which must be in UTC."""
+        minute = now.weekday() * MINUTES_PER_DAY + now.hour * 60 + now.minute
+        return (minute - self.begin) % MINUTES_PER_WEEK < (self.end - self.begin) % MINUTES_PER_WEEK
+
+
+def parse_maintenance_window(cluster: Document) -> MaintenanceWindow:
+    boundaries = _WINDOW_BOUNDARY.findall(cluster["PreferredMaintenanceWindow"].lower())
+    begin, end = (
+        _WEEKDAYS.index(day) * MINUTES_PER_DAY + int(hour) * 60 + int(minute)
+        for day, hour, minute in boundaries
+    )
+    return MaintenanceWindow(begin, end)
+
+
+def major_version(version: str) -> int:
+    """Return 17 for "17.10"."""
+    return int(version.partition(".")[0])
+
+
+def latest_major_version(region: RegionView) -> int:
+    """Return the newest major version in the region, which the lesson upgrades to."""
+    return max(map(major_version, region.engine_versions("aurora-postgresql")))
+
+
+def pending_engine_version(cluster: Document) -> str:
+    """Return the engine version that is pending for the next maintenance window, or ''."""
+    return str((cluster.get("PendingModifiedValues") or {}).get("EngineVersion") or "")
+
+
+def query_writer(region: RegionView, cluster: str, query: str, *parameters: object) -> list[Row]:
+    """Run a query in the depot's database of a cluster. Raise Mistake if its writer isn't available."""
+    document = require_cluster(region, cluster)
+    return query_instance(region, require_available_writer(region, document), DATABASE, query, *parameters)
+
+
+def tables_without_statistics(region: RegionView, cluster: str) -> dict[str, list[str]]:
+    """Return the tables that lack optimizer statistics, for each database that has any.
+
+    Raise Mistake if the writer isn't available.
+    """
+    writer = require_available_writer(region, require_cluster(region, cluster))
+    tables_by_database = {}
+    for (database,) in query_instance(region, writer, DATABASE, _DATABASES_QUERY):
+        try:
+            tables = [
+                str(name) for (name,) in region.sql(writer, _UNANALYZED_TABLES_QUERY, database=str(database))
+            ]
+        except SqlError:
+            continue  # a database that isn't part of the lesson and refuses connections
+        if tables:
+            tables_by_database[str(database)] = tables
+    return tables_by_database
+
+
+def require_deployment(region: RegionView, cluster: str) -> Document:
+    """Return the blue/green deployment that a cluster belongs to. Raise Mistake `no-deployment`."""
+    arn_suffix = f":cluster:{cluster}"
+    for deployment in region.blue_green_deployments():
+        if any(str(deployment.get(side, "")).endswith(arn_suffix) for side in ("Source", "Target")):
+            return deployment
+    raise Mistake(
+        "no-deployment",
+        f"`{cluster}` doesn't belong to any blue/green deployment.",
+        "A new one.",
+    )
+
+
+def has_switched_over(region: RegionView) -> bool:
+    """Return whether a switchover has happened: it renames the blue cluster, which may have been deleted since."""
+    old_name = f"{CLUSTER}-old1"
+    return region.cluster(old_name) is not None or bool(region.events(old_name))
+
+
+def green_cluster_name(deployment: Document) -> str:
+    """Return the name of the deployment's green cluster, or ''."""
+    return str(deployment.get("Target", "")).rpartition(":")[2]
+
+
+def upgrade_downtime_seconds(region: RegionView, cluster: str, belt: str) -> float | None:
+    """Return the longest gap between two scans of a belt, or None if its scans don't span an upgrade."""
+    versions, longest = query_writer(
+        region,
+        cluster,
+        "select count(distinct version), max(gap)::float8 from (select version, extract(epoch from at - lag(at) over "
+        "(order by at)) as gap from scans where belt = %s) as scanned",
+        belt,
+    )[0]
+    return round(float(longest), 1) if versions > 1 and longest is not None else None
+
+
+def analyze_databases_code(host: str, databases: str, statement: str = "analyze") -> str:
+    """Return notebook code that runs a statement in each database. `host` and `databases` are Python expressions."""
+    return f"""
+for database in {databases}:
+    with psycopg.connect(host={host}, dbname=database, autocommit=True) as session:
+        session.execute("{statement}")
+"""

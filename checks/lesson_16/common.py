@@ -1,0 +1,230 @@
+"""Shared by the checks of lesson 16: incidents, their causes, and notebook code for wrong answers.
+
+Each check verifies that the learner named the incident's cause, that the fix works, and that the fix harmed no
+instance or program.
+"""
+
+import re
+import time
+from dataclasses import dataclass
+from datetime import datetime
+
+from aurora_lab.course.exercises import Copied, Evidence, Mistake, need
+from aurora_lab.course.region_view import RegionView, Row
+from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, choose_culprit
+from aurora_lab.course.scenarios.pizzeria_schema import MIGRATION_PROGRAM, PROGRAM_USERS
+
+from ..common import (
+    decode_literal,
+    format_names,
+    from_epoch,
+    query_instance,
+    require_available_writer,
+    require_cluster,
+    unwrap_singleton,
+)
+
+CLUSTER, DATABASE = "pizza", "pizza"
+SAMPLE_COUNT, POLL_SECONDS = 15, 0.1
+RECONNECT_TIMEOUT_SECONDS = 5.0
+"""The time that disconnected tills get to reconnect."""
+ERROR_REPORT_SECONDS = 0.5
+"""The time that a disconnected program needs to reconnect and record its error."""
+RETRY_ADVICE = "To start over, run the cell with `pizza.incident` again, and then your answer."
+PROGRAMS = (*PROGRAM_USERS, MIGRATION_PROGRAM)
+EXPECTED_CAUSE = "The wait that makes up most of the load, and the program behind it: two words."
+
+START_INCIDENT_2_CODE = "pizza.incident(2, seed=16)\n"
+WITH_TRANSACTION_CODE = "with session.transaction():"
+
+
+@dataclass(frozen=True, slots=True)
+class ActiveIncident:
+    """The incident that is in progress at the pizzeria."""
+
+    number: int
+    culprit: str
+    """The program that causes the incident."""
+    instance_classes: dict[str, str]
+    """The class of each instance when the incident began."""
+    started_at: datetime
+    ended_by: str | None
+    """The error that ended the culprit's session in 16.6."""
+
+
+def query_writer(region: RegionView, query: str, *parameters: object) -> list[Row]:
+    """Run a query in the pizzeria's database. Raise Mistake if the writer isn't available."""
+    writer = require_available_writer(region, require_cluster(region, CLUSTER))
+    return query_instance(region, writer, DATABASE, query, *parameters)
+
+
+def require_incident(region: RegionView, number: int) -> ActiveIncident:
+    """Return the active incident. Raise Mistake if it has another number, or if no till is connected."""
+    rows = query_writer(
+        region,
+        "select number, seed, instances, extract(epoch from began)::float8, ended_by from incidents",
+    )
+    if not rows or rows[0][0] != number:
+        raise Mistake(
+            "other-incident",
+            "The pizzeria has another incident now, or none.",
+            f"Incident {number}.",
+            f"Run the cell with `pizza.incident({number}, ...)` again, and then your answer.",
+        )
+    ((_, seed, instance_classes, started_at, ended_by),) = rows
+    time.sleep(ERROR_REPORT_SECONDS)
+    deadline = time.monotonic() + RECONNECT_TIMEOUT_SECONDS
+    while not count_sessions(region, "till"):
+        if time.monotonic() < deadline:
+            time.sleep(POLL_SECONDS)
+            continue
+        raise Mistake(
+            "closed",
+            "None of the tills is connected.",
+            "They sell while you work.",
+            "Has the kernel been restarted? The programs run in it, and end with it. " + RETRY_ADVICE,
+        )
+    return ActiveIncident(
+        number, choose_culprit(number, seed), instance_classes, from_epoch(started_at), ended_by
+    )
+
+
+def verify_cause(region: RegionView, incident: ActiveIncident, evidence: Evidence, variable: str) -> str:
+    """Verify the wait event and the program that a notebook variable names, and return the wait event.
+
+    Raise Mistake if either is missing or wrong.
+    """
+    answer = decode_literal(need(evidence, variable))
+    parts = answer.split(",") if isinstance(answer, str) else answer
+    parts = [unwrap_singleton(part) for part in parts] if isinstance(parts, list) else parts
+    if not isinstance(parts, list) or len(parts) != 2 or "?" in parts:
+        raise Mistake(
+            "not-named",
+            f"`{variable}` is {str(answer)[:80]}.",
+            EXPECTED_CAUSE,
+            "`lab.load` shows the wait, and `pizza.table(WHO)` the programs."
+            if incident.number > 1
+            else "The plot shows the wait, and the list below it the statement with the most load.",
+        )
+    seen = f"`{variable}` is {' and '.join(str(part).strip()[:60] for part in parts)}."
+    terms = [str(term).rpartition(":")[2].strip().lower() for term in parts]
+    wait_events = {event.lower(): event for event in INCIDENTS[incident.number].waits}
+    wait_event, program_or_pid = sorted(terms, key=lambda term: term not in wait_events)  # in either order
+    if wait_event not in wait_events:
+        raise Mistake(
+            "other-wait",
+            seen,
+            "The wait that makes up most of the load.",
+            "Look at the legend of the plot: the largest area counts. Use the second word, as `transactionid` in "
+            "`Lock: transactionid`. If the plot is old, run its cell again.",
+        )
+    program = (
+        _find_program_by_pid(region, int(program_or_pid))
+        if re.fullmatch("[0-9]{1,9}", program_or_pid)
+        else _match_program(program_or_pid)
+    )
+    if not program:
+        raise Mistake(
+            "no-such-program",
+            f"{seen} That's neither one of the pizzeria's programs nor the pid of one.",
+            f"One of these: {format_names(PROGRAMS)}.",
+        )
+    if program != incident.culprit:
+        raise Mistake(
+            "other-program",
+            f"{seen} That session belongs to {program}." if program_or_pid.isdecimal() else seen,
+            "The program that all the others wait for, or that causes the load.",
+            "With locks, `blocked_by` says whom the others are waiting for. Without locks, it's the program whose "
+            "statement has the most load.",
+        )
+    return wait_events[wait_event]
+
+
+def _match_program(name: str) -> str:
+    """Return the program that a name such as "the tills" refers to, or ''."""
+    singular = name.removeprefix("the ").removesuffix("s")
+    return next((program for program in PROGRAMS if program.removesuffix("s") == singular), "")
+
+
+def _find_program_by_pid(region: RegionView, pid: int) -> str:
+    """Return the program that has or had the session with this pid, or ''.
+
+    A session that has ended is looked up in the server log.
+    """
+    if rows := query_writer(region, "select application_name from pg_stat_activity where pid = %s", pid):
+        return _match_program(str(rows[0][0]))
+    writer = require_available_writer(region, require_cluster(region, CLUSTER))
+    # Each file covers one hour.
+    for server_log in region.logs(writer, 2):
+        if users := re.findall(
+            rf":(\w+)@{DATABASE}:\[{pid}\]:.*(?:administrator command|user request)", server_log
+        ):
+            # The migration signs in as the tables' owner.
+            return users[-1] if users[-1] in PROGRAM_USERS else MIGRATION_PROGRAM
+    return ""
+
+
+def require_instances_unchanged(region: RegionView, incident: ActiveIncident) -> None:
+    """Raise Mistake if an instance was added, resized or restarted during the incident."""
+    classes = {name: item["DBInstanceClass"] for name, item in region.instances(CLUSTER).items()}
+    if added := classes.keys() - incident.instance_classes.keys():
+        raise Mistake(
+            "another-instance",
+            f"There's a new instance: {format_names(added)}.",
+            "The instances that were there.",
+            "A reader takes no writes, and none of this load moves to it by itself. Delete it: it costs money.",
+        )
+    if classes.items() - incident.instance_classes.items():
+        raise Mistake(
+            "bigger",
+            f"The instances are {format_names(f'{name} ({size})' for name, size in classes.items())}.",
+            f"The class they had: {format_names(incident.instance_classes.values())}.",
+            "Hardware isn't the problem here. Change the class back. " + RETRY_ADVICE,
+        )
+    ((server_start_epoch,),) = query_writer(
+        region, "select extract(epoch from pg_postmaster_start_time())::float8"
+    )
+    if from_epoch(server_start_epoch) > incident.started_at:
+        raise Mistake(
+            "restarted",
+            "The writer was restarted during the incident.",
+            "It keeps running.",
+            "A restart cuts off everybody, and the cause comes back with the program. " + RETRY_ADVICE,
+        )
+
+
+def errors_by_program(region: RegionView) -> dict[str, str]:
+    """Return an error message for each program that has lost its connection or an order."""
+    rows = query_writer(
+        region, "select program, min(error) from complaints group by program order by program"
+    )
+    return {str(program): str(error) for program, error in rows}
+
+
+def require_no_program_errors(region: RegionView) -> None:
+    """Raise Mistake if any program has recorded an error."""
+    if errors := errors_by_program(region):
+        program, error = next(iter(errors.items()))
+        raise Mistake(
+            "harmed",
+            f"Errors in {format_names(errors)}. {program} says: {error}",
+            "Nobody but the cause is disturbed.",
+            "Did your cure cut them off, or does a function of yours fail now and then? Errors stay on record. "
+            + RETRY_ADVICE,
+        )
+
+
+def count_sessions(region: RegionView, program: str) -> int:
+    query = "select count(*) from pg_stat_activity where application_name = %s"
+    return int(query_writer(region, query, program)[0][0])
+
+
+def make_culprit_pid_finder(number: int) -> Copied:
+    """Return a function that finds the pid of the session that causes an incident, for answers that contain it."""
+
+    def find_pid(region: RegionView) -> int:
+        query = "select pid from pg_stat_activity where application_name = %s"
+        rows = query_writer(region, query, require_incident(region, number).culprit)
+        return int(rows[0][0]) if rows else 0
+
+    return find_pid
