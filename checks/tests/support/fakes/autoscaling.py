@@ -100,13 +100,13 @@ class FakeInstanceActions:
         self._store = store
         self.create_error: Exception | None = None
 
-    def create_db_instance(self, *, Tags: Any = None, **asked: Any) -> None:
+    def create_db_instance(self, *, Tags: Any = None, **params: Any) -> None:
         if self.create_error is not None:
             raise self.create_error
-        name, order = asked["DBInstanceIdentifier"], len(self._store.all("DBInstance"))
+        name, order = params["DBInstanceIdentifier"], len(self._store.all("DBInstance"))
         arn = f"arn:aws:rds:us-west-2:123456789012:db:{name}"
         state = {"DBInstanceStatus": "available", "DBInstanceArn": arn, "_lab": {"order": order}}
-        self._store.put("DBInstance", name, {**asked, **state})
+        self._store.put("DBInstance", name, {**params, **state})
         if Tags:
             self._store.put("Tags", arn, {"TagList": Tags})
 

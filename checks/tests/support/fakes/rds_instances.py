@@ -67,24 +67,24 @@ class FakeArchive:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.restore_window: tuple[float, float] | None = None
+        self.window: tuple[float, float] | None = None
         self.has_pending_restore = lambda: False
 
     def restore_window(self) -> tuple[float, float] | None:
-        return self.restore_window
+        return self.window
 
     def extend_restore_window(self, latest: float) -> None:
-        assert self.restore_window is not None
-        self.restore_window = (self.restore_window[0], max(latest, self.restore_window[1]))
+        assert self.window is not None
+        self.window = (self.window[0], max(latest, self.window[1]))
 
     def is_needed_for_restore(self) -> bool:
-        return self.restore_window is not None and self.has_pending_restore()
+        return self.window is not None and self.has_pending_restore()
 
     def emit_shrink_event(self, _earliest: float, _emit: object) -> None:
         """Do nothing, because this archive never shrinks."""
 
     def delete(self) -> None:
-        self.restore_window = None
+        self.window = None
 
 
 class FakeBackup:
@@ -94,7 +94,7 @@ class FakeBackup:
         self.archive = FakeArchive(folder)
 
     def initialize(self) -> None:
-        self.archive.restore_window = (time(), time())
+        self.archive.window = (time(), time())
 
     def retain_wal(self, _servers: object) -> None:
         """Do nothing, because there is no WAL."""
@@ -106,8 +106,8 @@ class FakeBackup:
         self.archive.delete()
 
     def reconcile(self, _server: str, _earliest: float, _standbys: object = ()) -> bool:
-        first, _ = self.archive.restore_window or (time(), 0.0)
-        self.archive.restore_window = (first, time())
+        first, _ = self.archive.window or (time(), 0.0)
+        self.archive.window = (first, time())
         return True
 
     def export_image(self, target: Path, _server: str | None, until: float | None) -> None:
@@ -123,7 +123,7 @@ class FakeRdsRegion(FakeRegion):
             return self.planes.setdefault(resource_id, FakeRdsPlane())
         return super().build_data_plane(resource_id)
 
-    def create_rds_instance(self, name: str = "pg", wait: bool = True, **asked: Any) -> dict[str, Any]:
+    def create_rds_instance(self, name: str = "pg", wait: bool = True, **params: Any) -> dict[str, Any]:
         defaults = {
             "Engine": "postgres",
             "DBInstanceClass": "db.t4g.micro",
@@ -131,7 +131,7 @@ class FakeRdsRegion(FakeRegion):
             **MASTER_LOGIN,
         }
         response: dict[str, Any] = self.rds(
-            "CreateDBInstance", DBInstanceIdentifier=name, **{**defaults, **asked}
+            "CreateDBInstance", DBInstanceIdentifier=name, **{**defaults, **params}
         )
         return self.wait_for_instance(name) if wait else response["DBInstance"]
 

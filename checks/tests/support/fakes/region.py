@@ -1,7 +1,6 @@
 """A Region with a real store, controllers, steps and actions, but with fake PostgreSQL servers.
 
-Creating a cluster takes milliseconds. `FakePlane` behaves like the real data plane, which the contract tests in
-`test_cluster_on_paper.py` verify.
+Creating a cluster takes milliseconds. Contract tests verify that `FakePlane` behaves like the real data plane.
 """
 
 from __future__ import annotations
@@ -44,17 +43,17 @@ _thread_state = threading.local()
 @contextmanager
 def _track_transaction(transaction: AbstractContextManager[None]) -> Iterator[None]:
     """Wrap a store transaction, so that `_assert_outside_transaction` can detect it."""
-    _thread_state.open = getattr(_thread_state, "open", 0) + 1
+    _thread_state.depth = getattr(_thread_state, "depth", 0) + 1
     try:
         with transaction:
             yield
     finally:
-        _thread_state.open -= 1
+        _thread_state.depth -= 1
 
 
 def _assert_outside_transaction() -> None:
     """A container engine may take 30 s to report on a server, and a transaction blocks all other threads."""
-    assert not getattr(_thread_state, "open", 0), "a server was queried inside a transaction of the store"
+    assert not getattr(_thread_state, "depth", 0), "a server was queried inside a transaction of the store"
 
 
 class FakeServer:
@@ -97,7 +96,7 @@ class FakePlane:
         self.topology: Sequence[TopologyRow] = ()
         self.nodes = SimpleNamespace(
             stop=lambda: None,
-            are_all_streaming=lambda _pulse: True,
+            are_all_streaming=lambda _wal_sample: True,
             inject_fault=lambda *_: None,
             clear_fault=lambda *_: None,
         )
@@ -105,14 +104,14 @@ class FakePlane:
             zone_prefix="",
             reconcile=lambda _seconds: (),
             status=self._volume_status,
-            bytes_used=lambda: (0, ""),
+            bytes_used=lambda: (0, 0),
             measure_size=lambda: None,
         )
-        contents = SimpleNamespace(latest=float("inf"), bases=(), limits={})
+        manifest = SimpleNamespace(latest=float("inf"), bases=(), limits={})
         archive = SimpleNamespace(
             lock=threading.RLock(),
             restore_window=lambda: (0.0, 1.0),
-            manifest=lambda: contents,
+            manifest=lambda: manifest,
             extend_restore_window=lambda _latest: None,
             emit_shrink_event=lambda _earliest, _emit: None,
             delete=lambda: None,
@@ -145,7 +144,7 @@ class FakePlane:
 
     def start_reader(self, spec: InstanceSpec, writer: InstanceSpec) -> tuple[str, ...]:
         if self.writer != writer.name:
-            raise NotTheWriterError("Another instance is the writer, or nobody.")
+            raise NotTheWriterError("That instance is not the writer.")
         if not self.is_running(writer.name):
             raise NotReachableError("The writer does not run.")
         self._ensure_started(spec.name)
@@ -154,7 +153,7 @@ class FakePlane:
 
     repoint_reader = start_reader
 
-    def repoint_readers(self, _writer: InstanceSpec, _followers: Sequence[InstanceSpec]) -> Sequence[str]:
+    def repoint_readers(self, _writer: InstanceSpec, _reader_specs: Sequence[InstanceSpec]) -> Sequence[str]:
         """Do nothing, because fake readers don't connect to the writer."""
         return ()
 
@@ -321,10 +320,10 @@ class FakeRegion(Region):
         members = self.describe_cluster(name)["DBClusterMembers"]
         return next(item["DBInstanceIdentifier"] for item in members if item["IsClusterWriter"])
 
-    def create_cluster(self, name: str, instances: int = 1, **asked: Any) -> str:
+    def create_cluster(self, name: str, instances: int = 1, **params: Any) -> str:
         """Create a cluster with instances NAME-1, NAME-2 …, and wait until all are available."""
         self.rds(
-            "CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-postgresql", **MASTER_LOGIN, **asked
+            "CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-postgresql", **MASTER_LOGIN, **params
         )
         for number in range(1, instances + 1):
             self.add_instance(name, f"{name}-{number}")

@@ -66,7 +66,7 @@ def start_served_region(folder: Path) -> Iterator[ServedRegion]:
     with start_fake_region(folder) as region:
         for service in MOTO_SERVICES:
             get_backend(service)[region.account][region.name].reset()
-        server = start_http_server(HttpApplications(region, "on paper", lambda: "", lambda: None).app)
+        server = start_http_server(HttpApplications(region, "fake", lambda: "", lambda: None).app)
         try:
             yield ServedRegion(region, server)
         finally:
