@@ -1,6 +1,6 @@
-"""Whole lessons where every process takes itself for one on a Mac, with the PostgreSQL that a Mac gets.
+"""Tests of whole lessons on a simulated macOS, with the PostgreSQL package that a Mac gets.
 
-What Apple's kernel and libraries do, only a Mac shows: see .github/workflows/tests.yml.
+Only a real Mac exercises Apple's kernel and libraries: see .github/workflows/tests.yml.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from support import SCRIPTS_FOLDER
 from support.commands import run_command
 
 ROOT = Path(__file__).resolve().parents[3]
-PRETEND = SCRIPTS_FOLDER / "fake_macos.py"
+FAKE_MACOS_SCRIPT = SCRIPTS_FOLDER / "fake_macos.py"
 LESSONS = [path.name[:2] for path in sorted((ROOT / "solutions").glob("[0-9][0-9]_*.ipynb"))]
 
 pytestmark = [
@@ -33,30 +33,30 @@ pytestmark = [
 
 @pytest.fixture(scope="module")
 def folder() -> Iterator[Path]:
-    """A folder that the servers' user can reach, on a disk that a Mac has, too."""
+    """A folder that the servers' user can reach, under a path that also exists on macOS."""
     with tempfile.TemporaryDirectory(prefix="mac-", dir="/tmp", ignore_cleanup_errors=True) as name:
         Path(name).chmod(0o755)
         yield Path(name)
 
 
 @pytest.fixture(scope="module")
-def mac(folder: Path) -> Iterator[dict[str, str]]:
-    """The environment of a learner's shell on the pretended Mac, where aurora-lab is installed."""
+def mac_environment(folder: Path) -> Iterator[dict[str, str]]:
+    """The environment of a learner's shell on the simulated Mac, where aurora-lab is installed."""
     uv = os.environ.get("UV") or shutil.which("uv")
     if uv is None:
-        pytest.skip("uv, which installs the lab for the pretended Mac, was not found")
-    place = folder / "environment"
+        pytest.skip("uv, which installs the lab for the simulated Mac, was not found")
+    venv = folder / "environment"
 
-    def install(*words: str) -> None:
-        environment = {**os.environ, "UV_PROJECT_ENVIRONMENT": str(place)}
-        done = run_command([uv, *words], env=environment, cwd=ROOT, timeout=600)
-        assert done.returncode == 0, done.stderr
+    def install(*arguments: str) -> None:
+        environment = {**os.environ, "UV_PROJECT_ENVIRONMENT": str(venv)}
+        result = run_command([uv, *arguments], env=environment, cwd=ROOT, timeout=600)
+        assert result.returncode == 0, result.stderr
 
     install("sync", "--python", f"{sys.version_info.major}.{sys.version_info.minor}")
-    (site,) = place.glob("lib/python*/site-packages")
-    shutil.copy(PRETEND, site)
-    (site / "pretend_macos.pth").write_text("import pretend_macos\n")
-    # As on a Mac: the user's data lie in a folder with a space, temporary files at the end of a long path.
+    (site,) = venv.glob("lib/python*/site-packages")
+    shutil.copy(FAKE_MACOS_SCRIPT, site)
+    (site / "fake_macos.pth").write_text(f"import {FAKE_MACOS_SCRIPT.stem}\n")
+    # As on macOS, the path of the user's data has a space, and that of temporary files is long.
     data = folder / "Library" / "Application Support" / "aurora-lab"
     temporary = folder / "folders" / "k5" / "bxy40w394cz_z73k7f69bc2h0000gn" / "T"
     temporary.mkdir(parents=True)
@@ -64,29 +64,34 @@ def mac(folder: Path) -> Iterator[dict[str, str]]:
         "HOME": str(folder),
         "AURORA_LAB_HOME": str(data),
         "TMPDIR": str(temporary),
-        "PATH": f"{place / 'bin'}:/usr/bin:/bin",
+        "PATH": f"{venv / 'bin'}:/usr/bin:/bin",
         "LANG": "C.UTF-8",
     }
     stop_region(Home(data))
 
 
-def typed(mac: dict[str, str], *words: str, seconds: float = 120) -> str:
-    done = run_command(words, env=mac, cwd=mac["HOME"], timeout=seconds)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+def run_on_mac(mac_environment: dict[str, str], *arguments: str, seconds: float = 120) -> str:
+    result = run_command(arguments, env=mac_environment, cwd=mac_environment["HOME"], timeout=seconds)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
-def test_the_lab_takes_it_for_a_mac_and_finds_its_postgresql(mac: dict[str, str]) -> None:
-    found = {item["name"]: item for item in json.loads(typed(mac, "aurora-lab", "doctor", "--json"))}
-    assert typed(mac, "python", "-c", "import sys; print(sys.platform)") == "darwin\n"
-    assert "/packages/postgresql-17.10-" in found["PostgreSQL"]["found"]
-    assert {"missing"}.isdisjoint(item["level"] for item in found.values())
+def test_doctor_on_simulated_macos_finds_postgresql_and_nothing_missing(
+    mac_environment: dict[str, str],
+) -> None:
+    checks = {
+        item["name"]: item
+        for item in json.loads(run_on_mac(mac_environment, "aurora-lab", "doctor", "--json"))
+    }
+    assert run_on_mac(mac_environment, "python", "-c", "import sys; print(sys.platform)") == "darwin\n"
+    assert "/packages/postgresql-17.10-" in checks["PostgreSQL"]["found"]
+    assert {"missing"}.isdisjoint(item["level"] for item in checks.values())
 
 
-def test_a_region_runs_in_a_folder_as_macos_names_it(mac: dict[str, str]) -> None:
-    """Servers, storage nodes and the backup have a space in their paths there."""
-    typed(mac, "aurora-lab", "start", "--runtime", "embedded")
-    lines = """
+def test_cluster_works_in_home_with_space_in_path(mac_environment: dict[str, str]) -> None:
+    """The space is in the paths of the servers, the storage nodes and the backup."""
+    run_on_mac(mac_environment, "aurora-lab", "start", "--runtime", "embedded")
+    script = """
         eval "$(aurora-lab env --shell bash)"; set -e; export PGPASSWORD=correct-horse-9
         aws rds create-db-cluster --db-cluster-identifier shop --engine aurora-postgresql \
             --master-username teacher --master-user-password $PGPASSWORD
@@ -99,24 +104,24 @@ def test_a_region_runs_in_a_folder_as_macos_names_it(mac: dict[str, str]) -> Non
         aurora-lab psql shop -- -c "CREATE TABLE item AS SELECT 'tea' AS name"
         aurora-lab psql shop reader -- -Atc "SELECT 'read: ' || name FROM item"
     """
-    assert typed(mac, "bash", "-c", lines).endswith("read: tea\n")
-    assert " " in str(Home(Path(mac["AURORA_LAB_HOME"])).data)
-    typed(mac, "aurora-lab", "stop")
+    assert run_on_mac(mac_environment, "bash", "-c", script).endswith("read: tea\n")
+    assert " " in str(Home(Path(mac_environment["AURORA_LAB_HOME"])).data)
+    run_on_mac(mac_environment, "aurora-lab", "stop")
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
-def test_solved_lesson_earns_all_its_points(mac: dict[str, str], lesson: str) -> None:
+def test_solved_lesson_earns_all_its_points(mac_environment: dict[str, str], lesson: str) -> None:
     (notebook,) = (ROOT / "solutions").glob(f"{lesson}_*.ipynb")
-    report = Path(mac["HOME"]) / f"grades-{lesson}"
+    report = Path(mac_environment["HOME"]) / f"grades-{lesson}"
     options = ("--runtime", "embedded", "--cell-seconds", "180", "--report", str(report))
-    typed(mac, "aurora-lab", "grade", *options, str(notebook), seconds=1400)
+    run_on_mac(mac_environment, "aurora-lab", "grade", *options, str(notebook), seconds=1400)
     graded = json.loads((report / "grades.json").read_text())
-    lost = [
+    failures = [
         (item["item"], item["seen"], item["cells"])
         for notebook in graded
         for item in notebook["exercises"]
         if not item["passed"]
     ]
-    assert not lost
+    assert not failures
     assert [item["lesson"] for item in graded] == [lesson]
     assert all(item["points"] == item["of"] > 0 for item in graded)

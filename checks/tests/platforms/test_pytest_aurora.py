@@ -1,4 +1,4 @@
-"""`pytest-aurora` in a project whose packages the region couldn't be installed beside."""
+"""Tests of the `pytest-aurora` package in projects whose dependencies conflict with the region's."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ login = {"USER": url.username, "PASSWORD": url.password, "NAME": url.path[1:], "
 DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", **login}}
 INSTALLED_APPS = ["django.contrib.contenttypes"]
 """
-WITH_DJANGO = """
+DJANGO_TESTS = """
 import subprocess, sys
 import django.db, pytest, sqlalchemy
 from django.contrib.contenttypes.models import ContentType
@@ -45,7 +45,7 @@ def test_the_projects_own_packages(aurora):
     assert len(aurora.rds.describe_db_instances()["DBInstances"]) == 2
     subprocess.run(["python", "-c", "import aiobotocore"], env=aurora.environment, check=True)
 """
-BARE = """
+DRIVERLESS_TEST = """
 import pytest
 from pytest_aurora import AuroraError
 
@@ -62,43 +62,45 @@ pytestmark = [
 
 
 class Machine:
-    """Projects of one user, who has not used the fixtures yet."""
+    """The projects of a user who has never used the fixtures."""
 
     def __init__(self, uv: str, folder: Path) -> None:
         self._uv, self.folder = uv, folder
-        outside = ("AURORA_LAB", "AWS_", "PG", "VIRTUAL_ENV", "PYTHON", "PYTEST")
+        excluded = ("AURORA_LAB", "AWS_", "PG", "VIRTUAL_ENV", "PYTHON", "PYTEST")
         self._environment = {
-            name: value for name, value in os.environ.items() if not name.startswith(outside)
+            name: value for name, value in os.environ.items() if not name.startswith(excluded)
         }
         self._run(uv, "build", "--wheel", "--out-dir", folder, ROOT / "docker" / "pytest-aurora")
 
     def _run(self, *command: str | Path) -> str:
-        done = run_command(command, env=self._environment, cwd=self.folder, timeout=300)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+        result = run_command(command, env=self._environment, cwd=self.folder, timeout=300)
+        assert result.returncode == 0, result.stderr
+        return result.stdout
 
-    def project(self, name: str, test: str, *packages: str) -> set[str]:
-        """Make one. Returns the names of the packages in its environment."""
-        place = self.folder / name
-        self._run(self._uv, "venv", "--python", sys.executable, place / ".venv")
-        python = ("--python", place / ".venv")
+    def create_project(self, name: str, test: str, *packages: str) -> set[str]:
+        """Create a project, and return the names of the packages in its environment."""
+        project_folder = self.folder / name
+        self._run(self._uv, "venv", "--python", sys.executable, project_folder / ".venv")
+        python = ("--python", project_folder / ".venv")
         self._run(self._uv, "pip", "install", *python, *self.folder.glob("*.whl"), *packages)
-        (place / "test_it.py").write_text(test)
+        (project_folder / "test_it.py").write_text(test)
         return {
             line.split()[0].split("==")[0]
             for line in self._run(self._uv, "pip", "freeze", *python).splitlines()
         }
 
-    def pytest(self, name: str, *options: str, cache: str = "cache", **variables: str) -> str:
-        place = self.folder / name
+    def run_pytest(self, name: str, *options: str, cache: str = "cache", **variables: str) -> str:
+        project_folder = self.folder / name
         # Only the region's environment is new: uv keeps its own cache.
-        own = {
+        caches = {
             "UV_CACHE_DIR": self._run(self._uv, "cache", "dir").strip(),
             "XDG_CACHE_HOME": str(self.folder / cache),
         }
-        command = [place / ".venv/bin/python", "-m", "pytest", *options]
-        done = run_command(command, env={**self._environment, **own, **variables}, cwd=place, timeout=800)
-        return done.stdout + done.stderr
+        command = [project_folder / ".venv/bin/python", "-m", "pytest", *options]
+        result = run_command(
+            command, env={**self._environment, **caches, **variables}, cwd=project_folder, timeout=800
+        )
+        return result.stdout + result.stderr
 
 
 @pytest.fixture(scope="module")
@@ -107,19 +109,19 @@ def machine() -> Iterator[Machine]:
     if uv is None:
         pytest.skip("uv, which installs it, was not found")
     with tempfile.TemporaryDirectory(prefix="plugin-", ignore_cleanup_errors=True) as name:
-        Path(name).chmod(0o755)  # the servers' user has to look into it
+        Path(name).chmod(0o755)  # the servers' user needs access
         yield Machine(uv, Path(name))
 
 
-def test_two_projects_share_the_region_and_get_none_of_its_packages(machine: Machine) -> None:
+def test_region_is_installed_once_outside_project_environments(machine: Machine) -> None:
     packages = ("aiobotocore", "django", "pytest-django", "sqlalchemy", "psycopg[binary]")
-    assert not {"boto3", "moto", "flask"} & machine.project("first", WITH_DJANGO, *packages)
+    assert not {"boto3", "moto", "flask"} & machine.create_project("first", DJANGO_TESTS, *packages)
     (machine.folder / "first" / "settings.py").write_text(SETTINGS)
-    said = machine.pytest("first", "--aurora-env", "--ds=settings")
-    assert "2 passed" in said, said
-    assert said.count(INSTALLING) == 1
+    output = machine.run_pytest("first", "--aurora-env", "--ds=settings")
+    assert "2 passed" in output, output
+    assert output.count(INSTALLING) == 1
 
-    assert machine.project("second", BARE) <= {
+    assert machine.create_project("second", DRIVERLESS_TEST) <= {
         "pytest-aurora",
         "pytest",
         "pluggy",
@@ -127,15 +129,15 @@ def test_two_projects_share_the_region_and_get_none_of_its_packages(machine: Mac
         "packaging",
         "pygments",
     }
-    said = machine.pytest("second", UV_OFFLINE="1")
-    assert "1 passed" in said, said
-    assert INSTALLING not in said
+    output = machine.run_pytest("second", UV_OFFLINE="1")
+    assert "1 passed" in output, output
+    assert INSTALLING not in output
 
 
-def test_without_a_network_it_says_so_and_leaves_nothing(machine: Machine) -> None:
-    machine.project("offline", BARE)
-    nowhere = {"UV_OFFLINE": "1", "UV_NO_CACHE": "1", "PIP_NO_INDEX": "1"}
-    said = machine.pytest("offline", cache="empty", **nowhere)
-    assert "1 error" in said, said
-    assert "The local region could not be installed. That needs the network once" in said
+def test_first_run_offline_reports_error_and_leaves_no_partial_install(machine: Machine) -> None:
+    machine.create_project("offline", DRIVERLESS_TEST)
+    offline = {"UV_OFFLINE": "1", "UV_NO_CACHE": "1", "PIP_NO_INDEX": "1"}
+    output = machine.run_pytest("offline", cache="empty", **offline)
+    assert "1 error" in output, output
+    assert "The local region could not be installed. That needs the network once" in output
     assert [path.name for path in (machine.folder / "empty" / "pytest-aurora").iterdir()] == ["lock"]

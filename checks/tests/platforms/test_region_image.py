@@ -1,4 +1,4 @@
-"""The region's image, built and used as docker/README.md says: by Testcontainers, in a network, with a volume."""
+"""Tests of the region's Docker image, used as docker/README.md describes."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ IMAGE = "aurora-lab/region:0.1.0"
 WRITER = "aurora.cluster-clocalregion.us-west-2.rds.amazonaws.com"
 READER = "aurora.cluster-ro-clocalregion.us-west-2.rds.amazonaws.com"
 CA_FILE = "/data/certificates/global-bundle.pem"
-SECONDS = 300.0
-PATIENT = {**os.environ, "TC_MAX_TRIES": "600", "TESTCONTAINERS_RYUK_DISABLED": "true"}
-"""For Testcontainers: a busy machine takes long, and the container that cleans up would have to be pulled."""
+TIMEOUT_SECONDS = 300.0
+TESTCONTAINERS_ENVIRONMENT = {**os.environ, "TC_MAX_TRIES": "600", "TESTCONTAINERS_RYUK_DISABLED": "true"}
+"""Allows for a busy machine, and disables Ryuk, whose image would have to be pulled."""
 
 pytestmark = [
     pytest.mark.containers,
@@ -60,20 +60,20 @@ def image(container_skip_reason: str | None) -> None:
     assert built.returncode == 0, built.stdout[-3000:]
 
 
-def docker(*words: str) -> str:
-    done = run_command(["docker", *words], timeout=SECONDS)
-    assert done.returncode == 0, done.stderr
-    return done.stdout.strip()
+def docker(*arguments: str) -> str:
+    result = run_command(["docker", *arguments], timeout=TIMEOUT_SECONDS)
+    assert result.returncode == 0, result.stderr
+    return result.stdout.strip()
 
 
 @contextmanager
-def running(*options: str) -> Iterator[str]:
-    """A container of the image that is healthy."""
-    began = time.monotonic()
+def run_container(*options: str) -> Iterator[str]:
+    """Start a container of the image, and yield its id once it is healthy."""
+    start = time.monotonic()
     container = docker("run", "--detach", *options, IMAGE)
     try:
-        eventually(lambda: health(container) == "healthy", "the container is healthy", SECONDS)
-        print(f"healthy after {time.monotonic() - began:.1f} s")
+        eventually(lambda: health(container) == "healthy", "the container is healthy", TIMEOUT_SECONDS)
+        print(f"healthy after {time.monotonic() - start:.1f} s")
         yield container
     except BaseException:
         print(docker("logs", container))
@@ -86,64 +86,68 @@ def health(container: str) -> str:
     return str(json.loads(docker("inspect", container))[0]["State"]["Health"]["Status"])
 
 
-def ask(container: str, sql: str, host: str = "localhost", **options: str) -> str:
-    """What psql in the container prints."""
-    words = {"host": host, "user": "postgres", "password": "postgres", "sslmode": "require", **options}
+def run_psql(container: str, sql: str, host: str = "localhost", **options: str) -> str:
+    """Run psql in the container, and return its output."""
+    settings = {"host": host, "user": "postgres", "password": "postgres", "sslmode": "require", **options}
     return docker(
-        "exec", container, "psql", "-XAt", " ".join(f"{k}={v}" for k, v in words.items()), "-c", sql
+        "exec", container, "psql", "-XAt", " ".join(f"{k}={v}" for k, v in settings.items()), "-c", sql
     )
 
 
-def test_python(tmp_path: Path) -> None:
+def test_python_testcontainers_example_passes(tmp_path: Path) -> None:
     shutil.copy(EXAMPLES / "test_failover.py", tmp_path)
-    done = run_command([sys.executable, "-m", "pytest", tmp_path], cwd=tmp_path, env=PATIENT, timeout=900)
-    assert done.returncode == 0, done.stdout + done.stderr
+    result = run_command(
+        [sys.executable, "-m", "pytest", tmp_path], cwd=tmp_path, env=TESTCONTAINERS_ENVIRONMENT, timeout=900
+    )
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_node(tmp_path: Path) -> None:
+def test_node_testcontainers_example_passes(tmp_path: Path) -> None:
     if shutil.which("npm") is None:
         pytest.skip("there is no npm")
     shutil.copy(EXAMPLES / "package.json", tmp_path)
     example = (EXAMPLES / "failover.test.js").read_text(encoding="utf-8")
-    patient = example.replace(".start()", ".withStartupTimeout(600_000).start()")
-    (tmp_path / "failover.test.js").write_text(patient, encoding="utf-8")
+    with_timeout = example.replace(".start()", ".withStartupTimeout(600_000).start()")
+    (tmp_path / "failover.test.js").write_text(with_timeout, encoding="utf-8")
     for command in (["npm", "install", "--no-audit", "--no-fund"], ["npm", "test"]):
-        done = run_command(command, cwd=tmp_path, env=PATIENT, timeout=900)
-        assert done.returncode == 0, done.stdout + done.stderr
+        result = run_command(command, cwd=tmp_path, env=TESTCONTAINERS_ENVIRONMENT, timeout=900)
+        assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_endpoints_have_their_names_in_a_network() -> None:
+def test_network_aliases_and_ports_reach_writer_and_reader() -> None:
     network = docker("network", "create", f"aurora-lab-test-{os.getpid()}")
     names = [word for name in (WRITER, READER, "database") for word in ("--network-alias", name)]
     try:
-        with running("--network", network, *names) as container:
+        with run_container("--network", network, *names) as container:
             recovering = "SELECT pg_is_in_recovery()"
             verified = {"sslmode": "verify-full", "sslrootcert": CA_FILE}
-            assert ask(container, recovering, WRITER, **verified) == "f"
-            assert ask(container, recovering, READER, **verified) == "t"
-            assert ask(container, recovering, "database") == "f"
-            assert ask(container, recovering, "database", port="5433") == "t"
+            assert run_psql(container, recovering, WRITER, **verified) == "f"
+            assert run_psql(container, recovering, READER, **verified) == "t"
+            assert run_psql(container, recovering, "database") == "f"
+            assert run_psql(container, recovering, "database", port="5433") == "t"
     finally:
         docker("network", "rm", network)
 
 
-def test_it_ends_cleanly_and_a_volume_keeps_the_data() -> None:
+def test_container_stops_with_exit_code_0_and_volume_keeps_data() -> None:
     volume = docker("volume", "create")
     try:
-        with running("--volume", f"{volume}:/data") as container:
-            ask(container, "CREATE TABLE kept AS SELECT 42 AS answer")
-            began = time.monotonic()
+        with run_container("--volume", f"{volume}:/data") as container:
+            run_psql(container, "CREATE TABLE kept AS SELECT 42 AS answer")
+            start = time.monotonic()
             docker("stop", "--time", "60", container)
-            print(f"stopped after {time.monotonic() - began:.1f} s")
+            print(f"stopped after {time.monotonic() - start:.1f} s")
             assert docker("inspect", "--format", "{{.State.ExitCode}}", container) == "0"
-        with running("--volume", f"{volume}:/data") as container:
-            assert ask(container, "SELECT answer FROM kept") == "42"
+        with run_container("--volume", f"{volume}:/data") as container:
+            assert run_psql(container, "SELECT answer FROM kept") == "42"
     finally:
         docker("volume", "rm", volume)
 
 
-def test_a_wrong_setting_is_one_sentence() -> None:
-    done = run_command(["docker", "run", "--rm", "--env", "POSTGRES_USER=rdsadmin", IMAGE], timeout=SECONDS)
-    assert done.returncode == 1
-    assert "MasterUsername" in done.stderr
-    assert len(done.stderr.splitlines()) == 1
+def test_reserved_user_name_prints_one_line_error() -> None:
+    result = run_command(
+        ["docker", "run", "--rm", "--env", "POSTGRES_USER=rdsadmin", IMAGE], timeout=TIMEOUT_SECONDS
+    )
+    assert result.returncode == 1
+    assert "MasterUsername" in result.stderr
+    assert len(result.stderr.splitlines()) == 1

@@ -1,4 +1,4 @@
-"""`aurora-lab-region` in an environment of its own: how much it brings, and what works there."""
+"""Tests of `aurora-lab-region` in its own environment: its size, and which commands work."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from support.commands import run_command
 
 ROOT = Path(__file__).resolve().parents[3]
 REGION = ROOT / "docker" / "region"
-PACKAGES, MEGABYTES = 45, 160
-LOADED = """
+MAX_PACKAGES, MAX_MEGABYTES = 45, 160
+LOAD_ALL_COMMANDS = """
 import click
 from aurora_lab.cli.main import main
 with click.Context(main) as context:
@@ -46,26 +46,26 @@ while True:
 pytestmark = [pytest.mark.ci("the small install", unless="docker/region/"), pytest.mark.timeout(600)]
 
 
-class Small:
+class SmallInstall:
     """An environment with nothing but the small install."""
 
     def __init__(self, uv: str, folder: Path) -> None:
         self.folder = folder
         self._uv = uv
-        outside = ("AURORA_LAB", "AWS_", "PG", "VIRTUAL_ENV", "PYTHON")
+        excluded = ("AURORA_LAB", "AWS_", "PG", "VIRTUAL_ENV", "PYTHON")
         self._environment = {
-            **{name: value for name, value in os.environ.items() if not name.startswith(outside)},
+            **{name: value for name, value in os.environ.items() if not name.startswith(excluded)},
             "AURORA_LAB_HOME": str(folder / "home"),
             "PATH": os.pathsep.join([str(folder / "bin"), os.environ["PATH"]]),
         }
 
-    def uv(self, *words: str | Path) -> str:
-        done = run_command([self._uv, *words], env=self._environment, cwd=self.folder, timeout=300)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+    def uv(self, *arguments: str | Path) -> str:
+        result = run_command([self._uv, *arguments], env=self._environment, cwd=self.folder, timeout=300)
+        assert result.returncode == 0, result.stderr
+        return result.stdout
 
-    def pip(self, verb: str, *words: str | Path) -> str:
-        return self.uv("pip", verb, "--python", self.folder, *words)
+    def pip(self, verb: str, *arguments: str | Path) -> str:
+        return self.uv("pip", verb, "--python", self.folder, *arguments)
 
     def run(self, *command: str) -> subprocess.CompletedProcess[str]:
         return run_command(
@@ -77,73 +77,77 @@ class Small:
 
 
 @pytest.fixture(scope="module")
-def small() -> Iterator[Small]:
+def small_install() -> Iterator[SmallInstall]:
     uv = os.environ.get("UV") or shutil.which("uv")
     if uv is None:
         pytest.skip("uv, which installs it, was not found")
     with tempfile.TemporaryDirectory(prefix="small-", ignore_cleanup_errors=True) as name:
-        Path(name).chmod(0o755)  # the servers' user has to look into it
-        made = Small(uv, Path(name))
-        made.uv("venv", "--allow-existing", "--python", sys.executable, name)
-        made.pip("install", "--compile-bytecode", REGION)
-        yield made
+        Path(name).chmod(0o755)  # the servers' user needs access
+        install = SmallInstall(uv, Path(name))
+        install.uv("venv", "--allow-existing", "--python", sys.executable, name)
+        install.pip("install", "--compile-bytecode", REGION)
+        yield install
 
 
-def test_it_stays_small(small: Small) -> None:
-    packages = small.pip("freeze").splitlines()
-    assert len(packages) <= PACKAGES, packages
-    site = next(small.folder.glob("lib/python*/site-packages"))
+def test_package_count_and_size_stay_within_limits(small_install: SmallInstall) -> None:
+    packages = small_install.pip("freeze").splitlines()
+    assert len(packages) <= MAX_PACKAGES, packages
+    site = next(small_install.folder.glob("lib/python*/site-packages"))
     size = sum(path.stat().st_size for path in site.rglob("*") if path.is_file())
-    assert size <= MEGABYTES * 10**6, f"{size / 10**6:.0f} MB, with Python's compiled files"
+    assert size <= MAX_MEGABYTES * 10**6, f"{size / 10**6:.0f} MB, with Python's compiled files"
 
 
-def test_what_belongs_to_the_course_says_how_to_get_it(small: Small) -> None:
-    for words in ((), ("05",), ("grade", "--help"), ("reset", "05")):
-        done = small.run("aurora-lab", *words)
-        assert done.returncode == 1
-        assert done.stderr == (
+def test_course_commands_fail_with_install_hint(small_install: SmallInstall) -> None:
+    for arguments in ((), ("05",), ("grade", "--help"), ("reset", "05")):
+        result = small_install.run("aurora-lab", *arguments)
+        assert result.returncode == 1
+        assert result.stderr == (
             "aurora-lab: This needs the course, which aurora-lab-region leaves out. "
             f"To add it: pip install {ROOT}\n"
         )
 
 
-def test_all_other_commands_have_what_they_need(small: Small) -> None:
-    done = small.run("python", "-c", LOADED)
-    assert done.returncode == 0, done.stderr
-    assert "local Amazon Aurora region to test your own programs" in small.run("aurora-lab", "--help").stdout
-    done = small.run("aurora-lab", "doctor")
-    assert done.returncode == 0, done.stdout
+def test_all_listed_commands_import_and_doctor_passes(small_install: SmallInstall) -> None:
+    result = small_install.run("python", "-c", LOAD_ALL_COMMANDS)
+    assert result.returncode == 0, result.stderr
+    assert (
+        "local Amazon Aurora region to test your own programs"
+        in small_install.run("aurora-lab", "--help").stdout
+    )
+    result = small_install.run("aurora-lab", "doctor")
+    assert result.returncode == 0, result.stdout
 
 
-def test_a_program_goes_through_a_failover(small: Small) -> None:
-    (small.folder / "worker.py").write_text(WORKER)
-    done = small.run(
+def test_failover_drill_passes_in_small_install(small_install: SmallInstall) -> None:
+    (small_install.folder / "worker.py").write_text(WORKER)
+    result = small_install.run(
         *("aurora-lab", "drill", "--only", "failover", "--sign-in", "secret", "--gap", "20"),
         *("--strikes", "1", "--", "python", "worker.py"),
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("way", [(), ("--editable",)], ids=["installed", "a clone"])
-def test_beside_the_whole_lab_it_changes_nothing(small: Small, way: tuple[str, ...]) -> None:
-    def used() -> Path:
-        """The package that Python finds."""
-        done = small.run("python", "-c", "import aurora_lab; print(aurora_lab.__file__)")
-        return Path(done.stdout.strip()).parent
+@pytest.mark.parametrize("options", [(), ("--editable",)], ids=["installed", "a clone"])
+def test_full_lab_takes_precedence_when_both_distributions_are_installed(
+    small_install: SmallInstall, options: tuple[str, ...]
+) -> None:
+    def imported_package_path() -> Path:
+        result = small_install.run("python", "-c", "import aurora_lab; print(aurora_lab.__file__)")
+        return Path(result.stdout.strip()).parent
 
-    alone = used()
+    alone = imported_package_path()
     assert alone.parent.name == "aurora_lab_region"
-    small.pip("install", "--no-deps", *way, ROOT)
+    small_install.pip("install", "--no-deps", *options, ROOT)
     try:
-        both = used()
-        assert both == ROOT / "aurora_lab" if way else both.parent == alone.parents[1]
-        small.pip("uninstall", "aurora-lab-region")
-        assert used() == both
-        small.pip("install", REGION)
-        assert used() == both
+        both = imported_package_path()
+        assert both == ROOT / "aurora_lab" if options else both.parent == alone.parents[1]
+        small_install.pip("uninstall", "aurora-lab-region")
+        assert imported_package_path() == both
+        small_install.pip("install", REGION)
+        assert imported_package_path() == both
     finally:
-        small.pip("uninstall", "aurora-lab")
-        # As docker/region/README.md says: the command went with the other one.
-        small.pip("install", "--reinstall-package", "aurora-lab-region", REGION)
-    assert used() == alone
-    assert small.run("aurora-lab", "--version").returncode == 0
+        small_install.pip("uninstall", "aurora-lab")
+        # Uninstalling removed the shared `aurora-lab` script, as docker/region/README.md explains.
+        small_install.pip("install", "--reinstall-package", "aurora-lab-region", REGION)
+    assert imported_package_path() == alone
+    assert small_install.run("aurora-lab", "--version").returncode == 0

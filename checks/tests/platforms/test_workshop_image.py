@@ -1,4 +1,4 @@
-"""The learner's image, built and run without a network: it has all that lessons fetch on first use."""
+"""Tests that the workshop image works offline, with everything that lessons would download."""
 
 from __future__ import annotations
 
@@ -53,14 +53,14 @@ def image(container_skip_reason: str | None) -> Iterator[None]:
 
 
 def run_offline(script: str) -> str:
-    """The output of a script that the image's user runs."""
+    """Run a script in the image without a network, and return its output."""
     options = ["--rm", "--network", "none", "--volume", f"{ROOT / 'solutions'}:/solutions:ro"]
-    done = run_command(["docker", "run", *options, IMAGE, "bash", "-ec", script], timeout=1500)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+    result = run_command(["docker", "run", *options, IMAGE, "bash", "-ec", script], timeout=1500)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
-def test_nothing_is_left_to_download() -> None:
+def test_image_already_contains_postgresql_mysql_and_postgis() -> None:
     lines = run_offline("python -m aurora_lab.emulator.runtime.prefetch").splitlines()
     assert {line.split()[0] for line in lines if line.endswith(" is here")} == {
         "PostgreSQL",
@@ -69,11 +69,11 @@ def test_nothing_is_left_to_download() -> None:
     }
 
 
-def test_postgis_works() -> None:
+def test_postgis_works_offline_on_postgresql_17_and_18() -> None:
     assert run_offline(POSTGIS).split() == ["5", "5"]
 
 
-def test_mysql_lesson_earns_all_points() -> None:
+def test_solved_mysql_lesson_earns_all_points_offline() -> None:
     script = "aurora-lab grade --cell-seconds 180 --report grades /solutions/18_*.ipynb >&2; cat grades/grades.json"
     (graded,) = json.loads(run_offline(script))
     assert [(item["item"], item["seen"]) for item in graded["exercises"] if not item["passed"]] == []

@@ -1,4 +1,4 @@
-"""What happens before a release's home is made: the cache, and checkouts without the commit."""
+"""Tests of preparing a release's home: the cache, and checkouts without the commit."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from support.releases.release_homes import FILL_SCRIPT, cache_path, ensure_home_
 
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")
-def test_checkout_without_the_commit_gets_the_reason(tmp_path: Path) -> None:
+def test_missing_commit_reason_distinguishes_archive_shallow_and_other_repo(tmp_path: Path) -> None:
     full, shallow = tmp_path / "full", tmp_path / "shallow"
     full.mkdir()
     assert "use `git clone`" in missing_commit_reason("0f9fba8", full)
@@ -31,24 +31,26 @@ def test_checkout_without_the_commit_gets_the_reason(tmp_path: Path) -> None:
     assert "doesn't have that commit" in missing_commit_reason("0f9fba8", full)
 
 
-def test_home_is_made_once_for_the_same_content(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    made = []
+def test_home_archive_is_built_once_per_release_and_features(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    builds = []
 
     def make(_release: str, features: tuple[str, ...], target: Path) -> None:
-        made.append(features)
+        builds.append(features)
         target.touch()
 
     monkeypatch.setattr(release_homes.platformdirs, "user_cache_path", lambda _name: tmp_path)
     monkeypatch.setattr(release_homes, "_build_home_archive", make)
     for features in ((), (), ("mysql",)):
         assert ensure_home_archive("0f9fba8", features) == cache_path("0f9fba8", features)
-    assert made == [(), ("mysql",)]
+    assert builds == [(), ("mysql",)]
 
 
-def test_fill_script_refuses_a_shell_outside_the_lab(tmp_path: Path) -> None:
+def test_fill_script_refuses_to_run_without_local_endpoint(tmp_path: Path) -> None:
     # Without a region or keys in this environment, boto3 could not make a call even if the guard failed.
-    done = run_command(
+    result = run_command(
         [sys.executable, FILL_SCRIPT], env={"HOME": str(tmp_path), "AWS_EC2_METADATA_DISABLED": "true"}
     )
-    assert done.returncode == 1
-    assert "isn't connected to a local region" in done.stderr
+    assert result.returncode == 1
+    assert "isn't connected to a local region" in result.stderr

@@ -1,6 +1,6 @@
-"""No update changes what a stored cluster does to data, and users are told of the one that did.
+"""Tests that updates keep the engine defaults that affect data, and report the one exception.
 
-If a test of pinned values fails, don't change the value here: give the new default to a new engine version only.
+If a pinned value fails, don't change it here. Give the new default only to a new engine version.
 """
 
 from __future__ import annotations
@@ -18,8 +18,12 @@ from aurora_lab.emulator.dataplane.mysql.server_options import build_server_opti
 from aurora_lab.emulator.runtime.mysql.versions import MYSQL_VERSIONS
 from support.fakes.region import MASTER_LOGIN, start_fake_region
 
-VERSION_3, EARLIER, VERSION_84 = "8.0.mysql_aurora.3.05.2", "8.4.mysql_aurora.8.4.2", "8.4.mysql_aurora.8.4.7"
-MYSQL = {
+VERSION_3, VERSION_842, VERSION_847 = (
+    "8.0.mysql_aurora.3.05.2",
+    "8.4.mysql_aurora.8.4.2",
+    "8.4.mysql_aurora.8.4.7",
+)
+MYSQL_DEFAULTS = {
     "character_set_server": "utf8mb4",
     "default_time_zone": "+00:00",
     "disabled_storage_engines": "MyISAM,MRG_MYISAM,MEMORY,CSV,ARCHIVE,BLACKHOLE,FEDERATED,EXAMPLE",
@@ -30,48 +34,48 @@ MYSQL = {
     "secure_file_priv": "NULL",
     "sync_binlog": "1",
 }
-LENIENT = {**MYSQL, "sql_mode": "NO_ENGINE_SUBSTITUTION"}
+LENIENT = {**MYSQL_DEFAULTS, "sql_mode": "NO_ENGINE_SUBSTITUTION"}
 PINNED = {
     VERSION_3: ("8.0.32", {**LENIENT, "loose_default_authentication_plugin": "mysql_native_password"}),
-    EARLIER: ("8.4.2", MYSQL),
-    VERSION_84: (
+    VERSION_842: ("8.4.2", MYSQL_DEFAULTS),
+    VERSION_847: (
         "8.4.2",
         {**LENIENT, "require_secure_transport": "ON", "authentication_policy": "*:caching_sha2_password"},
     ),
 }
-"""By engine version: its MySQL, whose own defaults count, too, and every option that may concern data."""
-HARMLESS = """binlog_expire_logs_seconds binlog_format binlog_row_image gtid_mode host_cache_size
+"""For each engine version: its MySQL version, which has defaults too, and the options that affect data."""
+HARMLESS_MYSQL_OPTIONS = """binlog_expire_logs_seconds binlog_format binlog_row_image gtid_mode host_cache_size
     innodb_buffer_pool_dump_pct innodb_buffer_pool_size innodb_log_buffer_size innodb_redo_log_capacity log_bin
     log_bin_trust_function_creators log_error_verbosity log_timestamps loose_aurora_server_id loose_aurora_version
     loose_mysql_native_password max_binlog_size max_connections performance_schema relay_log relay_log_recovery
     replica_parallel_workers server_id skip_name_resolve skip_replica_start ssl_cert ssl_key table_definition_cache
     table_open_cache temptable_max_mmap"""
 """Options that change neither what a statement stores nor what it returns."""
-POSTGRESQL = """array_nulls backslash_quote bytea_output check_function_bodies client_encoding datestyle
+POSTGRESQL_DATA_PARAMETERS = """array_nulls backslash_quote bytea_output check_function_bodies client_encoding datestyle
     default_text_search_config default_transaction_isolation default_transaction_read_only extra_float_digits
     intervalstyle lc_monetary lc_numeric lc_time lo_compat_privileges row_security search_path session_replication_role
     standard_conforming_strings synchronous_commit timezone timezone_abbreviations transform_null_equals xmlbinary
     xmloption"""
-"""PostgreSQL's parameters that do."""
+"""Parameters that change what a statement stores or returns."""
 
 
 @pytest.mark.parametrize("version", sorted({*PINNED, *MYSQL_VERSIONS}))
-def test_mysql_defaults_that_concern_data_are_pinned(version: str, tmp_path: Path) -> None:
-    given = build_server_options(
+def test_mysql_defaults_that_affect_data_are_pinned(version: str, tmp_path: Path) -> None:
+    options = build_server_options(
         {}, identifier="a", version=version, reader=False, name="a", tls=(tmp_path, tmp_path), data=tmp_path
     )
-    named = {name.replace("-", "_"): value for name, value in given.items()}
+    normalized = {name.replace("-", "_"): value for name, value in options.items()}
     assert (
         MYSQL_VERSIONS[version],
-        {name: named[name] for name in named.keys() - HARMLESS.split()},
+        {name: normalized[name] for name in normalized.keys() - HARMLESS_MYSQL_OPTIONS.split()},
     ) == PINNED[version]
 
 
-def test_postgresql_defaults_that_concern_data_are_pinned() -> None:
+def test_postgresql_defaults_that_affect_data_are_pinned() -> None:
     defaults = {
         name.lower(): value for name, value in {**aurora.ENGINE_DEFAULTS, **aurora.SYSTEM_DEFAULTS}.items()
     }
-    assert {name: defaults[name] for name in defaults.keys() & POSTGRESQL.split()} == {
+    assert {name: defaults[name] for name in defaults.keys() & POSTGRESQL_DATA_PARAMETERS.split()} == {
         "client_encoding": "UTF8",
         "lo_compat_privileges": "0",
         "synchronous_commit": "on",
@@ -79,7 +83,7 @@ def test_postgresql_defaults_that_concern_data_are_pinned() -> None:
     }
 
 
-def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Path) -> None:
+def test_only_cluster_that_lost_strict_mode_gets_one_event_and_notice(tmp_path: Path) -> None:
     old, new = tmp_path / "old-template", tmp_path / "new-template"
     (new / "mysql").mkdir(parents=True)
     (new / "mysql/rds_configuration.ibd").touch()
@@ -87,7 +91,7 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
     stored = {
         "changed": (old, {"EngineVersion": VERSION_3}),
         "newer": (new, {"EngineVersion": VERSION_3}),
-        "still-strict": (old, {"EngineVersion": EARLIER}),
+        "still-strict": (old, {"EngineVersion": VERSION_842}),
         "with-group": (old, {"EngineVersion": VERSION_3, **group}),
     }
     with start_fake_region(tmp_path) as region:
@@ -97,8 +101,12 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
             DBParameterGroupFamily="aurora-mysql8.0",
             Description="a",
         )
-        advised = {"ParameterName": "sql_mode", "ParameterValue": STRICT_SQL_MODE, "ApplyMethod": "immediate"}
-        region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[advised])
+        parameter = {
+            "ParameterName": "sql_mode",
+            "ParameterValue": STRICT_SQL_MODE,
+            "ApplyMethod": "immediate",
+        }
+        region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[parameter])
         for name, (template, request) in stored.items():
             region.rds(
                 "CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-mysql", **MASTER_LOGIN, **request
@@ -111,14 +119,14 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
                 / "volume"
             )
             volume.mkdir(parents=True, exist_ok=True)
-            birth = {
+            bootstrap_record = {
                 "template": str(template),
                 "first_log": "",
                 "master": None,
                 "database": None,
                 "replication": None,
             }
-            (volume / "birth.json").write_text(json.dumps(birth))
+            (volume / "birth.json").write_text(json.dumps(bootstrap_record))
         planes = region.planes
     for count in (1, 0):
         with start_fake_region(tmp_path, planes) as region:

@@ -1,4 +1,4 @@
-"""A program that was written for a released version works with this one: nothing that was offered is missing."""
+"""Tests that the public surface of every release is still offered, and of the comparison itself."""
 
 from __future__ import annotations
 
@@ -57,13 +57,12 @@ SURFACE: dict[str, Any] = {
 }
 
 
-def fault(surface: dict[str, Any]) -> dict[str, Any]:
-    """The command of the example."""
-    found: dict[str, Any] = surface["cli"]["commands"]["fault"]
-    return found
+def fault_command(surface: dict[str, Any]) -> dict[str, Any]:
+    command: dict[str, Any] = surface["cli"]["commands"]["fault"]
+    return command
 
 
-def test_what_may_change() -> None:
+def test_additions_and_new_defaults_are_not_breaking_changes() -> None:
     after = deepcopy(SURFACE)
     after["package"] |= {"version": "2", "requires": []}
     after["files"]["home_format"] = 2
@@ -74,38 +73,42 @@ def test_what_may_change() -> None:
         "map": "(cluster: 'str' = 'x', region: 'str' = '', live: 'bool' = True) -> 'Card'",
         "new": "(needed: 'str') -> 'Card'",
     }
-    fault(after)["options"]["--new"] = {"type": "text", "required": False}
-    fault(after)["options"]["--undo --back -u"] = fault(after)["options"].pop("--undo -u") | {"default": True}
-    fault(after)["arguments"][0]["choices"].insert(0, "network")
-    fault(after)["arguments"].append({"name": "more", "required": False, "type": "text"})
+    fault_command(after)["options"]["--new"] = {"type": "text", "required": False}
+    fault_command(after)["options"]["--undo --back -u"] = fault_command(after)["options"].pop("--undo -u") | {
+        "default": True
+    }
+    fault_command(after)["arguments"][0]["choices"].insert(0, "network")
+    fault_command(after)["arguments"].append({"name": "more", "required": False, "type": "text"})
     assert find_breaking_changes(SURFACE, after) == []
 
 
 @pytest.mark.parametrize(
-    ("change", "said"),
+    ("change", "message"),
     [
         (lambda now: now["aws"]["rds"].pop(), "aws: rds: DeleteDBCluster is gone"),
         (lambda now: now["cli"]["commands"].clear(), "aurora-lab fault is gone"),
-        (lambda now: fault(now)["options"].pop("--runtime"), "aurora-lab fault: --runtime is gone"),
+        (lambda now: fault_command(now)["options"].pop("--runtime"), "aurora-lab fault: --runtime is gone"),
         (
-            lambda now: fault(now)["options"].update({"--undo": fault(now)["options"].pop("--undo -u")}),
+            lambda now: fault_command(now)["options"].update(
+                {"--undo": fault_command(now)["options"].pop("--undo -u")}
+            ),
             "aurora-lab fault: -u is gone",
         ),
         (
-            lambda now: fault(now)["options"]["--runtime"]["choices"].pop(),
+            lambda now: fault_command(now)["options"]["--runtime"]["choices"].pop(),
             "aurora-lab fault --runtime: embedded can be chosen no more",
         ),
         (
-            lambda now: fault(now)["options"].update({"--why": {"type": "text", "required": True}}),
+            lambda now: fault_command(now)["options"].update({"--why": {"type": "text", "required": True}}),
             "aurora-lab fault: needs --why now",
         ),
-        (lambda now: fault(now)["arguments"].pop(), "aurora-lab fault: takes no NAME any more"),
+        (lambda now: fault_command(now)["arguments"].pop(), "aurora-lab fault: takes no NAME any more"),
         (
-            lambda now: fault(now)["arguments"][1].update(required=True),
+            lambda now: fault_command(now)["arguments"][1].update(required=True),
             "aurora-lab fault NAME: is required now",
         ),
         (
-            lambda now: fault(now)["arguments"][1].update(choices=["a1"]),
+            lambda now: fault_command(now)["arguments"][1].update(choices=["a1"]),
             "aurora-lab fault NAME: any can be chosen no more",
         ),
         (lambda now: now["environment"]["named"].clear(), "environment: named: AURORA_LAB_HOME is gone"),
@@ -128,10 +131,10 @@ def test_what_may_change() -> None:
         (lambda now: now["pytest"].clear(), "pytest: --grade-runtime is gone"),
     ],
 )
-def test_what_is_a_break(change: Change, said: str) -> None:
+def test_removal_or_new_requirement_is_reported_as_breaking_change(change: Change, message: str) -> None:
     after = deepcopy(SURFACE)
     change(after)
-    assert said in find_breaking_changes(SURFACE, after)
+    assert message in find_breaking_changes(SURFACE, after)
 
 
 @pytest.fixture(scope="module")
@@ -142,6 +145,8 @@ def surface() -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_all_that_a_release_offered_is_offered_still(release: str, surface: dict[str, Any]) -> None:
+def test_current_surface_has_no_breaking_changes_since_any_release(
+    release: str, surface: dict[str, Any]
+) -> None:
     before = json.loads((HERE / "surfaces" / f"{release}.json").read_text(encoding="utf-8"))
     assert find_breaking_changes(before, surface) == []

@@ -1,0 +1,279 @@
+"""Tests of the grader's sandbox: isolation and resource limits at each level."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import socket
+import sys
+import tempfile
+import threading
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.places import find_places
+from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES
+from aurora_lab.grader.forked import NOTHING_SHARED
+from aurora_lab.grader.sandbox.base import ResourceLimits, Sandbox, SandboxError, SandboxJob
+from aurora_lab.grader.sandbox.bridge import NetworkBridge
+from aurora_lab.grader.sandbox.factory import create_sandbox
+from aurora_lab.grader.submission_environment import read_untrusted_file
+from support.live.region import eventually
+
+pytestmark = pytest.mark.user
+
+SECRET = "do-not-tell"
+PROBE_SCRIPT = """
+import json, os, pathlib, socket, sys
+def can_read(path):
+    try:
+        return bool(os.listdir(path) if os.path.isdir(path) else open(path).read())
+    except OSError:
+        return False
+def greeting(port):
+    try:
+        with socket.create_connection(("127.0.0.1", port), timeout=5) as s:
+            return s.recv(100).decode()
+    except OSError as error:
+        return type(error).__name__
+import aurora_lab.course.lab
+linux = sys.platform == "linux"  # other systems have no /proc, and no level that needs these values
+seen = {
+    "user": os.getuid(),
+    "groups": os.getgroups(),
+    "environment": sorted(os.environ),
+    "processes": linux and len([n for n in os.listdir("/proc") if n.isdigit()]),
+    "readable": [path for path in json.loads(sys.argv[2]) if can_read(path)],
+    "region": greeting(int(sys.argv[3])),
+    "other": greeting(int(sys.argv[4])),
+    "capabilities": linux and [l.split()[1] for l in open("/proc/self/status") if l.startswith("CapEff")][0],
+}
+pathlib.Path(sys.argv[1]).write_text(json.dumps(seen))
+"""
+
+
+WITH_BRIDGE = [
+    pytest.param("user", marks=pytest.mark.root),
+    pytest.param("user forked", marks=pytest.mark.root),
+    pytest.param("container", marks=pytest.mark.containers),
+]
+"""The sandbox levels that have a private network."""
+
+
+@pytest.fixture(params=["limits", "limits forked", *WITH_BRIDGE])
+def sandbox(request: pytest.FixtureRequest) -> Iterator[Sandbox]:
+    level, _, forked = request.param.partition(" ")
+    if level == "container" and (reason := request.getfixturevalue("container_skip_reason")):
+        pytest.skip(f"containers cannot run here: {reason}")
+    if forked and sys.platform != "linux":
+        pytest.skip("there is no fork server here")
+    try:
+        created = create_sandbox(
+            level, request.getfixturevalue("shared_fork_server") if forked else NOTHING_SHARED
+        )
+    except SandboxError as error:
+        pytest.skip(f"not possible here: {error}")
+    yield created
+    created.close()
+
+
+@pytest.fixture
+def folder() -> Iterator[Path]:
+    path = Path(tempfile.mkdtemp(prefix="al-box-")).resolve()
+    path.chmod(0o755)
+    yield path
+    shutil.rmtree(path)
+
+
+class GreetingServer:
+    """A server that sends one word to every client."""
+
+    def __init__(self, word: str) -> None:
+        self.socket = socket.create_server(("127.0.0.1", 0))
+        self.port = self.socket.getsockname()[1]
+        self._word = word.encode()
+        threading.Thread(target=self._serve, daemon=True).start()
+
+    def _serve(self) -> None:
+        while True:
+            try:
+                client, _ = self.socket.accept()
+            except OSError:
+                return
+            with client:
+                client.sendall(self._word)
+
+    def close(self) -> None:
+        self.socket.shutdown(socket.SHUT_RDWR)
+        self.socket.close()
+
+
+def make_job(sandbox: Sandbox, folder: Path, *command: str, **options: Any) -> SandboxJob:
+    """Return a job that may write to `folder/share`."""
+    share, private = folder / "share", folder / "private"
+    share.mkdir()
+    private.mkdir(mode=0o700)
+    sandbox.chown_to_user(share)
+    environment = {"PATH": "/usr/bin:/bin", "HOME": str(share)}
+    return SandboxJob(command, environment, share, (share,), private, **options)
+
+
+def test_sandbox_reaches_region_and_isolates_user_files_and_ports_by_level(
+    sandbox: Sandbox, folder: Path
+) -> None:
+    (folder / "secret").write_text(SECRET)
+    places = find_places()
+    hidden = [str(folder / "secret"), str(places.solutions), str(places.checks_path("05")), "/etc/shadow"]
+    with closing(GreetingServer("region")) as region, closing(GreetingServer("other")) as other:
+        bridge = (
+            NetworkBridge(folder / "b", [("127.0.0.1", region.port)]) if sandbox.has_private_network else None
+        )
+        output_file = folder / "share" / "seen.json"
+        command = [
+            sys.executable,
+            "-c",
+            PROBE_SCRIPT,
+            str(output_file),
+            json.dumps(hidden),
+            str(region.port),
+            str(other.port),
+        ]
+        job = make_job(
+            sandbox,
+            folder,
+            *command,
+            doors=[("127.0.0.1", region.port)],
+            bridge=bridge.path if bridge else None,
+        )
+        if bridge:
+            job = replace(job, writable=(*job.writable, bridge.path))
+        kernel = sandbox.start(job)
+        try:
+            eventually(lambda: not kernel.is_alive(), "the probe has exited")
+            assert kernel.exit_reason() == "It ended itself."
+        finally:
+            kernel.terminate()
+            if bridge:
+                bridge.close()
+    observed = json.loads(output_file.read_text())
+    assert observed["region"] == "region"
+    assert not {"PYTEST_CURRENT_TEST", "PYTHONPATH"} & set(observed["environment"])
+    if sandbox.level == "limits":
+        assert (observed["user"], observed["other"]) == (os.getuid(), "other")
+        assert "can read what you can read" in sandbox.description
+        return
+    assert int(observed["capabilities"], 16) == 0
+    assert (observed["user"] == os.getuid()) == (os.getuid() != 0)
+    if sandbox.has_private_network:
+        assert (observed["readable"], observed["other"]) == ([], "ConnectionRefusedError")
+        assert observed["processes"] <= 2
+
+
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        ("x = bytearray(b'1') * (400 << 20); import time; time.sleep(60)", "MiB of memory"),
+        (
+            "import subprocess\n"
+            "while True:\n"
+            "    try: subprocess.Popen(['sleep', '60'], start_new_session=True)\n"
+            "    except OSError: pass",
+            "processes, and all were ended",
+        ),
+        ("import os; os.kill(os.getpid(), 9)", "SIGKILL"),
+        ("import os; os._exit(5)", "exit code 5"),
+        ("import os, time\nfor n in range(60): os.mkdir(str(n))\ntime.sleep(60)", "more than 50 files"),
+    ],
+    ids=["memory", "processes", "killed", "exit", "files"],
+)
+def test_exit_reason_names_exceeded_limit_signal_or_exit_code(
+    sandbox: Sandbox, folder: Path, script: str, expected: str
+) -> None:
+    limits = ResourceLimits(memory_bytes=256 << 20, processes=30, files=50)
+    kernel = sandbox.start(make_job(sandbox, folder, sys.executable, "-c", script, limits=limits))
+    try:
+        eventually(lambda: not kernel.is_alive(), "it has ended")
+        assert expected in kernel.exit_reason()
+    finally:
+        kernel.terminate()
+        kernel.terminate()
+
+
+@pytest.mark.parametrize("sandbox", WITH_BRIDGE, indirect=True)
+def test_bridge_on_all_interfaces_forwards_only_to_region_endpoints(sandbox: Sandbox, folder: Path) -> None:
+    """MySQL endpoints have their own addresses, and the host may run another MySQL on the same port."""
+    if not sandbox.has_private_network:
+        pytest.skip("this machine allows no network namespaces")
+    with closing(GreetingServer("region")) as region, closing(GreetingServer("other")) as other:
+        addresses = [(ALL_INTERFACES, region.port), (ALL_INTERFACES, other.port)]
+        output_file = folder / "share" / "seen.json"
+        command = [
+            sys.executable,
+            "-c",
+            PROBE_SCRIPT,
+            str(output_file),
+            "[]",
+            str(region.port),
+            str(other.port),
+        ]
+        with closing(NetworkBridge(folder / "b", addresses, lambda: [("127.0.0.1", region.port)])) as bridge:
+            job = make_job(sandbox, folder, *command, doors=addresses, bridge=bridge.path)
+            kernel = sandbox.start(replace(job, writable=(*job.writable, bridge.path)))
+            try:
+                eventually(lambda: not kernel.is_alive(), "it has ended")
+            finally:
+                kernel.terminate()
+    observed = json.loads(output_file.read_text())
+    assert (observed["region"], observed["other"]) == ("region", "")
+
+
+@pytest.mark.parametrize("sandbox", WITH_BRIDGE, indirect=True)
+def test_sandboxed_process_exits_when_bridge_to_grader_closes(sandbox: Sandbox, folder: Path) -> None:
+    if not sandbox.has_private_network:
+        pytest.skip("this machine allows no network namespaces")
+    with closing(GreetingServer("region")) as region:
+        bridge = NetworkBridge(folder / "b", [("127.0.0.1", region.port)])
+        addresses = [("127.0.0.1", region.port)]
+        job = make_job(sandbox, folder, "/bin/sleep", "600", doors=addresses, bridge=bridge.path)
+        kernel = sandbox.start(replace(job, writable=(*job.writable, bridge.path)))
+        try:
+            eventually(lambda: len(bridge._open_sockets) == 2, "the bridge is connected")
+            assert kernel.is_alive()
+            # The operating system does the same when the grader is killed.
+            bridge.close()
+            eventually(lambda: not kernel.is_alive(), "it has ended")
+        finally:
+            kernel.terminate()
+
+
+def test_unknown_sandbox_level_is_rejected() -> None:
+    with pytest.raises(SandboxError, match="no sandbox level 'cellar'"):
+        create_sandbox("cellar")
+
+
+@pytest.mark.not_root
+def test_user_level_sandbox_requires_root() -> None:
+    with pytest.raises(SandboxError, match="only root"):
+        create_sandbox("user")
+
+
+def test_read_untrusted_file_ignores_symlinks_pipes_and_oversized_files(tmp_path: Path) -> None:
+    subfolder = tmp_path / "there"
+    subfolder.mkdir()
+    (subfolder / "plain").write_text("1")
+    (subfolder / "link").symlink_to(subfolder / "plain")
+    os.mkfifo(subfolder / "pipe")
+    (subfolder / "large").write_bytes(bytes(1_000_001))
+    (tmp_path / "way").symlink_to(subfolder)
+    contents = {
+        name: read_untrusted_file(tmp_path, ("there", name))
+        for name in ("plain", "link", "pipe", "large", "none")
+    }
+    assert contents == {"plain": b"1", "link": b"", "pipe": b"", "large": b"", "none": b""}
+    assert read_untrusted_file(tmp_path, ("way", "plain")) == b""

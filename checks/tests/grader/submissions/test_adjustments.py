@@ -1,0 +1,147 @@
+"""Tests of `adjustments.csv`: a teacher's manual changes of points, which survive regrading."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.grader.submissions.adjustments import read_adjustments
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.roster import Roster
+from support.grader.graded_class import GradedClass
+
+HEADER = "learner,exercise,points,reason\n"
+ROSTER = "Name,ID,Email\nAnn Smith,4711,ann@x.org\nBo Lee,4712,bo@x.org\nCy Fox,4713,cy@x.org\n"
+
+
+@pytest.fixture
+def graded_class(tmp_path: Path) -> GradedClass:
+    """Three points for Ann, and five for Bo, who was late."""
+    graded = GradedClass(tmp_path)
+    graded.submit("smithann_4711_815_00_start_here.ipynb", 3)
+    graded.submit("leebo_LATE_4712_816_00_start_here.ipynb", 5)
+    return graded
+
+
+def grade_with_adjustments(graded_class: GradedClass, lines: str) -> tuple[list[str], str]:
+    """Grade with these lines in `adjustments.csv`. Return the three learners' points, and the output."""
+    (graded_class.folder / "grades" / "adjustments.csv").write_text(HEADER + lines, encoding="utf-8")
+    gradebook, output = graded_class.grade_with_roster(ROSTER)
+    return [row[-1] for row in gradebook[1:]], output
+
+
+@pytest.mark.parametrize(
+    ("lines", "points"),
+    [
+        ("", ["3", "5", ""]),
+        ("Ann Smith,00.5,1,right too", ["4", "5", ""]),
+        ("ann@x.org,00.1,0,copied", ["2", "5", ""]),
+        ("4711,00,5.5,explained it", ["5.5", "5", ""]),
+        ("Fox Cy,00,4,on paper", ["3", "5", "4"]),
+        ("Cy Fox,00.1,1,on paper", ["3", "5", "1"]),
+        ("late,,50%,half", ["3", "2.5", ""]),
+        ("late,,0%,too late", ["3", "0", ""]),
+        ("late,,0,too late", ["3", "0", ""]),
+        ("late,,50%,half\nBo Lee,00,on time,ill", ["3", "5", ""]),
+        ("Bo Lee,,extension,ill\nlate,,50%,half", ["3", "5", ""]),
+        ("late,,50%,half\nlate,00,80%,snow", ["3", "4", ""]),
+        ("late,,50%,half\nBo Lee,00.6,1,right too", ["3", "3", ""]),
+        ("everybody,00.6,1,unclear", ["4", "6", ""]),
+        ("everybody,00.6,1,unclear\nAnn Smith,00.6,0,no", ["3", "6", ""]),
+        ("Ann Smith,00,50%,with Bo\nAnn Smith,00.6,1,yes", ["2", "5", ""]),
+        ("Ann Smith,00.5,1,a\nAnn Smith,00.5,0,b", ["3", "5", ""]),
+        ("Ann Smith,0.5,1,as Excel has it", ["4", "5", ""]),
+        ("Ann Smith,00. Mai,1,as Excel has it in German", ["4", "5", ""]),
+        ("Ann Smith,00.05.2026,1,with a year", ["4", "5", ""]),
+        ("Ann Smith,exercise 00.5 Ask,1,in words", ["4", "5", ""]),
+        ("late,,50\N{NO-BREAK SPACE}%,as French spreadsheets have it", ["3", "2.5", ""]),
+    ],
+)
+def test_valid_adjustment_changes_gradebook_points(
+    graded_class: GradedClass, lines: str, points: list[str]
+) -> None:
+    actual, output = grade_with_adjustments(graded_class, lines)
+    assert actual == points
+    assert "adjustments.csv, line" not in output
+    assert ("Handed in late: Bo Lee." in output) == ("late," not in lines)
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("Anne Smith,00,5,x", "line 2: nobody is called Anne Smith. Is it Ann Smith?"),
+        (",00,5,x", "it names no learner"),
+        ("Ann Smith,00.9,5,x", "lesson 00 has no exercise 00.9. It has 00.1, 00.2"),
+        ("Ann Smith,77,5,x", "there is no lesson 77"),
+        ("Ann Smith,first,5,x", "“first” names no exercise"),
+        ("Ann Smith,00/05/2026,1,x", "“00/05/2026” may be a date, or several exercises. Write one, as"),
+        ("Ann Smith,2026-05-00,1,x", "“2026-05-00” may be a date"),
+        ("Ann Smith,00-mei,1,x", "“00-mei” may be a date"),
+        ("Ann Smith,00.1 and 00.5,1,x", "“00.1 and 00.5” may be a date, or several"),
+        ("Ann Smith,00,five,x", "“five” is neither a number"),
+        ("Ann Smith,00,+1,x", "“+1” is neither a number"),
+        ("Ann Smith,,5,x", "names no exercise or lesson"),
+        ("late,00.1,50%,x", "only a whole lesson can be late. Write 00"),
+        ("Ann Smith,9.1,1,x", "may be 09.1 or 09.10"),
+    ],
+)
+def test_invalid_line_is_reported_and_other_lines_still_apply(
+    graded_class: GradedClass, line: str, message: str
+) -> None:
+    points, output = grade_with_adjustments(graded_class, f"{line}\nBo Lee,00,6,yes")
+    assert message in output
+    assert points == ["3", "6", ""]
+    assert graded_class.grade("--roster", "roster.csv").exit_code == 1
+
+
+def test_points_above_maximum_are_applied_with_warning(graded_class: GradedClass) -> None:
+    points, output = grade_with_adjustments(graded_class, "Ann Smith,00,44,a slip\nBo Lee,00,6,all")
+    assert points == ["44", "6", ""]
+    assert "By adjustments.csv, Ann Smith has 44 of 6 points in lesson 00." in output
+
+
+def test_adjustment_survives_resubmission_and_reports_show_escaped_reason(graded_class: GradedClass) -> None:
+    reason = '=1+1 <script>alert("x")</script>'
+    grade_with_adjustments(
+        graded_class,
+        f'Ann Smith,00.5,1,"{reason.replace(chr(34), chr(34) * 2)}"\nlate,,50%,Half for what is late.',
+    )
+    graded_class.submit("smithann_4711_917_00_start_here.ipynb", 4)
+    gradebook, _ = graded_class.grade_with_roster(ROSTER)
+    assert [row[-1] for row in gradebook[1:3]] == ["5", "2.5"]
+    lines = [row[1:] for row in graded_class.read_csv("grades.csv")]
+    assert lines[0] == ["lesson", "exercise", "points", "tries", "reason"]
+    assert ["00", "00.5", "1", "2", f"'{reason}"] in lines
+    assert ["00", "00", "-2.5", "1", "Half for what is late."] in lines
+    markdown = (graded_class.folder / "grades" / "grades.md").read_text(encoding="utf-8")
+    assert "| Bo Lee | 00 | -2.5 | Half for what is late. |" in markdown
+    page = (graded_class.folder / "grades" / "feedback" / "Ann_Smith.html").read_text(encoding="utf-8")
+    assert "00.5: 1 instead of 0. =1+1 &lt;script&gt;" in page
+    assert "<script" not in page
+
+
+def test_adjustment_without_roster_matches_learner_by_file_name(graded_class: GradedClass) -> None:
+    adjustments = graded_class.folder / "mine.csv"
+    adjustments.write_text("Name;Aufgabe;Punkte;Grund\nAnn Smith;00;4,5;mündlich\n", encoding="cp1252")
+    assert graded_class.grade("--adjustments", str(adjustments)).exit_code == 0
+    assert "0.5" not in graded_class.read_csv("grades.csv")[0]
+    assert sum(float(row[3]) for row in graded_class.read_csv("grades.csv") if row[0] == "smithann") == 4.5
+    assert (
+        graded_class.grade("--adjustments", "none.csv").output == "aurora-lab: There is no file none.csv.\n"
+    )
+
+
+def test_file_without_header_is_rejected(graded_class: GradedClass) -> None:
+    (graded_class.folder / "grades" / "adjustments.csv").write_text("Ann Smith,00,5,x\n")
+    result = graded_class.grade()
+    assert result.exit_code == 1
+    assert "Put this one above the others: learner,exercise,points,reason" in result.output
+
+
+def test_ambiguous_learner_name_gives_error_that_asks_for_id(tmp_path: Path) -> None:
+    (tmp_path / "a.csv").write_text(f"{HEADER}Ann Smith,00,5,x\n2,00,5,x\n")
+    roster = Roster(["Name", "ID"], [["Ann Smith", "1"], ["Ann Smith", "2"]])
+    adjustments = read_adjustments(tmp_path / "a.csv", LearnerIndex([], roster), lambda _lesson: {"00.1": 1})
+    assert [line.learner.row for line in adjustments.entries if line.learner] == [1]
+    assert "Ann Smith may be Ann Smith (1) or Ann Smith (2). Write an id" in adjustments.errors[0]

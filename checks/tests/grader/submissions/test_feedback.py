@@ -1,0 +1,67 @@
+"""Tests of the feedback pages for learners."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from html.parser import HTMLParser
+from pathlib import Path
+
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.feedback import write_feedback_pages
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, compute_final_grades
+from support.grader.graded_class import GradedClass, make_results
+
+HOSTILE = '</pre></details><script>alert(1)</script><img src=x onerror=alert(1)> `code` $x$ & "quotes"'
+
+
+class ParsedPage(HTMLParser):
+    """The tags and texts of an HTML page. Parsing fails on an event handler attribute."""
+
+    def __init__(self, page: str) -> None:
+        super().__init__()
+        self.tags: set[str] = set()
+        self.texts: list[str] = []
+        self.feed(page)
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        assert not [name for name, _ in attrs if name.startswith("on")]
+        self.tags.add(tag)
+
+    def handle_data(self, data: str) -> None:
+        self.texts.append(data)
+
+
+def test_page_shows_answer_and_output_as_escaped_text(tmp_path: Path) -> None:
+    results = [replace(each, answer=HOSTILE, printed=f"{HOSTILE}!") for each in make_results("00", 1)[:2]]
+    submission = Submission("00.ipynb", student="Ann", results=results, newer=HOSTILE)
+    learners = LearnerIndex([submission])
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
+    page = (tmp_path / "Ann.html").read_text(encoding="utf-8")
+    parsed = ParsedPage(page)
+    assert not parsed.tags & {"script", "img"}
+    assert parsed.texts.count(HOSTILE) == 2
+    assert parsed.texts.count(f"{HOSTILE}!") == 2
+    # A correct answer is collapsed, and a wrong one is expanded.
+    assert re.findall(r"<details( open)?>", page) == ["", " open"]
+
+
+def test_cell_error_in_passed_exercise_is_shown_as_remark(tmp_path: Path) -> None:
+    first, *others = make_results("00", 2)
+    results = [replace(first, cells=("the answer cell: NameError: name 'shopp' is not defined",)), *others]
+    learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=results)])
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
+    texts = " ".join(ParsedPage((tmp_path / "Ann.html").read_text(encoding="utf-8")).texts)
+    assert "An error that cost nothing, in the answer cell: NameError: name 'shopp' is not defined" in texts
+
+
+def test_page_under_former_learner_name_is_deleted(tmp_path: Path) -> None:
+    graded_class = GradedClass(tmp_path)
+    graded_class.submit("smithann_4711_815_00_start_here.ipynb", 2)
+    graded_class.grade()
+    feedback = tmp_path / "grades" / "feedback"
+    (feedback / "mine.html").write_text("<p>notes")
+    assert {path.name for path in feedback.iterdir()} == {"smithann.html", "mine.html"}
+    graded_class.grade_with_roster("Name\nAnn Smith\n")
+    assert {path.name for path in feedback.iterdir()} == {"Ann_Smith.html", "mine.html"}

@@ -1,0 +1,132 @@
+"""Tests of the zip archives for learning platforms, with feedback or a course for each learner."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from zipfile import ZipFile
+
+import pytest
+from click.testing import CliRunner
+
+from aurora_lab.cli.main import main
+from aurora_lab.grader.submissions.roster import Roster, RosterError
+from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip
+from support.grader.graded_class import GradedClass
+
+UPLOADS = {
+    "moodle": (
+        "Bo_de Lee_4711_assignsubmission_file/00_start_here.ipynb",
+        "Bo de Lee_4711_assignsubmission_file/feedback.html",
+    ),
+    "canvas": ("submissions/leebo_LATE_4711_98765_00_start_here.ipynb", "leebo_4711_98765_feedback.html"),
+    "ilias": (
+        "Abgaben/Lee_Bo_blee_4711/00_start_here.ipynb",
+        "multi_feedback/Lee_Bo_blee_4711/feedback.html",
+    ),
+}
+
+ROSTER = Roster(["Name", "ID"], [["Ann Smith", "a1"], ["Lee, Bo", "b2"], ["Cy Fox", "c3"]])
+WORKSHEET = 'Identifier,"Full name",Grade\n"Participant 4711","Ann Smith",\n"Participant 4712","Bo Lee",\n'
+
+
+@pytest.mark.parametrize("platform", UPLOADS)
+def test_feedback_zip_has_one_page_per_learner_in_platform_layout(tmp_path: Path, platform: str) -> None:
+    submitted_path, expected = UPLOADS[platform]
+    graded_class = GradedClass(tmp_path)
+    graded_class.submit(submitted_path, 2)
+    graded_class.submit(submitted_path.replace("4711", "4712").replace("Bo", "Ann"), 4)
+    assert graded_class.grade().exit_code == 0
+    with ZipFile(tmp_path / "grades" / f"feedback-{platform}.zip") as archive:
+        pages = {name: archive.read(name).decode() for name in archive.namelist()}
+    assert set(pages) == {expected, expected.replace("4711", "4712").replace("Bo", "Ann")}
+    assert "2 of 6 points" in pages[expected]
+    assert "4 of 6 points" not in pages[expected]
+
+
+def test_two_files_of_one_moodle_upload_share_one_feedback_page(tmp_path: Path) -> None:
+    graded_class = GradedClass(tmp_path)
+    graded_class.submit("Ann_4711_assignsubmission_file/00_start_here.ipynb", 2)
+    graded_class.submit("Ann_4711_assignsubmission_file/05_hands_on_psql.ipynb", 2, "05")
+    graded_class.submit("Ann_5822_assignsubmission_file/01_what_aurora_is.ipynb", 2, "01")
+    graded_class.grade()
+    with ZipFile(tmp_path / "grades" / "feedback-moodle.zip") as archive:
+        lessons = [
+            re.findall(r"Lesson (\d\d):", archive.read(name).decode()) for name in sorted(archive.namelist())
+        ]
+    assert lessons == [["00", "05"], ["01"]]
+    assert [path.name for path in (tmp_path / "grades" / "feedback").iterdir()] == ["Ann.html"]
+
+
+@pytest.mark.parametrize(
+    ("names", "expected"),
+    [
+        (
+            [],
+            [
+                "Ann Smith_4711_assignsubmission_file/course.zip",
+                "Bo Lee_4712_assignsubmission_file/course.zip",
+            ],
+        ),
+        (
+            ["smithann_4711_98765_a.txt", "leebo_4712_98766_b.txt"],
+            ["smithann_4711_98765_course.zip", "leebo_4712_98766_course.zip"],
+        ),
+        (
+            [f"Group A-{name}_assignsubmission_file/a.txt" for name in ("Ann Smith_4711", "Bo Lee_4712")],
+            [
+                f"Group A-{name}_assignsubmission_file/course.zip"
+                for name in ("Ann Smith_4711", "Bo Lee_4712")
+            ],
+        ),
+        (
+            ["multi_feedback_X/Smith_Ann_a1_7/", "multi_feedback_X/Lee_Bo_b2_8/"],
+            ["multi_feedback/Smith_Ann_a1_7/course.zip", "multi_feedback/Lee_Bo_b2_8/course.zip"],
+        ),
+    ],
+)
+def test_upload_zip_has_one_course_per_learner_in_platform_layout(
+    tmp_path: Path, names: list[str], expected: list[str]
+) -> None:
+    courses = {row: tmp_path / name for row, name in enumerate(("Ann", "Bo", "Cy"))}
+    for folder in courses.values():
+        folder.mkdir()
+        (folder / "README.md").write_text(folder.name)
+    download = tmp_path / ("download.zip" if names else "worksheet.csv")
+    if names:
+        with ZipFile(download, "w") as archive:
+            for name in names:
+                archive.writestr(name, "")
+    else:
+        download.write_text(WORKSHEET)
+    upload_paths = read_upload_paths(download, ROSTER)
+    assert upload_paths.keys() == {0, 1}
+    write_upload_zip(courses, upload_paths, tmp_path / "upload.zip")
+    with ZipFile(tmp_path / "upload.zip") as archive:
+        assert archive.namelist() == expected
+        with ZipFile(archive.open(expected[1])) as course:
+            assert course.read("Bo/README.md") == b"Bo"
+
+
+def test_download_without_any_roster_learner_is_rejected(tmp_path: Path) -> None:
+    (tmp_path / "list.csv").write_text("Name\nAnn Smith\n")
+    with pytest.raises(RosterError, match="names nobody of the class"):
+        read_upload_paths(tmp_path / "list.csv", ROSTER)
+
+
+def test_handout_command_with_like_option_writes_upload_zip(tmp_path: Path) -> None:
+    (tmp_path / "worksheet.csv").write_text(WORKSHEET.rpartition('"Participant 4712"')[0])
+    options = [
+        "--roster",
+        str(tmp_path / "worksheet.csv"),
+        "--seed",
+        "autumn",
+        "--like",
+        str(tmp_path / "worksheet.csv"),
+    ]
+    result = CliRunner().invoke(main, ["handout", str(tmp_path / "class"), *options])
+    assert result.exit_code == 0, result.output
+    with ZipFile(tmp_path / "class" / "upload.zip") as archive:
+        assert archive.namelist() == ["Ann Smith_4711_assignsubmission_file/course.zip"]
+        with ZipFile(archive.open(archive.namelist()[0])) as course:
+            assert "Ann Smith/lessons/00_start_here.ipynb" in course.namelist()

@@ -1,0 +1,178 @@
+"""Tests of grading partly answered notebooks: each answer earns exactly its own points.
+
+An unsolved exercise costs later ones nothing, even if they need what it would have created.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Collection
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.course import notebooks
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import COURSE_ENV_VAR, find_places
+from aurora_lab.course.solution_fallback import build_namespace_restore_cell, load_solution_blocks
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.grade import GradeOptions
+from aurora_lab.grader.items import BY_CHECKPOINT
+from support import marks
+from support.course.lesson_sources import skip_without_mysql
+
+PLACES = find_places()
+
+pytestmark = marks.slow("aurora_lab/grader/")
+
+SEARCH_FOR_SOLUTION = """
+import linecache, pathlib
+home = pathlib.Path(os.environ["AURORA_LAB_HOME"])
+texts = [In, linecache.cache, *(path.read_text() for path in home.rglob("lesson-*.json"))]
+print("FOUND", "create-db" + "-cluster" in repr(texts))
+"""
+
+
+def write_submission(
+    folder: Path,
+    lesson: str,
+    answered: Collection[str],
+    set_answer: Callable[[Any, str], None] = notebooks.set_checkpoint_answer,
+) -> Path:
+    """Write a learner's notebook with some solutions. `set_answer` puts a solution into its cell."""
+    solved = {
+        cell.id: cell.source
+        for cell in notebooks.read(PLACES.source_path(lesson).with_suffix(".ipynb")).cells
+    }
+    notebook = notebooks.read(PLACES.notebook_path(lesson))
+    for cell in notebook.cells:
+        if notebooks.cell_mark(cell).get("exercise") in answered:
+            set_answer(cell, solved[cell.id])
+    folder.mkdir(exist_ok=True)
+    path = folder / PLACES.notebook_path(lesson).name
+    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
+    return path
+
+
+def type_answer(cell: Any, answer: str) -> None:
+    """Set the answer as a learner does, without a checkpoint's mark."""
+    cell.source = answer
+
+
+def test_answer_filled_in_by_checkpoint_earns_no_points_until_edited(tmp_path: Path) -> None:
+    notebook = write_submission(tmp_path / "ann", "00", ["00.1", "00.2"])
+    document = notebooks.read(notebook)
+    changed = next(cell for cell in document.cells if cell.id == "answer-00-2")
+    changed.source += "\n# now I see why"
+    notebook.write_text(notebooks.dumps(document), encoding="utf-8")
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="00.2", runtime="embedded"), 1)
+    assert [(item.passed, item.name) for item in graded.results] == [(False, BY_CHECKPOINT), (True, "")]
+
+
+def test_failing_cell_before_correct_answer_costs_no_points(tmp_path: Path) -> None:
+    """The check decides, as in the learner's own notebook."""
+    notebook = write_submission(tmp_path / "ann", "05", ["05.1"], type_answer)
+    document = notebooks.read(notebook)
+    index = next(number for number, cell in enumerate(document.cells) if cell.id == "answer-05-1")
+    document.cells.insert(index, notebooks.new_code_cell("rds.create_db_clutser()", "a-first-try"))
+    notebook.write_text(notebooks.dumps(document), encoding="utf-8")
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="05.1", runtime="embedded"), 1)
+    (result,) = graded.results
+    assert (result.passed, result.points) == (True, 1), result
+    assert "create_db_clutser" in " ".join(result.cells)
+
+
+@pytest.mark.parametrize("runtime", ["embedded", pytest.param("containers", marks=pytest.mark.containers)])
+def test_failed_exercise_falls_back_to_solution_that_learner_cannot_read(
+    tmp_path: Path, runtime: str
+) -> None:
+    """05.2 needs the cluster of 05.1, so the grader runs the solution of 05.1 first."""
+    notebook = write_submission(tmp_path / "ann", "05", ["05.1", "05.2"], type_answer)
+    document = notebooks.read(notebook)
+    type_answer(
+        next(cell for cell in document.cells if cell.id == "answer-05-1"),
+        "def helper():\n    return 'mine'\n1 / 0",
+    )
+    second = next(cell for cell in document.cells if cell.id == "answer-05-2")
+    type_answer(second, f"{SEARCH_FOR_SOLUTION}\nassert helper() == 'mine'\n{second.source}")
+    notebook.write_text(notebooks.dumps(document), encoding="utf-8")
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="05.2", runtime=runtime), 1)
+    first, second = graded.results
+    assert [(item.passed, item.name) for item in graded.results] == [(False, "no-cluster"), (True, "")], (
+        second
+    )
+    assert "FOUND False" in second.printed
+    assert "1 / 0" in first.answer
+    assert SEARCH_FOR_SOLUTION.strip() in second.answer
+
+
+def test_solution_fallback_deletes_answer_variables_not_needed_later() -> None:
+    """10.6 needs the result of 10.5, and a function of lesson 11 records the answer to 11.3."""
+    for number, hidden_names in {
+        "10.6": ["visits"],
+        "11.4": [],
+        "16.4": ["cause_1", "cause_2", "cause_3"],
+    }.items():
+        lesson = load_lesson(PLACES.checks_path(number[:2]))
+        handed_out = notebooks.read(PLACES.notebook_path(number[:2]))
+        solved = load_solution_blocks(PLACES, number[:2], handed_out, str)
+        count = [block.exercise for block in solved].index(number)
+        assert (
+            f"'{number[:2]}', {hidden_names!r}, "
+            in build_namespace_restore_cell(lesson, solved, count, solved).source
+        )
+
+
+def test_without_solutions_dependent_failure_names_earlier_exercise(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    course = tmp_path / "course"
+    for name in ("lessons", "checks"):
+        shutil.copytree(PLACES.root / name, course / name, ignore=shutil.ignore_patterns("tests"))
+    notebook = write_submission(tmp_path / "ann", "05", ["05.2"], type_answer)
+    monkeypatch.setenv(COURSE_ENV_VAR, str(course))
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="05.3", runtime="embedded"), 1)
+    first, second, third = graded.results
+    assert [item.passed for item in graded.results] == [False] * 3
+    assert "follows from 05.1" in second.explanation
+    # An unanswered exercise isn't blamed on an earlier one.
+    assert "follows from" not in first.explanation + third.explanation
+
+
+@pytest.mark.timeout(900)  # as long as a solved lesson may take
+@pytest.mark.ci("an early mistake in each lesson", unless="checks/lesson_")
+@pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
+def test_skipping_second_exercise_fails_only_that_exercise_in_each_lesson(
+    lesson: str, tmp_path: Path
+) -> None:
+    skip_without_mysql(lesson)
+    exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
+    answered = [name for name in exercises if name != exercises[1]]
+    (graded,) = grade_notebooks(
+        [write_submission(tmp_path / "ann", lesson, answered, type_answer)],
+        GradeOptions(runtime="embedded"),
+        1,
+    )
+    failures = [(item.exercise, item.name, item.seen) for item in graded.results if not item.passed]
+    assert [name for name, *_ in failures] == [exercises[1]], (graded.trouble, failures)
+
+
+@pytest.mark.timeout(900)  # three runs of a lesson
+@pytest.mark.ci("notebooks answered in part", unless="checks/lesson_")
+@pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
+def test_only_answered_exercises_pass_in_each_lesson(lesson: str, tmp_path: Path) -> None:
+    """This catches a check that is satisfied by the lesson's own cells."""
+    skip_without_mysql(lesson)
+    exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
+    counts = sorted({0, 2, len(exercises) // 2})
+    paths = [
+        write_submission(tmp_path / f"{count}", lesson, exercises[:count], type_answer) for count in counts
+    ]
+    submissions = grade_notebooks(paths, GradeOptions(scale=1000.0, runtime="embedded"), 2)
+    passed = [{each.exercise for each in item.results if each.passed} for item in submissions]
+    details = [
+        (item.trouble, [(each.exercise, each.name, each.seen) for each in item.results])
+        for item in submissions
+    ]
+    assert passed == [set(exercises[:count]) for count in counts], details

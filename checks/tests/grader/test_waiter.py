@@ -1,0 +1,134 @@
+"""Tests that the grader waits for the operations that an answer has started."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.course import notebooks
+from aurora_lab.course.exercises import Exercise, Mistake, Passed, Pending
+from aurora_lab.course.lesson_source import strip_solution_markers
+from aurora_lab.course.places import find_places
+from aurora_lab.course.verdicts import Verdict
+from aurora_lab.emulator.runtime import timeouts
+from aurora_lab.grader import waiter as waiter_module
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.grade import GradeOptions
+from aurora_lab.grader.waiter import GRACE_SECONDS, STALL_TIMEOUT_SECONDS, OperationWaiter
+from support import marks
+from support.grader.graded_class import write_answered_notebook
+
+CREATE_CLUSTER = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
+    MasterUsername="me", MasterUserPassword="first-steps-1")"""
+CREATE_INSTANCE = """rds.create_db_instance(DBInstanceIdentifier="first-1", DBClusterIdentifier="first",
+    Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium")"""
+
+
+@dataclass
+class FakeRegion:
+    """Its second Region has a cluster in `state` until the time `until`. Only `sleep` advances time."""
+
+    state: str
+    until: float
+    now: float = 0.0
+
+    def sleep(self, seconds: float) -> None:
+        self.now += seconds
+
+    def status(self) -> dict[str, Any]:
+        return {"region": "a", "regions": ["a", "b"], "clusters": [], "databases": [], "dsql": []}
+
+    def in_region(self, name: str) -> Any:
+        clusters = [{"id": "shop", "status": self.state, "instances": []}] if self.now < self.until else []
+        status = self.status() | {"region": name, "clusters": clusters}
+        return type("View", (), {"status": staticmethod(lambda: status)})
+
+    def run_check(
+        self, monkeypatch: pytest.MonkeyPatch, mistake: type[Mistake]
+    ) -> tuple[OperationWaiter, Verdict]:
+        monkeypatch.setattr(waiter_module, "sleep", self.sleep)
+        monkeypatch.setattr(timeouts, "monotonic", lambda: self.now)
+        monkeypatch.setattr(timeouts, "load_factor", lambda: 1.0)
+
+        def check(_region: object, _evidence: object) -> Passed:
+            if self.now < self.until:
+                raise mistake("still-there", "It is there.", "It is gone.")
+            return Passed("It is gone.")
+
+        waiter = OperationWaiter(self)
+        return waiter, waiter.check_with_retries(Exercise("05.1", "Delete it", 1, check, (), {}), {})
+
+
+@pytest.mark.parametrize(
+    ("state", "mistake", "seconds"),
+    [
+        ("deleting", Mistake, 10),
+        ("failing-over", Mistake, 10),
+        ("available", Pending, 10),
+        ("available", Mistake, 1),
+    ],
+)
+def test_check_is_retried_until_operation_ends(
+    monkeypatch: pytest.MonkeyPatch, state: str, mistake: type[Mistake], seconds: float
+) -> None:
+    region = FakeRegion(state, seconds)
+    assert region.run_check(monkeypatch, mistake)[1].passed
+    assert region.now == pytest.approx(seconds, abs=0.5)
+
+
+def test_wrong_answer_fails_after_the_grace_period(monkeypatch: pytest.MonkeyPatch) -> None:
+    region = FakeRegion("available", 1000)
+    waiter, verdict = region.run_check(monkeypatch, Mistake)
+    assert (verdict.name, waiter.timed_out) == ("still-there", False)
+    assert region.now == pytest.approx(GRACE_SECONDS, abs=0.5)
+
+
+def test_stalled_operation_times_out_and_is_not_awaited_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    region = FakeRegion("creating", 1000)
+    waiter, verdict = region.run_check(monkeypatch, Mistake)
+    waiter.wait_until_idle()
+    assert (verdict.passed, waiter.timed_out) == (False, True)
+    assert region.now == pytest.approx(STALL_TIMEOUT_SECONDS, abs=1)
+
+
+@pytest.mark.ci("lesson 05 without its extra and its last waiter", unless="aurora_lab/grader/waiter.py")
+@pytest.mark.timeout(900)
+def test_pending_deletion_is_awaited_and_skipped_extra_is_not_blamed(tmp_path: Path) -> None:
+    cells = notebooks.read(find_places().source_path("05").with_suffix(".ipynb")).cells
+    marked = [(notebooks.cell_mark(cell), strip_solution_markers(cell.source)) for cell in cells]
+    answers = {mark["exercise"]: source for mark, source in marked if mark.get("role") == "answer"}
+    del answers["05.7"]
+    answers["05.8"] = answers["05.8"].replace("insert into", "-- insert into")
+    answers["05.10"] = """rds.delete_db_instance(DBInstanceIdentifier="library-2")
+rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="library-2")
+rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
+    path = write_answered_notebook(tmp_path / "ann", "05", answers)
+    (graded,) = grade_notebooks([path], GradeOptions(runtime="embedded", use_solutions=False), 1)
+    failed = {item.exercise: item.explanation for item in graded.results if not item.passed}
+    assert list(failed) == ["05.7", "05.8"], graded
+    assert "follows from" not in failed["05.8"]
+
+
+@marks.grading
+def test_answers_without_boto3_waiters_pass_and_others_say_not_answered(tmp_path: Path) -> None:
+    """There are no solutions, as in `points`. The cluster can be deleted only after its instance."""
+    answers = {
+        "00.2": CREATE_CLUSTER,
+        "00.3": CREATE_INSTANCE,
+        "00.6": 'rds.delete_db_instance(DBInstanceIdentifier="first-1")',
+    }
+    path = write_answered_notebook(tmp_path / "ann", "00", answers)
+    notebook = notebooks.read(path)
+    index = next(number for number, cell in enumerate(notebook.cells) if cell.id == "answer-00-6")
+    last = 'rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)'
+    notebook.cells.insert(index + 1, notebooks.new_code_cell(last, "own"))
+    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
+    (graded,) = grade_notebooks([path], GradeOptions(runtime="embedded", use_solutions=False), 1)
+    assert [item.exercise for item in graded.results if item.passed] == list(answers), graded
+    untouched = {
+        (item.seen, item.explanation, item.printed, item.cells) for item in graded.results if not item.passed
+    }
+    assert untouched == {("Not answered.", "", "", ())}

@@ -1,0 +1,107 @@
+"""Tests of proxies, secrets and other services in the homes of earlier releases.
+
+`fill_home.py` shows their contents.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+import pytest
+
+from support.live.region import TIMEOUT_SECONDS, LocalRegion, eventually
+from support.releases.commits import home_marks, open_release_home, releases_with
+
+pytestmark = home_marks()
+WITHOUT_STORED_SECRETS = ("e6aeac2", "361d4cf6")
+"""These releases didn't store a user's own secrets when the region stopped."""
+
+
+@pytest.fixture(scope="module", params=releases_with("services"))
+def release(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+@pytest.fixture(scope="module")
+def region(release: str) -> Iterator[LocalRegion]:
+    with open_release_home(release) as opened:
+        yield opened
+
+
+def test_old_security_group_keeps_rules_and_stays_attached_to_cluster(region: LocalRegion) -> None:
+    (group,) = region.boto_client("ec2").describe_security_groups(GroupNames=["till"])["SecurityGroups"]
+    assert [rule["FromPort"] for rule in group["IpPermissions"]] == [5432]
+    (attached,) = region.describe_cluster("full")["VpcSecurityGroups"]
+    assert attached["VpcSecurityGroupId"] == group["GroupId"]
+
+
+def test_old_cluster_accepts_iam_auth_token(region: LocalRegion) -> None:
+    region.wait_available("full")
+    host = region.describe_cluster("full")["Endpoint"]
+    token = region.rds.generate_db_auth_token(host, region.info.port, "till")
+    login = {"user": "till", "password": token}
+    eventually(lambda: not region.connection_error(host, **login), "the cluster's server has started")
+    assert region.query(host, "SELECT current_user", **login) == [("till",)]
+
+
+def test_old_managed_master_password_still_authenticates(region: LocalRegion) -> None:
+    region.wait_available("kept")
+    cluster = region.describe_cluster("kept")
+    arn = cluster["MasterUserSecret"]["SecretArn"]
+    secret = json.loads(region.boto_client("secretsmanager").get_secret_value(SecretId=arn)["SecretString"])
+    login = {"user": secret["username"], "password": secret["password"]}
+    eventually(
+        lambda: not region.connection_error(cluster["Endpoint"], **login), "the cluster's server has started"
+    )
+    ((version,),) = region.query(cluster["Endpoint"], "SHOW server_version_num", **login)
+    assert int(version) // 10000 == 18
+
+
+def test_old_event_subscription_delivers_failover_event_to_queue(region: LocalRegion) -> None:
+    region.wait_available("full")
+    reader = region.describe_cluster("full")["ReaderEndpoint"]
+    recovering = "SELECT pg_is_in_recovery()"
+    eventually(
+        lambda: not region.connection_error(reader) and region.query(reader, recovering) == [(True,)],
+        "it reads",
+    )
+    region.rds.failover_db_cluster(DBClusterIdentifier="full")
+    sqs = region.boto_client("sqs")
+    queue = sqs.get_queue_url(QueueName="news")["QueueUrl"]
+    params = {"QueueUrl": queue, "WaitTimeSeconds": 5}
+    eventually(
+        lambda: "failover" in str(sqs.receive_message(**params).get("Messages")), "the queue hears of it"
+    )
+
+
+def test_old_proxy_authenticates_with_secret_and_reaches_cluster(region: LocalRegion, release: str) -> None:
+    (proxy,) = region.rds.describe_db_proxies(DBProxyName="door")["DBProxies"]
+    if release in WITHOUT_STORED_SECRETS:
+        text = json.dumps({"username": "teacher", "password": "correct-horse-9"})
+        secret = region.boto_client("secretsmanager").create_secret(Name="till", SecretString=text)["ARN"]
+        region.rds.modify_db_proxy(DBProxyName="door", Auth=[{"SecretArn": secret, "IAMAuth": "DISABLED"}])
+    eventually(lambda: not region.connection_error(proxy["Endpoint"]), "the proxy reaches the cluster")
+    assert region.query(proxy["Endpoint"], "SELECT count(*) FROM item", dbname="shop") == [(900,)]
+
+
+def test_old_rds_instance_snapshot_can_be_restored(region: LocalRegion) -> None:
+    region.rds.restore_db_instance_from_db_snapshot(
+        DBInstanceIdentifier="again", DBSnapshotIdentifier="single-before"
+    )
+    region.rds.get_waiter("db_instance_available").wait(
+        DBInstanceIdentifier="again", WaiterConfig={"Delay": 1, "MaxAttempts": int(TIMEOUT_SECONDS)}
+    )
+    (restored,) = region.rds.describe_db_instances(DBInstanceIdentifier="again")["DBInstances"]
+    assert region.query(restored["Endpoint"]["Address"], "SELECT current_user") == [("teacher",)]
+
+
+def test_old_dsql_cluster_keeps_tags_and_accepts_auth_token(region: LocalRegion) -> None:
+    dsql = region.boto_client("dsql")
+    (summary,) = dsql.list_clusters()["clusters"]
+    seats = dsql.get_cluster(identifier=summary["identifier"])
+    assert (seats["status"], seats["tags"]) == ("ACTIVE", {"Name": "seats"})
+    host = seats["endpoint"]
+    login = {"user": "admin", "password": dsql.generate_db_connect_admin_auth_token(host, region.info.region)}
+    eventually(lambda: not region.connection_error(host, **login), "the cluster's server has started")
+    assert region.query(host, "SELECT 1", **login) == [(1,)]
