@@ -22,7 +22,6 @@ from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, Home
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
 from aurora_lab.emulator.controlplane.orphans import stop_orphaned_mysql_servers
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
-from aurora_lab.emulator.controlplane.rds_instances.steps import reconcile_replication_group
 from aurora_lab.emulator.controlplane.region_manager import ManagedRegion, RegionManager
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -53,9 +52,16 @@ from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 log = logging.getLogger(__name__)
 
 
+def _create_rds_instance_controller(region: RegionState, resource_id: str) -> RdsInstanceController:
+    # Most regions never have an RDS instance, and start sooner without its steps.
+    from aurora_lab.emulator.controlplane.rds_instances.steps import reconcile_replication_group  # noqa: PLC0415
+
+    return RdsInstanceController(region, resource_id, next_step=reconcile_replication_group)
+
+
 CONTROLLER_FACTORIES: Mapping[str, Callable[[RegionState, str], Controller[Any]]] = {
     "cluster": partial(ClusterController, next_step=reconcile_cluster_with_global_steps),
-    "db": partial(RdsInstanceController, next_step=reconcile_replication_group),
+    "db": _create_rds_instance_controller,
 }
 """The controller for each resource id prefix. DSQL clusters are managed by a component instead."""
 

@@ -41,6 +41,8 @@ STANDBY_SIGNAL = "standby.signal"
 
 STORAGE_SERVER_PREFIX = "storage-"
 """The name prefix of a secondary cluster's storage server; see `global_plane.py`."""
+UPGRADE_LOGS_DIR = "upgrade_logs"
+"""The folder for the logs of upgrades, inside an instance's state folder."""
 
 
 def is_storage_server(name: str) -> bool:

@@ -49,8 +49,6 @@ PARALLEL_JOBS = 4
 """The number of databases that `pg_upgrade` copies at once. Every volume has at least three."""
 CANCEL_POLL_SECONDS = 0.5
 """The interval between checks for cancellation."""
-UPGRADE_LOGS_DIR = "upgrade_logs"
-"""The folder for the logs of upgrades, inside an instance's state folder."""
 PUBLISHED_LOGS = ("pg_upgrade_internal.log", "pg_upgrade_server.log")
 """The logs that AWS shows."""
 ICU_MARKER_FILE = "made_with_icu"

@@ -18,6 +18,7 @@ CLONE_TASK, UPGRADE_TASK, INSTANCES_TASK = (
     "CREATE_DB_INSTANCES_FOR_CLUSTER",
 )
 """AWS's names for the provisioning tasks, in the order in which they run."""
+SWITCHABLE_STATUSES = ("AVAILABLE", "SWITCHOVER_FAILED")
 
 
 def build_deployment(region: RegionState, name: str, blue: Cluster, green_spec: Document) -> Deployment:

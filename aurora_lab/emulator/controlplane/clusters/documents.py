@@ -15,6 +15,7 @@ from aurora_lab.emulator.controlplane.managed_passwords import secret_status
 from aurora_lab.emulator.controlplane.metadata.engines import DEFAULT_PLATFORM_VERSION
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
+    INSTANCE,
     TAGS,
     Cluster,
     Instance,
@@ -216,3 +217,11 @@ def cluster_state_error(cluster: Cluster) -> AwsError:
         "InvalidDBClusterStateFault",
         f"DB cluster {cluster['DBClusterIdentifier']} is in {cluster['Status']} state: it must be available.",
     )
+
+
+def get_instance(region: RegionState, identifier: str) -> Instance:
+    """Return an instance by identifier or ARN. Raise DBInstanceNotFoundFault if there is none."""
+    instance = region.store.get(INSTANCE, resolve_resource_name(region, "db", identifier))
+    if instance is None:
+        raise aws_error("DBInstanceNotFoundFault", f"DBInstance {identifier} not found.")
+    return instance

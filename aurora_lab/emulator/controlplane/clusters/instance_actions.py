@@ -7,7 +7,11 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, load_cluster_instances
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    get_cluster,
+    get_instance,
+    load_cluster_instances,
+)
 from aurora_lab.emulator.controlplane.clusters.instance_documents import (
     build_instance_document,
     format_instance,
@@ -40,7 +44,6 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.resources.shapes import PendingModifiedValues
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
-from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS, apply_filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
@@ -264,14 +267,6 @@ class InstanceActions(Actions):
         region.publish_changes()
         region.wake_cluster(instance["DBClusterIdentifier"])
         return {"DBInstance": format_instance(region, instance)}
-
-
-def get_instance(region: RegionState, identifier: str) -> Instance:
-    """Return an instance by identifier or ARN. Raise DBInstanceNotFoundFault if there is none."""
-    instance = region.store.get(INSTANCE, resolve_resource_name(region, "db", identifier))
-    if instance is None:
-        raise aws_error("DBInstanceNotFoundFault", f"DBInstance {identifier} not found.")
-    return instance
 
 
 def begin_instance_modification(region: RegionState, instance: Instance, restart: bool = False) -> Instance:

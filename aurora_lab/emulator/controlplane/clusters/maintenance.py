@@ -15,9 +15,6 @@ from datetime import UTC, datetime
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
-from aurora_lab.emulator.controlplane.clusters.instance_actions import begin_instance_modification
-from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
-from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.state.validation import (
     MINUTES_PER_DAY,
@@ -70,6 +67,8 @@ def _apply_pending_rename(controller: ClusterController) -> None:
             return
         region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
         try:
+            from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster  # noqa: PLC0415 - speeds up startup
+
             rename_cluster(region, cluster, new_identifier)
         except AwsError as error:
             controller.emit_event(
@@ -85,6 +84,8 @@ def _begin_pending_upgrade(controller: ClusterController) -> None:
         upgrade = cluster["_lab"].get("upgrade_later") if cluster else None
         if cluster is not None and upgrade is not None:
             resume_for_admin_action(region, cluster)
+            from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade  # noqa: PLC0415 - speeds up startup
+
             begin_cluster_upgrade(region, cluster, upgrade)
             region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
     region.publish_changes()
@@ -99,6 +100,8 @@ def _apply_instance_changes(controller: ClusterController, identifier: str) -> N
         instance = region.store.get(INSTANCE, identifier)
         if instance is None or instance["DBInstanceStatus"] != "available":
             return
+        from aurora_lab.emulator.controlplane.clusters.instance_actions import begin_instance_modification  # noqa: PLC0415 - speeds up startup
+
         instance = begin_instance_modification(region, instance)
         region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
     region.publish_changes()

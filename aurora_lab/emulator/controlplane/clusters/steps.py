@@ -26,7 +26,6 @@ from aurora_lab.emulator.controlplane.clusters.instance_deletion import (
 )
 from aurora_lab.emulator.controlplane.clusters.maintenance import apply_due_maintenance
 from aurora_lab.emulator.controlplane.clusters.stopping import apply_key_loss_or_timeout, stop_cluster
-from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step
 from aurora_lab.emulator.controlplane.clusters.volume_steps import create_volume, delete_cluster
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
@@ -73,7 +72,7 @@ def reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
         "stopping": stop_cluster,
         "starting": _start_cluster,
         "modifying": _apply_master_password,
-        "upgrading": run_upgrade_step,
+        "upgrading": _upgrade_cluster,
         "backtracking": apply_backtrack,
         "deleting": delete_cluster,
     }.get(cluster["Status"])
@@ -95,6 +94,12 @@ def reconcile_instances(controller: ClusterController, cluster: Cluster) -> bool
         or _run_next_instance_step(controller, cluster)
         or _sync_parameters(controller, cluster)
     )
+
+
+def _upgrade_cluster(controller: ClusterController, cluster: Cluster) -> bool:
+    from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step  # noqa: PLC0415 - speeds up startup
+
+    return run_upgrade_step(controller, cluster)
 
 
 def _start_cluster(controller: ClusterController, cluster: Cluster) -> bool:

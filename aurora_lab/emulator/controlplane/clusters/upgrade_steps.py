@@ -40,7 +40,7 @@ from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.dataplane import upgrade_checks, upgrading
+from aurora_lab.emulator.dataplane import layout, upgrade_checks, upgrading
 from aurora_lab.emulator.dataplane.layout import volume_major_version
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
 from aurora_lab.emulator.dataplane.types import ClusterError
@@ -393,4 +393,4 @@ def _finish_upgrade(controller: ClusterController, cluster: Cluster, record: Doc
 
 
 def _upgrade_log_folder(controller: ClusterController, resource_id: str) -> Path:
-    return controller.plane.layout.state_dir(resource_id.lower()) / upgrading.UPGRADE_LOGS_DIR
+    return controller.plane.layout.state_dir(resource_id.lower()) / layout.UPGRADE_LOGS_DIR

@@ -7,8 +7,7 @@ from contextlib import suppress
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, get_instance
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.pgwire.login import open_session
 from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, RefusedError

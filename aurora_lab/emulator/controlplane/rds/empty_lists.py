@@ -15,8 +15,7 @@ from botocore.model import OperationModel
 from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.models import service_model
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, get_instance
 from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
 from aurora_lab.emulator.controlplane.state.common import reject_filters
 from aurora_lab.emulator.controlplane.state.region_state import RegionState

@@ -14,8 +14,9 @@ from typing import Any, Final
 from aurora_lab.emulator.controlplane.api.long_polling import long_poll
 from aurora_lab.emulator.controlplane.clusters.backtracks import BacktrackActions
 from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.endpoints import ClusterEndpointActions
-from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions, get_instance
+from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MaintenanceActions
 from aurora_lab.emulator.controlplane.clusters.restores import ClusterRestoreActions
 from aurora_lab.emulator.controlplane.components import COMPONENTS

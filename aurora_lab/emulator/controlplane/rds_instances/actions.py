@@ -8,7 +8,8 @@ from __future__ import annotations
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance, require_not_deleting
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
+from aurora_lab.emulator.controlplane.clusters.instance_actions import require_not_deleting
 from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name

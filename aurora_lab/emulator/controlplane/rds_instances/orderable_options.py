@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import product
 
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.engines.engine import Engine
 from aurora_lab.emulator.controlplane.metadata.instance_classes import RDS_CLASSES, OrderableOptionActions
 from aurora_lab.emulator.controlplane.rds_instances.storage import (

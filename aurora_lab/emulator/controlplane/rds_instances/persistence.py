@@ -7,10 +7,8 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
-from aurora_lab.emulator.controlplane.clusters.instance_actions import (
-    get_instance,
-    validate_instance_name_and_quotas,
-)
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
+from aurora_lab.emulator.controlplane.clusters.instance_actions import validate_instance_name_and_quotas
 from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     build_rds_instance,

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags
 from aurora_lab.emulator.controlplane.rds_instances import storage

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
 from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.parameters.effects import user_parameter_values
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, active_server_id

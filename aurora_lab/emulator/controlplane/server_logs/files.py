@@ -26,7 +26,7 @@ from aurora_lab.emulator.controlplane.engines.postgresql import AuroraPostgreSql
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance, active_server_id
-from aurora_lab.emulator.dataplane.upgrading import UPGRADE_LOGS_DIR
+from aurora_lab.emulator.dataplane.layout import UPGRADE_LOGS_DIR
 
 ENTRY_START_PATTERN = AuroraPostgreSql.log_entry_pattern
 HOURLY_NAME_FORMAT = "error/postgresql.log.%Y-%m-%d-%H00"
