@@ -10,7 +10,9 @@ from collections.abc import Sequence
 import pytest
 from xdist.scheduler import LoadFileScheduling
 
-LESSON_TEST_PATTERN = re.compile(r"/(test_lessons|test_slips|test_course_alone|test_macos)\.py::.*\[(\d\d)")
+LESSON_TEST_PATTERN = re.compile(
+    r"/(test_lessons|test_slips|test_standalone_exercise|test_macos)\.py::.*\[(\d\d)"
+)
 """Matches a test of one lesson.
 
 In `test_lessons.py`, a lesson's tests share the runs of its notebook. The other files have too many tests for one

@@ -1,0 +1,29 @@
+"""Tests how lesson 17's auction interprets the reads of a learner's page."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.scenarios.lesson_17 import BIDDERS, first_row_values, has_too_many_fresh_reads
+
+ROW = (7, 100, "hammer-2")
+ROW_AS_DICT = dict(zip(("lot", "price", "by"), ROW, strict=True))
+
+
+@pytest.mark.parametrize(("fresh_reads", "expected"), [(0, False), (3, False), (14, True), (25, True)])
+def test_has_too_many_fresh_reads_is_true_only_for_high_counts(fresh_reads: int, expected: bool) -> None:
+    assert has_too_many_fresh_reads(fresh_reads, BIDDERS) is expected
+
+
+@pytest.mark.parametrize(
+    "rows", [[ROW], (ROW, ROW), ROW, [ROW_AS_DICT], ROW_AS_DICT, iter([ROW]), [list(ROW)]]
+)
+def test_first_row_values_accepts_tuples_lists_dicts_and_iterators(rows: Any) -> None:
+    assert first_row_values(rows) == list(ROW)
+
+
+@pytest.mark.parametrize("rows", [None, [], [()], "hammer-2", True])
+def test_first_row_values_is_empty_without_row(rows: Any) -> None:
+    assert first_row_values(rows) == []

@@ -1,0 +1,327 @@
+"""Tests the `lab` object of notebooks with a fake checker: it answers with cards, never with tracebacks."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.course import notebooks
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.checker import CheckerUnavailableError
+from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError, Lab
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.places import COURSE_ENV_VAR, CourseError
+from aurora_lab.course.progress import ProgressLog
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+
+EXERCISE_INFO = {
+    "id": "99.1",
+    "title": "One",
+    "points": 1,
+    "hints": 3,
+    "variables": ["x"],
+    "letters": "abc",
+    "right": "b",
+    "why": "Because of [1.1].",
+}
+HINTS = ["a nudge", "a pointer", "nearly it:\nline 1\nline 2"]
+
+
+class FakeChecker:
+    """Answers like the checker's process. `x == 3` passes."""
+
+    def __init__(self) -> None:
+        self.error: Exception | None = None
+
+    def request(self, **request: Any) -> dict[str, Any]:
+        if self.error:
+            raise self.error
+        if request["op"] == "about":
+            return {"exercises": [EXERCISE_INFO]}
+        if request["op"] == "hint":
+            return {"hint": HINTS[request["number"]], "count": 3}
+        passed = request["evidence"].get("x") == 3
+        return {
+            "exercise": "99.1",
+            "passed": passed,
+            "name": "" if passed else "not-three",
+            "seen": f"x is {request['evidence'].get('x')}.",
+            "expected": "" if passed else "3.",
+            "explanation": "" if passed else "Count again.",
+        }
+
+
+class FakeNotebook:
+    """A lab, its checker and the notebook's variables."""
+
+    def __init__(self, folder: Path) -> None:
+        self.variables: dict[str, Any] = {}
+        self.checker = FakeChecker()
+        self.lab = Lab(Home(folder), self._namespace, self.checker)  # type: ignore[arg-type]
+
+    def _namespace(self) -> Mapping[str, Any]:
+        return self.variables
+
+
+@pytest.fixture
+def notebook(tmp_path: Path) -> FakeNotebook:
+    return FakeNotebook(tmp_path)
+
+
+def test_failed_check_shows_seen_and_expected_and_offers_hint(notebook: FakeNotebook) -> None:
+    notebook.variables["x"] = 4
+    for _ in range(4):
+        card = repr(notebook.lab.check("99.1"))
+        assert "✗ 99.1 One: not yet" in card
+        assert "x is 4." in card
+        assert "Count again." in card
+        assert '`lab.hint("99.1")`' in card
+        assert not any(hint.splitlines()[0] in card for hint in HINTS), "no hint was requested"
+    assert "a nudge" in repr(notebook.lab.hint("99.1"))
+
+
+def test_failed_check_after_pass_says_solved_before(notebook: FakeNotebook) -> None:
+    notebook.variables["x"] = 3
+    assert "99.1 One: passed" in repr(notebook.lab.check("99.1"))
+    notebook.variables["x"] = 4
+    assert "99.1 One: solved before, but not anymore" in repr(notebook.lab.check("99.1"))
+
+
+def test_failed_check_after_later_pass_suggests_later_exercise_as_cause(notebook: FakeNotebook) -> None:
+    notebook.variables["x"] = 3
+    notebook.lab.check("99.1")
+    notebook.variables["x"] = 4
+    assert "later exercise" not in repr(notebook.lab.check("99.1"))
+    notebook.lab._lesson_record("99.2").record_pass("99.2")
+    assert "Has a later exercise changed this" in repr(notebook.lab.check("99.1"))
+
+
+def test_answer_filled_in_by_checkpoint_does_not_count_as_solved(
+    notebook: FakeNotebook, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A learner who runs the whole notebook after a checkpoint also runs these checks."""
+    document = notebooks.new_notebook()
+    cell = notebooks.new_code_cell("", "answer-99-1")
+    cell.metadata["aurora_lab"] = {"role": "answer", "id": cell.id, "exercise": "99.1"}
+    document.cells = [cell]
+    path = tmp_path / "99_one.ipynb"
+    monkeypatch.setenv("JPY_SESSION_NAME", str(path))
+    notebook.variables["x"] = 3
+
+    notebooks.set_checkpoint_answer(cell, "x = 3")
+    path.write_text(notebooks.dumps(document))
+    card = notebook.lab.check("99.1")
+    assert (card.status, card.passed) == (Status.INFO, False)
+    assert "a checkpoint filled in the answer" in repr(card)
+    progress = ProgressLog(Home(tmp_path))
+    assert progress.solved_exercises() == {}
+    assert "passed" not in LessonRecord(Home(tmp_path), "99").entry("99.1")
+
+    cell.source = "x = 1 + 2"
+    path.write_text(notebooks.dumps(document))
+    assert notebook.lab.check("99.1").passed
+    assert list(progress.solved_exercises()) == ["99.1"]
+
+
+def test_failed_check_in_restarted_kernel_suggests_resume(notebook: FakeNotebook) -> None:
+    notebook.variables |= {"x": 4, "boto3": None}
+    assert "lab.resume()" not in repr(notebook.lab.check("99.1"))
+    del notebook.variables["boto3"]
+    assert "`lab.resume()`" in repr(notebook.lab.check("99.1"))
+
+
+def test_hints_advance_and_check_points_to_solution_after_last_one(notebook: FakeNotebook) -> None:
+    hints = [repr(notebook.lab.hint("99.1")) for _ in range(4)]
+    assert ["nudge" in hints[0], "pointer" in hints[1], "nearly" in hints[2], "nearly" in hints[3]] == [
+        True
+    ] * 4
+    assert "`aurora-lab watch 99`" in repr(notebook.lab.check("99.1"))
+
+
+def test_passed_check_compares_prediction_with_right_answer(notebook: FakeNotebook) -> None:
+    notebook.lab.predict("99.1", "a")
+    notebook.variables["x"] = 3
+    card = notebook.lab.check("99.1")
+    assert card.passed
+    assert "You predicted a; the answer is b. Because of [1.1]." in repr(card)
+
+
+def test_predict_accepts_only_valid_letter_and_keeps_first_prediction(notebook: FakeNotebook) -> None:
+    assert "Choose one of a, b, c" in repr(notebook.lab.predict("99.1", "?"))
+    assert "Choose one of a, b, c" in repr(notebook.lab.predict("99.1", "ab"))
+    assert "Noted: b" in repr(notebook.lab.predict("99.1", " B "))
+    assert "first prediction, b, stands" in repr(notebook.lab.predict("99.1", "c"))
+
+
+def test_predict_is_refused_after_exercise_has_passed(notebook: FakeNotebook) -> None:
+    notebook.variables["x"] = 3
+    notebook.lab.check("99.1")
+    assert "seen the experiment already" in repr(notebook.lab.predict("99.1", "b"))
+
+
+def test_check_reads_current_values_of_variables(notebook: FakeNotebook) -> None:
+    notebook.variables["x"] = 3
+    assert notebook.lab.check("99.1").passed
+    del notebook.variables["x"]
+    assert not notebook.lab.check("99.1").passed
+
+
+def test_ellipsis_placeholder_counts_as_no_answer(notebook: FakeNotebook) -> None:
+    notebook.variables["x"] = ...
+    assert "x is None" in repr(notebook.lab.check("99.1"))
+
+
+def test_check_rejects_evidence_that_is_not_plain_data(notebook: FakeNotebook) -> None:
+    notebook.variables["x"] = object()
+    assert "`x` holds a object" in repr(notebook.lab.check("99.1"))
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        CheckerUnavailableError("The checker is gone."),
+        CourseError("There is nothing."),
+        OSError(28, "disk full"),
+    ],
+)
+def test_checker_errors_become_failed_cards(notebook: FakeNotebook, error: Exception) -> None:
+    notebook.checker.error = error
+    for card in (notebook.lab.check("99.1"), notebook.lab.hint("99.1"), notebook.lab.predict("99.1", "a")):
+        assert isinstance(card, Card)
+        assert not card.passed
+
+
+def test_map_without_region_suggests_start_command(notebook: FakeNotebook) -> None:
+    assert "aurora-lab start" in repr(notebook.lab.map())
+
+
+def test_bill_without_region_suggests_start_command(notebook: FakeNotebook) -> None:
+    assert "aurora-lab start" in repr(notebook.lab.bill("shop"))
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (
+            ("instanc", "library-1"),
+            "A fault must be one of storage-node, az, instance, network, region, dns.",
+        ),
+        (
+            ("instance", "library-1", "hurt"),
+            "The action must be one of kill, pause, cut, destroy, keep, undo.",
+        ),
+        (("instance", "library-1"), "Start it with `aurora-lab start`"),
+    ],
+)
+def test_fault_explains_invalid_kind_invalid_action_and_missing_region(
+    notebook: FakeNotebook, arguments: tuple[str, ...], message: str
+) -> None:
+    assert message in repr(notebook.lab.fault(*arguments))
+
+
+def test_clock_sets_scale_except_during_grading(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    requests: list[dict[str, Any]] = []
+    info = RegionInfo(1, 2, "127.0.0.1", 5432, "token", "us-west-2", "embedded")
+    monkeypatch.setattr(Home, "info", lambda _home: info)
+    monkeypatch.setattr(client, "call_lab_api", lambda _home, _name, body: requests.append(body) or body)
+    monkeypatch.setattr(client, "fetch_clock_scale", lambda _home: 100.0)
+    assert repr(notebook.lab.clock(60)) == "• The lab clock runs 60 times as fast as AWS's."
+    assert requests == [{"scale": 60}]
+    info = replace(info, token="")
+    assert "100 times as fast as AWS's, and only the grader can change it" in repr(notebook.lab.clock(60))
+    assert requests == [{"scale": 60}]
+
+
+def test_fault_calls_lab_api_and_describes_result(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    calls = []
+    monkeypatch.setattr(client, "call_lab_api", lambda *call: calls.append(call[1:]) or call[2])
+    assert repr(notebook.lab.fault("instance", "library-1")) == "• Instance library-1 has been killed."
+    assert repr(notebook.lab.fault("az", "us-west-2a", "undo", "library")) == "• AZ us-west-2a is back."
+    expected = {"kind": "az", "name": "us-west-2a", "action": "undo", "cluster": "library"}
+    assert calls[1] == ("fault", expected)
+
+
+def test_fault_card_is_displayed_once_at_any_position_in_cell(tmp_path: Path) -> None:
+    cell = "lab.fault('az', 'a', 'hurt')\nprint('between')\nlab.fault('moon', 'a')"
+    program = f"""
+from pathlib import Path
+from IPython.core.interactiveshell import InteractiveShell
+from aurora_lab.course.lab import Lab
+from aurora_lab.emulator.controlplane.home import Home
+lab = Lab(Home(Path({str(tmp_path)!r})), dict, None)
+InteractiveShell.instance(user_ns={{"lab": lab}}).run_cell({cell!r} + "\\nlab.mend()")
+InteractiveShell.instance().run_cell({cell!r})
+"""
+    result = subprocess.run(
+        [sys.executable, "-c", program],
+        env=os.environ | {"IPYTHONDIR": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    line_starts = [line[:12] for line in result.stdout.splitlines() if line.strip() != "Out[0]:"]
+    assert line_starts == 2 * ["✗ The action", "between", "✗ A fault mu"]
+
+
+def test_minute_and_dns_ttl_scale_with_lab_clock(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert notebook.lab.minute() == 60.0, "no region runs"
+    monkeypatch.setattr(client, "region_status", lambda _home: {"scale": 50.0})
+    assert (notebook.lab.minute(), notebook.lab.dns_ttl()) == (1.2, 0.1)
+
+
+def test_passed_check_is_recorded_and_shown_by_progress(
+    notebook: FakeNotebook, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    mark = {"aurora_lab": {"role": "check", "exercise": "99.1"}}
+    (tmp_path / "lessons").mkdir()
+    (tmp_path / "lessons" / "99_one.ipynb").write_text(
+        json.dumps({"metadata": {}, "cells": [{"metadata": mark}]})
+    )
+    monkeypatch.setenv(COURSE_ENV_VAR, str(tmp_path))
+    assert "○ 0 of 1" in repr(notebook.lab.progress())
+    notebook.variables["x"] = 3
+    card = notebook.lab.check("99.1")
+    assert "1 of 1 exercises solved. The lesson is done." in repr(card)
+    assert "`aurora-lab points 99`" in card.rows[-1][1]
+    assert "● 1 of 1" in repr(notebook.lab.progress())
+
+
+def test_record_evidence_saves_plain_values_of_tracked_variables(
+    notebook: FakeNotebook, tmp_path: Path
+) -> None:
+    record = LessonRecord(Home(tmp_path), "99")
+    notebook.variables["x"] = 3
+    notebook.lab.notice()
+    assert record.entries() == {}, "no variables are tracked yet"
+    notebook.lab.follow("99")
+    for value, expected in ((4, 4), (object(), 4), (None, 4), ([1, {"a": 2}], [1, {"a": 2}])):
+        notebook.variables["x"] = value
+        notebook.lab.notice()
+        assert record.entry("99.1")["evidence"] == {"x": expected}
+
+
+def test_failed_check_raises_in_raise_mode(notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(CHECK_MODE_ENV_VAR, "raise")
+    with pytest.raises(CheckFailedError, match=r"99\.1 One: not yet"):
+        notebook.lab.check("99.1")
+    notebook.variables["x"] = 3
+    assert notebook.lab.check("99.1").passed
+
+
+def test_check_of_unknown_exercise_names_it(notebook: FakeNotebook) -> None:
+    assert "There is no exercise '99.7'" in repr(notebook.lab.check("99.7"))

@@ -1,0 +1,289 @@
+"""Tests how the region's state is rendered as a map: as SVG, as text and in a terminal."""
+
+from __future__ import annotations
+
+import base64
+import copy
+import re
+import xml.etree.ElementTree as ET
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+from rich.console import Console
+
+from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.map_changes import describe_changes
+from aurora_lab.course.views.map_frames import FrameSequence
+from aurora_lab.course.views.terminal_map import render_terminal_map
+from aurora_lab.course.views.text_map import format_connection
+
+ZONES = ["us-west-2a", "us-west-2b", "us-west-2c"]
+SVG = "{http://www.w3.org/2000/svg}"
+NOW = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
+
+
+def instance(name: str, role: str, zone: int, **overrides: Any) -> dict[str, Any]:
+    return {
+        **{"id": name, "role": role, "az": ZONES[zone], "status": "available", "tier": 1},
+        **{"class": "db.r6g.large", "server": "running", "connections": 2, "leads_to": [name]},
+        **{"lag_ms": None if role == "writer" else 12.4},
+        **overrides,
+    }
+
+
+def cluster(writer: str = "w", readers: str = "r1 r2", **overrides: Any) -> dict[str, Any]:
+    names = sorted([*readers.split(), *([writer] if writer else [])], key=lambda name: (name != "w", name))
+    nodes = [
+        {"id": f"{zone[-1]}{number}", "az": zone, "state": "in-sync", "scl": 0x1A0}
+        for zone in ZONES
+        for number in (1, 2)
+    ]
+    writers = [writer] if writer else []
+    return {
+        "id": "c",
+        "status": "available",
+        "instances": [
+            instance(name, "writer" if name == writer else "reader", index % 3)
+            for index, name in enumerate(names)
+        ],
+        "leads_to": {"writer": writers, "reader": readers.split() or writers},
+        "custom": [],
+        "volume": {
+            **{"epoch": 1, "write_quorum": True, "read_quorum": True},
+            **{"pgcl": 0x1A0, "vcl": 0x1A0, "vdl": 0x180, "nodes": nodes},
+        },
+        **overrides,
+    }
+
+
+def region_state(*clusters: dict[str, Any], **overrides: Any) -> dict[str, Any]:
+    """Return the region's response to the map's poll."""
+    return {
+        "region": "us-west-2",
+        **{"clusters": list(clusters), "databases": [], "events": [], "connections": []},
+        **overrides,
+    }
+
+
+def svg_texts(svg: str) -> list[str]:
+    return [node.text or "" for node in ET.fromstring(svg).iter(f"{SVG}text")]
+
+
+def arrow_targets(svg: str, kind: str) -> set[str]:
+    """Return the instances that an endpoint's arrows point to."""
+    paths = ET.fromstring(svg).iter(f"{SVG}path")
+    return {path.get("data-to", "") for path in paths if path.get("class") == f"al-{kind} al-arrow"}
+
+
+def test_serverless_instance_shows_acus_and_pause_state() -> None:
+    awake = {"acus": 4.5, "min": 0, "max": 8, "pause": None}
+    paused = {"acus": 0.0, "min": 0, "max": 8, "pause": "paused"}
+    pair = [
+        instance("w", "writer", 0, serverless=awake),
+        instance("r", "reader", 1, serverless=paused, server="paused", connections=0),
+    ]
+    rendered = render_map(region_state(cluster(instances=pair)))
+    for text in (rendered.text, "\n".join(svg_texts(rendered.svg))):
+        assert "tier 1, serverless 4.5 ACUs" in text
+        assert "tier 1, serverless 0 ACUs" in text
+    assert "reader, paused" in svg_texts(rendered.svg)
+    assert "available, tier 1, serverless 4.5 ACUs" in rendered.text
+    awake_again = [pair[0], instance("r", "reader", 1, serverless={**paused, "pause": "resuming"})]
+    assert describe_changes(([cluster(instances=pair)], []), ([cluster(instances=awake_again)], [])) == [
+        "r is resuming"
+    ]
+
+
+def test_map_says_when_region_or_cluster_is_empty() -> None:
+    rendered = render_map(region_state())
+    assert "no cluster" in repr(rendered)
+    assert any("no cluster" in word for word in svg_texts(rendered.svg))
+    assert "There is no cluster x" in repr(render_map(region_state(cluster()), "x"))
+    assert "no instance" in svg_texts(render_map(region_state(cluster("", ""))).svg)
+
+
+def test_map_shows_zones_and_role_tier_connections_and_lag_of_instances() -> None:
+    rendered = render_map(region_state(cluster()))
+    texts = svg_texts(rendered.svg)
+    assert {"w", "r1", "r2", "writer, available", "reader, available", "tier 1, db.r6g.large", *ZONES} <= set(
+        texts
+    )
+    assert texts.count("2 connections, lag 12 ms") == 2
+    assert "2 connections" in texts
+    assert [arrow_targets(rendered.svg, "writer"), arrow_targets(rendered.svg, "reader")] == [
+        {"w"},
+        {"r1", "r2"},
+    ]
+    assert "the reader endpoint leads to r1, r2" in repr(rendered)
+
+
+def test_failover_moves_endpoint_arrows_and_is_listed_as_change() -> None:
+    before = cluster()
+    between = cluster(status="failing-over")
+    between["volume"]["nodes"] = [{**node, "state": "idle"} for node in between["volume"]["nodes"]]
+    after = cluster("r1", "w r2")
+    frames = FrameSequence(region_state(before))
+    assert "cluster c is failing-over." in frames.advance(region_state(between), NOW).recent_changes[-1]
+    frame = frames.advance(region_state(after), NOW)
+    changes = frame.recent_changes[-1].partition(" ")[2]
+    assert changes.startswith("r1 is the writer now; cluster c is available; the writer endpoint leads to r1")
+    assert [arrow_targets(frame.rendered.svg, "writer"), arrow_targets(frame.rendered.svg, "reader")] == [
+        {"r1"},
+        {"r2", "w"},
+    ]
+    assert frames.advance(region_state(after), NOW) is frame, "an unchanged state must not yield a new frame"
+
+
+def test_map_shows_killed_storage_nodes_and_lost_write_quorum() -> None:
+    before, after = cluster(), cluster()
+    for index in (0, 1, 2):
+        after["volume"]["nodes"][index]["state"] = "killed"
+    after["volume"]["write_quorum"] = False
+    rendered = render_map(region_state(after))
+    texts = svg_texts(rendered.svg)
+    assert {"✗ a1 killed", "✗ b1 killed", "✓ b2 in-sync", "SCL 0/1A0"} <= set(texts)
+    assert "cluster volume: 3 of 6 storage nodes in sync, commits wait" in texts
+    assert any("write quorum (4 of 6): NO; read quorum (3 of 6): yes" in word for word in texts)
+    changes = describe_changes(([before], []), ([after], []))
+    assert changes[0] == "commits wait: there is no write quorum"
+    assert "storage node a1 is killed" in changes
+
+
+def test_cluster_without_writer_shows_no_quorum_warning() -> None:
+    """No commit waits for its storage nodes, and there is no WAL whose LSNs could be shown."""
+    new, running = cluster(writer="", readers=""), cluster()
+    idle = [{**node, "state": "idle", "scl": 0} for node in new["volume"]["nodes"]]
+    new["volume"] |= {"nodes": idle, "write_quorum": False, "vcl": 0, "vdl": 0}
+    rendered = render_map(region_state(new))
+    assert "cluster volume: no writer is running; the storage nodes keep the log" in svg_texts(rendered.svg)
+    for text in (" ".join(svg_texts(rendered.svg)), rendered.text):
+        assert not [word for word in ("quorum", "commits wait", "VCL", "SCL") if word in text]
+    for before, after in ((new, running), (running, new)):
+        assert not [
+            change for change in describe_changes(([before], []), ([after], [])) if "quorum" in change
+        ]
+
+
+def test_frozen_instance_has_dashed_outline() -> None:
+    damaged = cluster()
+    damaged["instances"][1]["server"] = "frozen"
+    rendered = render_map(region_state(damaged))
+    assert "reader, server frozen" in svg_texts(rendered.svg)
+    boxes = {
+        box.get("data-id"): next(box.iter(f"{SVG}rect")).get("stroke-dasharray")
+        for box in ET.fromstring(rendered.svg).iter(f"{SVG}g")
+        if "al-box" in box.get("class", "")
+    }
+    assert boxes["r1"] and not boxes["r2"]
+
+
+@pytest.mark.parametrize("count", [1, 3, 16])
+def test_endpoint_arrows_reach_all_targets_for_up_to_16_instances(count: int) -> None:
+    readers = " ".join(f"r{number:02}" for number in range(1, count))
+    custom = [{"endpoint": "mine.cluster-custom-x.us-west-2", "leads_to": ["w"], "type": "ANY"}]
+    rendered = render_map(region_state(cluster("w", readers, custom=custom)))
+    assert arrow_targets(rendered.svg, "reader") == (set(readers.split()) or {"w"})
+    assert arrow_targets(rendered.svg, "custom") == {"w"}
+    assert "the custom endpoint mine leads to w" in repr(rendered)
+
+
+def test_rds_instance_shows_standby_replica_and_endpoint() -> None:
+    database = {
+        **instance("sales", "primary", 0),
+        **{"source": None, "storage_gib": 20},
+        "standby": {"az": ZONES[1], "synchronous": True, "server": "running"},
+    }
+    replica = {**instance("copy", "read replica", 2, lag_ms=40), "source": "sales", "storage_gib": 20}
+    state = region_state(databases=[database, replica])
+    svg = render_map(state).svg
+    texts = svg_texts(svg)
+    assert "<g class='al-box al-standby' data-id='standby of sales'>" in svg
+    assert svg.count("al-box al-reader") == 1  # the replica, and not the standby
+    assert {"standby of sales", "serves nobody", "endpoint → sales", "replica of sales, available"} <= set(
+        texts
+    )
+    assert "standby in us-west-2b: synchronous, serves nobody" in repr(render_map(state))
+    moved = [{**database, "az": ZONES[1]}, replica]
+    assert describe_changes(([], state["databases"]), ([], moved)) == [
+        "DB instance sales is in us-west-2b now"
+    ]
+
+
+def test_hostile_names_are_escaped_and_long_ones_truncated() -> None:
+    name = "<script>alert('&\"1\"')</script>" + "x" * 60
+    event = {"at": "2026-01-02T03:04:05.000Z", "SourceIdentifier": name, "Message": name * 3}
+    connection = {"at": event["at"], "host": f"{name}.cluster-ro-x", "instance": name}
+    custom = [{"endpoint": f"{name}.x", "leads_to": [name], "type": "ANY"}] * 5
+    hostile = cluster(name, "r", custom=custom, status=name)
+    hostile["instances"][0]["status"] = hostile["volume"]["nodes"][0]["state"] = name
+    rendered = render_map(
+        region_state(hostile, databases=[{**instance(name, "primary", 0), "source": name}], events=[event])
+    )
+    rendered = render_map(region_state(hostile, events=[event], connections=[connection], databases=[]))
+    assert not any("script" in node.tag for node in ET.fromstring(rendered.svg).iter())
+    assert "<script" not in rendered.mime_bundle()["text/html"]
+    title = f"cluster {hostile['id']}: {name}"
+    assert max(len(word) for word in svg_texts(rendered.svg) if word != title) < 130
+
+
+def test_frames_report_region_outage_and_recovery_once() -> None:
+    frames = FrameSequence(region_state(cluster()))
+    away = frames.advance(None, NOW)
+    assert away.state == "away"
+    assert "hasn't answered since 03:04:05" in away.status_line
+    assert frames.advance(None, NOW) is away
+    back = frames.advance(region_state(cluster()), NOW)
+    assert (back.state, back.recent_changes[-1]) == ("live", "03:04:05 the region answers again.")
+    still = frames.freeze(NOW, "a newer map is live")
+    assert still.status_line == "This map stopped at 03:04:05: a newer map is live."
+
+
+def test_events_and_connections_are_collapsed_below_picture() -> None:
+    event = {"at": "2026-01-02T03:04:05.000Z", "SourceIdentifier": "w", "Message": "DB instance restarted."}
+    connection = {"at": event["at"], "host": "c.cluster-ro-x", "instance": "r1"}
+    frame = FrameSequence(region_state(cluster(), events=[event], connections=[connection])).last
+    assert not [
+        word for word in svg_texts(frame.rendered.svg) if "restarted" in word or "through the" in word
+    ]
+    assert "DB instance restarted." in frame.rendered.text
+    _, events, connections = frame.rendered.mime_bundle()["text/html"].split("<details>")
+    assert events.startswith("<summary>Events</summary>")
+    assert "w: DB instance restarted." in events
+    assert "through the reader endpoint of c to r1" in connections
+    assert [title for title, _ in frame.to_widget_state()["lately"]] == ["Events", "Newest connections"]
+
+
+def test_mime_bundle_has_svg_image_with_alt_text_and_plain_text() -> None:
+    bundle = render_map(region_state(cluster()))._repr_mimebundle_()
+    assert set(bundle) == {"text/html", "text/plain"}
+    match = re.search(r'src="data:image/svg\+xml;base64,([^"]+)"', bundle["text/html"])
+    assert match is not None
+    assert "w" in svg_texts(base64.b64decode(match[1]).decode())
+    assert 'alt="cluster map: cluster c: available' in bundle["text/html"]
+
+
+@pytest.mark.parametrize("width", [60, 160])
+def test_terminal_map_shows_instances_storage_nodes_and_endpoints(width: int) -> None:
+    damaged = copy.deepcopy(cluster())
+    damaged["volume"]["nodes"][5]["state"] = "destroyed"
+    console = Console(width=width, record=True, file=None, quiet=False, force_terminal=False)
+    with console.capture() as captured:
+        console.print(render_terminal_map(FrameSequence(region_state(damaged)).last, None, width))
+    output = captured.get()
+    for word in ("Cluster c", "◆ w", "○ r1", "lag 12 ms", "✗ c2 destroyed", "──▶ r1, r2", "VCL 0/1A0"):
+        assert word in output
+
+
+@pytest.mark.parametrize(
+    ("host", "expected"),
+    [
+        ("shop.cluster-abc.us-west-2", "the writer endpoint of shop to shop-1"),
+        ("shop.cluster-ro-abc.us-west-2", "the reader endpoint of shop to shop-1"),
+        ("shop-1.abc.us-west-2", "the instance endpoint shop-1 to shop-1"),
+        ("shop.proxy-abc.us-west-2", "the proxy shop"),
+    ],
+)
+def test_format_connection_names_endpoint_type_from_host(host: str, expected: str) -> None:
+    line = format_connection({"at": NOW.isoformat(), "host": host, "instance": "shop-1"})
+    assert line.partition(" through ")[2] == expected

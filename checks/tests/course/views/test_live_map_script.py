@@ -1,0 +1,62 @@
+"""Tests the live map's JavaScript in a browser, without JupyterLab."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from playwright.sync_api import Page, sync_playwright
+
+from aurora_lab.course.views import live_map
+from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
+
+pytestmark = [pytest.mark.browser]
+
+SCRIPT = Path(live_map.__file__).with_suffix(".js")
+RENDER_WIDGET = """async ([script, shown]) => {
+    const {default: widget} = await import("data:text/javascript;base64," + btoa(unescape(encodeURIComponent(script))));
+    const model = {get: () => shown, on: (_, update) => { window.show = next => { shown = next; update(); }; }};
+    widget.render({model, el: document.body});
+    window.first = document.querySelector("text");
+}"""
+INSPECT_DOM = """() => {
+    const picture = document.querySelector(".aurora-lab-map-picture");
+    const wanted = Object.assign(picture.cloneNode(), {innerHTML: window.svg});
+    return [picture.isEqualNode(wanted), document.querySelector("text") === window.first];
+}"""
+
+
+def frame(lag: int, extra: str = "", width: int = 3) -> dict[str, Any]:
+    """Return a widget state as the kernel sends it."""
+    svg = (
+        f"<svg viewBox='0 0 9 9' style=\"--al-ink:red\"><g><title>a &amp; b, {lag} ms</title>"
+        f"<rect width='{width}' data-id='it&#x27;s'/><text x='1'>&lt;{lag}&gt; ms</text></g>{extra}</svg>"
+    )
+    return {"svg": svg, "words": f"{lag} ms", "state": "live", "note": "", "said": [], "lately": []}
+
+
+@pytest.fixture
+def page() -> Iterator[Page]:
+    path = require_chromium()
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
+        yield browser.new_page()
+        browser.close()
+
+
+def show_frame(page: Page, state: dict[str, Any]) -> list[bool]:
+    """Show a frame. Return whether the DOM matches it, and whether the first frame's nodes were reused."""
+    page.evaluate("shown => { window.svg = shown.svg; window.show(shown); }", state)
+    result: list[bool] = page.evaluate(INSPECT_DOM)
+    return result
+
+
+def test_update_reuses_dom_nodes_unless_svg_structure_changes(page: Page) -> None:
+    page.evaluate(RENDER_WIDGET, [SCRIPT.read_text(encoding="utf-8"), frame(20)])
+    assert show_frame(page, frame(21)) == [True, True]
+    assert show_frame(page, frame(22, width=4)) == [True, True]
+    assert show_frame(page, frame(23, extra="<path d='M 0 0'/>")) == [True, False]
+    assert show_frame(page, frame(24)) == [True, False]
+    assert page.locator("pre").last.text_content() == "24 ms"

@@ -1,0 +1,169 @@
+"""Tests a learner's first minutes in a real browser: a wrong answer, hints, the right answer and progress."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Locator, Page, expect
+
+from support.course.browser import (
+    TIMEOUT_SECONDS,
+    expect_output,
+    find_code_cell,
+    open_browser_page,
+    run_cell,
+    serve_lesson,
+)
+
+pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
+
+WRONG_ANSWER = """rds.create_db_cluster(DBClusterIdentifier="library", Engine="aurora-postgresql",
+    MasterUsername="postgres", MasterUserPassword=os.environ["PGPASSWORD"], DatabaseName="library")
+rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")"""
+RIGHT_ANSWER = """%%bash
+aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot > /dev/null
+aws rds wait db-cluster-deleted --db-cluster-identifier library
+aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql \\
+  --master-username "$PGUSER" --master-user-password "$PGPASSWORD" --database-name library > /dev/null
+aws rds wait db-cluster-available --db-cluster-identifier library"""
+
+CARD_WITH_PRICES = """from aurora_lab.course.cards import Card, Status
+Card(Status.FAIL, "Prices", (("Seen", "It is $0.225 instead of $0.10 a GB."),))"""
+
+QUICK_MS = 300
+TRIES = 8
+CELL_MARKER = '  # lab.predict("05.1"'
+"""Appended to new code, so that the cell's locator still matches."""
+WATCH = """(node) => {
+    window.cardAfter = null;
+    const output = node.querySelector(".jp-OutputArea");
+    const seen = () => {
+        if (output.innerText.includes("not yet") && window.pressed && !window.cardAfter) {
+            requestAnimationFrame(() => { window.cardAfter = performance.now() - window.pressed; });
+        }
+    };
+    new MutationObserver(seen).observe(output, {childList: true, subtree: true, characterData: true});
+    window.addEventListener("keydown", event => {
+        if (event.ctrlKey && event.key === "Enter") { window.pressed = performance.now(); }
+    }, true);
+}"""
+
+
+@pytest.mark.ci("lessons in a browser")
+@pytest.mark.user
+def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -> None:
+    expect(lesson_page.locator("h1").first).to_contain_text("Hands-on with psql")
+    expect(lesson_page.locator("img[alt^='A cluster']")).to_be_visible()
+    first = find_code_cell(lesson_page, "rds = boto3.client")
+    run_cell(lesson_page, first)
+    expect(first.locator(".aurora-lab-map-picture svg")).to_be_visible(timeout=TIMEOUT_SECONDS * 1000)
+
+    prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    run_cell(lesson_page, prediction, 'lab.predict("05.1", "b")')
+    expect_output(prediction, "Noted: b")
+
+    answer, check = find_code_cell(lesson_page, "%%bash"), find_code_cell(lesson_page, 'lab.check("05.1")')
+    answer.evaluate("node => node.scrollIntoView()")
+    run_cell(lesson_page, answer, WRONG_ANSWER)
+    answer = find_code_cell(lesson_page, "create_db_cluster(")
+    run_cell(lesson_page, check)
+    expect_output(check, "not yet", "The master user of library is postgres", 'lab.hint("05.1")')
+
+    run_cell(lesson_page, answer, RIGHT_ANSWER)
+    run_cell(lesson_page, check)
+    expect_output(check, "passed", "You predicted b; the answer is a.")
+    assert Path(lesson_page.url.partition("?")[0]).name == "05_hands_on_psql.ipynb"
+
+
+@pytest.mark.ci("lessons in a browser")
+def test_prose_width_is_limited_in_wide_window(lesson_page: Page) -> None:
+    lesson_page.set_viewport_size({"width": 2400, "height": 900})
+    prose = lesson_page.locator(".jp-MarkdownOutput > p").first
+    width, size = prose.evaluate("node => [node.clientWidth, parseFloat(getComputedStyle(node).fontSize)]")
+    assert width <= 50 * size + 1
+    table = lesson_page.locator(".jp-MarkdownOutput").first
+    assert table.evaluate("node => node.clientWidth") > 2 * width
+
+
+@pytest.mark.ci("lessons in a browser")
+def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
+    prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    run_cell(lesson_page, prediction, CARD_WITH_PRICES)
+    expect_output(
+        find_code_cell(lesson_page, "from aurora_lab.course.cards"), "It is $0.225 instead of $0.10 a GB."
+    )
+
+
+def timed(page: Page, check: Locator) -> float:
+    """Milliseconds from the key that runs the check to its card on the screen."""
+    check.locator(".cm-content").click()
+    page.evaluate("() => { window.pressed = null; window.cardAfter = null; }")
+    page.keyboard.press("Control+Enter")
+    page.wait_for_function("() => window.cardAfter !== null")
+    return float(page.evaluate("() => window.cardAfter"))
+
+
+@pytest.mark.ci("lessons in a browser")
+def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(
+    lesson_page: Page, record_property: Callable[[str, object], None]
+) -> None:
+    check = find_code_cell(lesson_page, 'lab.check("05.1")')
+    check.evaluate("node => node.scrollIntoView()")
+    expect(check.locator(".jp-OutputArea-output")).to_contain_text("not checked yet")
+    first = find_code_cell(lesson_page, "rds = boto3.client")
+    run_cell(lesson_page, first)
+    expect(first.locator(".aurora-lab-map-picture svg")).to_be_visible()
+
+    scratch = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    run_cell(lesson_page, scratch, "lab.progress()" + CELL_MARKER)
+    expect_output(scratch, "0 of ", "○○○○○○○○○○ 0 of 10")
+    for number in (1, 2, 3):
+        run_cell(lesson_page, scratch, 'lab.hint("05.1")' + CELL_MARKER)
+        expect_output(scratch, f"Hint {number} of 3")
+        expect(scratch.locator(".jp-OutputArea-output")).to_have_count(1)
+        expect(scratch.locator(".jp-OutputArea-output")).not_to_contain_text(f"Hint {number + 1} of 3")
+
+    check.evaluate(WATCH)
+    took = []
+    for _ in range(TRIES):
+        took.append(timed(lesson_page, check))
+        if min(took) < QUICK_MS:
+            break
+    record_property("card after ms", took)
+    assert min(took) < QUICK_MS, took
+    expect_output(check, "05.1 Create the cluster: not yet", "There is no DB cluster")
+    expect(check.locator(".jp-OutputArea-output")).to_have_count(1)
+    assert "Traceback" not in lesson_page.content()
+
+    answer = find_code_cell(lesson_page, "%%bash")
+    run_cell(lesson_page, answer, RIGHT_ANSWER)
+    run_cell(lesson_page, check)
+    expect_output(check, "passed", "1 of 10 exercises solved. Next is 05.2.")
+    run_cell(lesson_page, scratch, "lab.progress()" + CELL_MARKER)
+    expect_output(scratch, "1 of ", "●○○○○○○○○○ 1 of 10", "Next is ")
+
+
+@pytest.mark.ci("lessons in a browser")
+def test_readme_opens_as_rendered_markdown(lesson_page: Page) -> None:
+    lesson_page.locator(".jp-DirListing-item", has_text="README.md").dblclick()
+    expect(lesson_page.locator(".jp-MarkdownViewer h1")).to_be_visible()
+
+
+@pytest.mark.ci("lessons in a browser")
+def test_home_page_links_to_due_questions_and_next_exercise() -> None:
+    solved = "".join(f"05.{number} passed 2026-03-04T05:06:07.000Z\n" for number in (1, 2))
+    with serve_lesson("", solved) as url, open_browser_page(url) as page:
+        home = page.locator(".jp-MarkdownViewer")
+        expect(home.locator("h1")).to_contain_text("Your lessons")
+        home.get_by_role("link", name="answer here").click()
+        run_cell(page, find_code_cell(page, "lab.review()"))
+        answer_input = page.locator(".jp-Stdin-input")
+        answer_input.fill("a")
+        answer_input.press("Enter")
+        expect(page.locator(".jp-OutputArea-output", has_text="Again:").first).to_be_visible()
+        page.get_by_role("tab", name="Home.md").click()
+        expect(home).to_contain_text("1 question is due")
+        home.get_by_role("link", name="05.3").click()
+        expect(page.locator("h3", has_text="05.3")).to_be_in_viewport()

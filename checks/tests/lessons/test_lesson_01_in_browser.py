@@ -1,0 +1,58 @@
+"""Tests lesson 01 from its first cell to its last in a real browser, with the right answers."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from playwright.sync_api import Locator, expect
+
+from aurora_lab.course.lesson_source import LEARNER_ROLES, read_source, strip_solution_markers
+from aurora_lab.course.places import find_places
+from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve_lesson
+
+pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
+
+EXECUTION_COUNT = re.compile(r"\[\d+\]")
+
+
+WRITER_PATTERN = re.compile(r"the writer endpoint leads to ([\w-]+)")
+
+
+def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover() -> None:
+    require_chromium()
+    source = read_source(find_places().source_path("01"))
+    cells = [cell for cell in source.cells if cell.kind == "code"]
+    indexes = {(cell.role, cell.exercise): number for number, cell in enumerate(cells) if cell.exercise}
+    with serve_lesson("01") as url, open_browser_page(url) as page:
+        # Fit all cells into the viewport: JupyterLab removes those that are far outside it.
+        page.set_viewport_size({"width": 1280, "height": 16_000})
+        code_cells = page.locator(".jp-Notebook .jp-CodeCell")
+        expect(code_cells).to_have_count(len(cells))
+        expect(page.locator("img[alt^='Left: a primary']")).to_be_visible()
+        # This map is displayed two exercises before the writer is killed, and stays live.
+        earlier_map = code_cells.nth(indexes["answer", "01.5"]).locator("[role=img].aurora-lab-map-picture")
+        writers: list[str] = []
+        for number, cell in enumerate(cells):
+            code_cell = code_cells.nth(number)
+            if number == indexes["answer", "01.7"]:
+                writers.append(_writer_on_map(earlier_map))
+            run_cell(
+                page, code_cell, strip_solution_markers(cell.source) if cell.role in LEARNER_ROLES else None
+            )
+            expect(code_cell.locator(".jp-InputPrompt")).to_have_text(EXECUTION_COUNT)
+            if cell.role == "check":
+                expect_output(code_cell, f"{cell.exercise}", "passed", "You predicted that.")
+            if number == indexes["answer", "01.7"]:
+                before = re.compile(f"the writer endpoint leads to {writers[0]}\\b")
+                expect(earlier_map).not_to_have_attribute("aria-label", before)
+                writers.append(_writer_on_map(earlier_map))
+        assert len(set(writers)) == 2
+        expect_output(code_cells.last, "01 What Aurora is: ●●●●●●●●● 9 of 9")
+        assert "Traceback" not in page.content()
+
+
+def _writer_on_map(picture: Locator) -> str:
+    match = WRITER_PATTERN.search(picture.get_attribute("aria-label") or "")
+    assert match
+    return match[1]
