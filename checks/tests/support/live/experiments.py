@@ -1,4 +1,4 @@
-"""Builds a lesson's cluster object on a `LocalRegion`."""
+"""Builds a lesson's `LabCluster` on a `LocalRegion`."""
 
 from __future__ import annotations
 

@@ -21,8 +21,8 @@ PROXY_NETWORK_PARAMS = {
 def temporary_proxy(region: LocalRegion, **target: list[str]) -> Iterator[str]:
     """Create a proxy in front of a cluster or an RDS instance, and yield its endpoint."""
     rds, secrets, name = region.rds, region.boto_client("secretsmanager"), unique_name("px")
-    text = json.dumps({"username": MASTER_USERNAME, "password": PASSWORD})
-    secret = secrets.create_secret(Name=name, SecretString=text)["ARN"]
+    credentials = json.dumps({"username": MASTER_USERNAME, "password": PASSWORD})
+    secret = secrets.create_secret(Name=name, SecretString=credentials)["ARN"]
     auth = [{"SecretArn": secret, "IAMAuth": "DISABLED"}]
     proxy = rds.create_db_proxy(
         DBProxyName=name, EngineFamily="POSTGRESQL", Auth=auth, **PROXY_NETWORK_PARAMS

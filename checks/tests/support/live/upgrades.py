@@ -11,8 +11,8 @@ NEWEST_VERSION = OFFERED_VERSIONS[-1]
 UPGRADE_SECONDS = 3 * TIMEOUT_SECONDS
 
 
-def start_upgrade(region: LocalRegion, cluster: str, version: str, **asked: Any) -> dict[str, Any]:
+def start_upgrade(region: LocalRegion, cluster: str, version: str, **params: Any) -> dict[str, Any]:
     modified: dict[str, Any] = region.rds.modify_db_cluster(
-        DBClusterIdentifier=cluster, EngineVersion=version, ApplyImmediately=True, **asked
+        DBClusterIdentifier=cluster, EngineVersion=version, ApplyImmediately=True, **params
     )["DBCluster"]
     return modified

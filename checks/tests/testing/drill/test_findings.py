@@ -1,0 +1,58 @@
+"""Tests how the drill classifies its observations as mistakes."""
+
+from __future__ import annotations
+
+import pytest
+
+from aurora_lab.testing.drill.findings import MISTAKES, Limits, Outcome, last_new_error, record_mistakes
+
+
+def evaluated_outcome(**observations: object) -> Outcome:
+    outcome = Outcome("failover", "the writer failed over", away=1.0, gap=1.2, **observations)
+    record_mistakes(outcome, Limits())
+    return outcome
+
+
+@pytest.mark.parametrize(
+    ("observations", "mistakes"),
+    [
+        ({}, []),
+        ({"refused_writes": 3}, []),  # it reconnected in time
+        ({"refused_writes": 3, "wrote_again": False}, ["writes to a reader"]),
+        ({"refused_logins": 3, "wrote_again": False}, ["old password"]),
+        ({"wrote_again": False}, ["hangs"]),
+        ({"exit_code": 0, "wrote_again": False}, ["ended"]),
+        ({"silent": ["orders"]}, ["stopped in part"]),
+        ({"unread": ["orders"]}, ["stopped reading"]),
+        ({"work_left": 0.5}, ["lost workers"]),
+        ({"alike": True}, []),
+        ({"waiting": 1}, []),
+        ({"woke": True}, []),
+        ({"waiting": 1, "woke": True}, ["waits in part"]),
+        ({"lost": ["orders 7"]}, ["confirms too early"]),
+        ({"twice": 1, "lost": ["orders 7"]}, ["confirms too early", "stores twice"]),
+    ],
+)
+def test_observations_are_classified_as_expected_mistakes(
+    observations: dict[str, object], mistakes: list[str]
+) -> None:
+    outcome = evaluated_outcome(**observations)
+    assert outcome.mistakes == mistakes
+    assert len(outcome.summary) > 20
+
+
+@pytest.mark.parametrize(
+    "line", ["Error: read ECONNRESET", "Error: write EPIPE", "Error: read ETIMEDOUT", "error: unexpected EOF"]
+)
+def test_last_new_error_prefers_line_with_connection_error_code(line: str) -> None:
+    assert last_new_error([line, "error: no such user"], []) == line
+
+
+def test_every_mistake_has_description_and_advice() -> None:
+    worst = evaluated_outcome(
+        exit_code=1, lost=["orders 7"], twice=2, refused_writes=1, refused_logins=1, last_line="Oh!"
+    )
+    for mistake in MISTAKES.values():
+        description, advice = mistake.describe(worst).split("\n")
+        assert min(len(description), len(advice)) > 20
+        assert "exercise" not in advice  # the drill is also used outside the course

@@ -1,0 +1,217 @@
+"""Tests the drill's advice, given a program's behavior and output."""
+
+from __future__ import annotations
+
+import signal
+from typing import Any
+
+import pytest
+
+from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
+from aurora_lab.testing.drill.examples import NO_TIMEOUT, detect_driver, example_fix_lines
+from aurora_lab.testing.drill.findings import (
+    Limits,
+    Outcome,
+    has_recurring_errors,
+    last_new_error,
+    output_excerpt,
+    record_mistakes,
+)
+from aurora_lab.testing.drill.output import find_exit_message
+
+NODE_CRASH = """\
+node:events:502
+      throw er; // Unhandled 'error' event
+      ^
+
+error: terminating connection due to administrator command
+    at Parser.parseErrorMessage (parser.js:285:98)
+Emitted 'error' event on BoundPool instance at:
+    at Client.idleListener (index.js:57:10) {
+  severity: 'FATAL',
+}
+
+Node.js v20.20.2"""
+
+CONNECTION_CLOSED = "OperationalError: the connection is closed"
+BASELINE_ERRORS = ["cache error 1: no connection"]
+CLOSE_ADVICE, PAUSE_ADVICE, TIMEOUT_ADVICE = "Have it close", "Does it pause", "limit how long"
+READ_ONLY = "cannot execute INSERT in a read-only transaction"
+
+
+def report_text(**observations: Any) -> str:
+    """Return the summary and code examples for an incident with these observations."""
+    outcome = Outcome("failover", "…", **{"away": 1.0, "gap": 1.2, "driver": "psycopg", **observations})
+    record_mistakes(outcome, Limits())
+    return "\n".join([outcome.summary, *outcome.examples])
+
+
+@pytest.mark.parametrize(
+    ("lines", "advice"),
+    [
+        pytest.param(NODE_CRASH.splitlines(), "pool.on('error'", id="nobody listens"),
+        pytest.param(
+            NODE_CRASH.replace("BoundPool", "Client").splitlines(), "client.on('error'", id="in use"
+        ),
+        pytest.param(["psycopg.OperationalError: gone"], "Catch the error", id="nobody catches"),
+    ],
+)
+def test_advice_for_exit_depends_on_exit_message(lines: list[str], advice: str) -> None:
+    assert advice in report_text(wrote_again=False, exit_code=1, last_line=find_exit_message(lines))
+
+
+@pytest.mark.parametrize(
+    ("lines", "mute", "advice"),
+    [
+        pytest.param(
+            [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)], False, [CLOSE_ADVICE], id="again and again"
+        ),
+        pytest.param([(7.9, CONNECTION_CLOSED), (8, CONNECTION_CLOSED)], False, [CLOSE_ADVICE], id="a flood"),
+        pytest.param([(1, CONNECTION_CLOSED)], False, [PAUSE_ADVICE], id="once"),
+        pytest.param(
+            [(1, CONNECTION_CLOSED), (1.1, f"Caused by: {CONNECTION_CLOSED}")],
+            False,
+            [PAUSE_ADVICE],
+            id="once, in two lines",
+        ),
+        pytest.param([], False, [PAUSE_ADVICE], id="closed connections need no limit"),
+        pytest.param(
+            [(1, CONNECTION_CLOSED)], True, [TIMEOUT_ADVICE, PAUSE_ADVICE], id="one part may still wait"
+        ),
+        pytest.param(
+            [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)],
+            True,
+            [TIMEOUT_ADVICE, CLOSE_ADVICE],
+            id="its pool may be used up",
+        ),
+        pytest.param([(1, "sold 5 cups")], True, [TIMEOUT_ADVICE], id="silence"),
+        pytest.param(
+            [(at, f"cache error {at}: no connection") for at in (2, 7)],
+            True,
+            [TIMEOUT_ADVICE],
+            id="as before",
+        ),
+        pytest.param(
+            [(at, "error: no such customer") for at in (2, 7)],
+            True,
+            [TIMEOUT_ADVICE],
+            id="about something else",
+        ),
+    ],
+)
+def test_advice_for_hang_depends_on_printed_errors(
+    lines: list[tuple[float, str]], mute: bool, advice: list[str]
+) -> None:
+    last_error, is_recurring = (
+        last_new_error([line for _, line in lines], BASELINE_ERRORS),
+        has_recurring_errors(lines, BASELINE_ERRORS, now=8.0),
+    )
+    text = report_text(gap=8.0, wrote_again=False, mute=mute, last_line=last_error, errors_go_on=is_recurring)
+    assert [each for each in (TIMEOUT_ADVICE, CLOSE_ADVICE, PAUSE_ADVICE) if each in text] == advice
+    assert ("--gap" in text) == (advice == [PAUSE_ADVICE])
+
+
+@pytest.mark.parametrize(
+    "symptom",
+    [
+        {"silent": ["jobs"]},
+        {"work_left": 0.3},
+        {"sessions_before": 3, "sessions_after": 1},
+        {"wrote_again": False},
+    ],
+)
+@pytest.mark.parametrize(
+    "evidence",
+    [
+        {"refused_writes": 40, "refusals_go_on": True},
+        {"errors_go_on": True, "last_line": last_new_error([READ_ONLY], [])},
+    ],
+)
+def test_workers_stuck_on_reader_get_advice_for_read_only_error(
+    symptom: dict[str, Any], evidence: dict[str, Any]
+) -> None:
+    text = report_text(**symptom, **evidence)
+    assert "SQLSTATE 25006" in text
+    assert "?" not in text
+    assert "error 1290 or 1836" in report_text(**symptom, **evidence, engine=MYSQL)
+
+
+def test_silent_worker_with_one_refusal_gets_both_exit_and_reader_advice() -> None:
+    text = report_text(silent=["jobs"], refused_writes=1)
+    assert ("worker end" in text, "SQLSTATE 25006" in text) == (True, True)
+    assert "25006" not in report_text(silent=["jobs"])
+
+
+def test_segfault_is_reported_as_signal_without_advice_to_catch() -> None:
+    text = report_text(wrote_again=False, exit_code=-signal.SIGSEGV)
+    assert "ended with signal 11 (Segmentation fault" in text
+    assert "Catch the error" not in text
+
+
+def test_late_recovery_is_not_blamed_on_dead_connection() -> None:
+    text = report_text(gap=10.0, last_line=CONNECTION_CLOSED)
+    assert "Then it wrote again." in text
+    assert "dead connection" not in text
+
+
+def test_refused_writes_get_reader_advice_if_ongoing_else_pause_advice() -> None:
+    assert "target_session_attrs" in report_text(gap=9.0, wrote_again=False, refused_writes=2)
+    paused = report_text(gap=9.0, wrote_again=False, refused_writes=2, still_refused=False)
+    assert "A reader had refused 2 writes" in paused
+    assert PAUSE_ADVICE in paused
+
+
+@pytest.mark.parametrize(
+    ("observations", "mentions_lost", "mentions_duplicates"),
+    [
+        ({}, False, False),
+        ({"confirmed": 5}, True, False),
+        ({"confirmed": 5, "unchecked": ["orders"]}, False, False),
+        ({"unanswered": 1}, False, True),
+    ],
+)
+def test_summary_rules_out_lost_and_duplicate_rows_only_if_checked(
+    observations: dict[str, Any], mentions_lost: bool, mentions_duplicates: bool
+) -> None:
+    text = report_text(**observations)
+    assert ("is missing" in text, "twice" in text) == (mentions_lost, mentions_duplicates)
+
+
+def test_summary_claims_no_impact_only_without_errors_or_lost_sessions() -> None:
+    assert "as if nothing" in report_text(gap=0.2, sessions_before=3, sessions_after=3)
+    assert "as if nothing" not in report_text(gap=0.2, last_line=CONNECTION_CLOSED)
+    assert "only 2 of its connections" in report_text(gap=0.2, sessions_before=3, sessions_after=2)
+    assert "It said: Worker exited" in report_text(
+        sessions_before=3, sessions_after=2, last_line="Worker exited"
+    )
+
+
+def test_excerpt_quotes_error_line_and_skips_hints_and_long_stack() -> None:
+    assert (
+        last_new_error([CONNECTION_CLOSED, "(Background on this error at: the site of SQLAlchemy)"], [])
+        == CONNECTION_CLOSED
+    )
+    assert last_new_error([CONNECTION_CLOSED, "HINT:  the server has failed over"], []) == CONNECTION_CLOSED
+    stack = [f"    at frame{number} (index.js)" for number in range(30)]
+    assert output_excerpt(["started", CONNECTION_CLOSED, *stack]) == [CONNECTION_CLOSED, "…", *stack[-10:]]
+    assert output_excerpt(["started", CONNECTION_CLOSED]) == ["started", CONNECTION_CLOSED]
+
+
+@pytest.mark.parametrize(
+    ("loaded", "engine", "option"),
+    [
+        ("/usr/bin/python3.11", MYSQL, "PyMySQL"),
+        ("/gems/mysql2/mysql2.so", MYSQL, "Mysql2::Client"),
+        ("/usr/bin/node", MYSQL, ""),
+        ("/usr/bin/node", POSTGRESQL, "query_timeout"),
+    ],
+)
+def test_code_example_matches_detected_driver_or_is_omitted(loaded: str, engine: str, option: str) -> None:
+    code = "\n".join(example_fix_lines(NO_TIMEOUT, detect_driver([loaded], engine), engine))
+    assert option in code if option else not code
+
+
+def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
+    assert "was back" not in report_text(
+        away=0.1, gap=8.0, wrote_again=False, last_line=CONNECTION_CLOSED, errors_go_on=True
+    )
