@@ -104,10 +104,10 @@ def cut_off_reader(cluster: DataPlaneCluster, reader: InstanceSpec) -> None:
 def interrupt_promotion(cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch, step: str) -> None:
     """Promote `two`, but raise KeyboardInterrupt in place of the promotion's function `step`."""
 
-    def die(*_: object, **__: object) -> None:
+    def interrupt(*_: object, **__: object) -> None:
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(replica_promotion, step, die)
+        patch.setattr(replica_promotion, step, interrupt)
         with pytest.raises(KeyboardInterrupt):
             cluster.plane.promote(cluster.two, cluster.one)

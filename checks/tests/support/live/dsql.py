@@ -74,7 +74,9 @@ def delete_dsql_clusters(region: LocalRegion) -> None:
     api = region.boto_client("dsql")
     for item in api.list_clusters()["clusters"]:
         identifier = item["identifier"]
-        eventually(lambda i=identifier: api.get_cluster(identifier=i)["status"] == "ACTIVE", "it is active")
+        eventually(
+            lambda i=identifier: api.get_cluster(identifier=i)["status"] == "ACTIVE", "the cluster is active"
+        )
         if api.get_cluster(identifier=identifier)["deletionProtectionEnabled"]:
             api.update_cluster(identifier=identifier, deletionProtectionEnabled=False)
             api.get_waiter("cluster_active").wait(identifier=identifier)

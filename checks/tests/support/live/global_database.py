@@ -11,7 +11,7 @@ HOME_REGION, OTHER_REGION = "us-west-2", "eu-west-1"
 
 
 class GlobalDatabase:
-    """A global database whose primary cluster is in `HOME_REGION` and has the table `read_rows`.
+    """A global database whose primary cluster is in `HOME_REGION` and has the table `paid`.
 
     `add_secondary` adds a cluster in `OTHER_REGION`. The global database and both clusters are called `name`.
     """

@@ -348,10 +348,10 @@ def rds_error_statuses() -> dict[str, int]:
     }
 
 
-def expect_aws_error(call: Callable[..., Any], code: str, **asked: Any) -> str:
+def expect_aws_error(call: Callable[..., Any], code: str, **params: Any) -> str:
     """Assert that `call` fails with `code` and that code's HTTP status. Return the error message."""
     with pytest.raises(ClientError) as caught:
-        call(**asked)
+        call(**params)
     response = caught.value.response
     assert response["Error"]["Code"] == code, response
     assert rds_error_statuses().get(code) in (None, response["ResponseMetadata"]["HTTPStatusCode"]), response

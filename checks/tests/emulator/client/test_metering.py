@@ -1,0 +1,205 @@
+"""Measuring a cluster's usage from the billing ledger and from metric series."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from fractions import Fraction
+from typing import Any
+
+import pytest
+
+from aurora_lab.emulator.client.metering import (
+    GB,
+    LabTimeConverter,
+    Series,
+    UnknownClusterError,
+    measure_cluster_usage,
+)
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.models.billing import bill
+from aurora_lab.models.extended_support import SupportTier
+from aurora_lab.models.price_book import price_book
+
+NOON = datetime(2026, 12, 1, 12, tzinfo=UTC)
+
+
+def at(minutes: float) -> str:
+    """Return the timestamp that is `minutes` after noon."""
+    return iso_timestamp(NOON + timedelta(minutes=minutes))
+
+
+def span(start: float, end: float | None, instance_class: str = "db.r6g.large") -> dict[str, Any]:
+    """Return a span of the ledger. The times are minutes after noon."""
+    return {"start": at(start), "end": None if end is None else at(end), "class": instance_class}
+
+
+def ledger(*instances: tuple[str, list[dict[str, Any]]], now: float = 60, **overrides: Any) -> dict[str, Any]:
+    """Return the ledger of a cluster `shop` that was created at noon, with a clock scale of 10."""
+    cluster = {
+        "id": "cluster-1",
+        "cluster": "shop",
+        "start": at(0),
+        "end": None,
+        "storage": [[at(0), "aurora"]],
+        "retention_days": 1,
+        "engine_version": "17.10",
+        "support": "open-source-rds-extended-support",
+    }
+    return {
+        "now": at(now),
+        "scales": overrides.pop("scales", [[at(-60), 10.0]]),
+        "instances": [
+            {"instance": name, "cluster": "cluster-1", "spans": spans} for name, spans in instances
+        ],
+        "clusters": [{**cluster, **overrides.pop("cluster", {})}],
+        "snapshots": overrides.pop("snapshots", []),
+    }
+
+
+class FakeMetrics:
+    """Metric series, given as pairs of minutes after noon and values."""
+
+    def __init__(self, **series: list[tuple[float, float]]) -> None:
+        self._series = series
+
+    def fetch_series(
+        self, metric: str, _dimension: str, _value: str, start: datetime, end: datetime
+    ) -> Series:
+        points = [
+            (NOON + timedelta(minutes=minutes), value) for minutes, value in self._series.get(metric, [])
+        ]
+        return [(moment, value) for moment, value in points if start <= moment <= end]
+
+
+def test_lab_time_does_not_advance_while_region_is_stopped() -> None:
+    converter = LabTimeConverter([(at(-60), 10.0), (at(6), 0.0), (at(20), 100.0)], NOON)
+    assert converter.hours_at(NOON) == 0
+    assert (
+        converter.hours_at(NOON + timedelta(minutes=6))
+        == converter.hours_at(NOON + timedelta(minutes=20))
+        == 1
+    )
+    assert converter.hours_at(NOON + timedelta(minutes=23)) == 6
+    assert converter.scales_between(NOON, NOON + timedelta(minutes=23)) == [10.0, 100.0]
+    assert converter.scales_between(NOON, NOON + timedelta(minutes=7)) == [10.0]
+
+
+def test_instances_are_billed_in_lab_hours_with_ten_minute_minimum() -> None:
+    metered = measure_cluster_usage(
+        ledger(("shop-1", [span(0, None)]), ("shop-2", [span(6, 12), span(12, 12.5, "db.r6g.xlarge")])),
+        FakeMetrics(),
+        "SHOP",
+    )
+    assert (metered.start, metered.end, metered.scales) == (0, 10, (10.0,))
+    lines = {line.what: line.quantity for line in bill(price_book(), metered.usage, 0, 10).lines}
+    assert lines == {"db.r6g.large": 11, "db.r6g.xlarge": Fraction(1, 6)}
+
+
+def test_bill_lists_usage_without_metrics_as_not_measured() -> None:
+    metered = measure_cluster_usage(
+        ledger(("shop-1", [span(0, None, "db.serverless")])), FakeMetrics(), "shop"
+    )
+    result = bill(price_book(), metered.usage, metered.start, metered.end)
+    assert result.total == 0
+    assert [item.partition(" (")[0] for item in result.not_measured] == [
+        "capacity of shop-1",
+        "size of the volume of shop",
+        "page reads of shop",
+        "log writes of shop",
+        "data transfer between application and database",
+    ]
+
+
+def test_metric_series_are_converted_to_volume_io_and_capacity_curves() -> None:
+    every_half_minute = [(minutes / 2, 600.0) for minutes in range(1, 121)]
+    metrics = FakeMetrics(
+        VolumeBytesUsed=[(0.1, 10.0 * GB), (30, 20.0 * GB)],
+        VolumeReadIOPs=every_half_minute,
+        VolumeWriteIOPs=every_half_minute[:60],
+        ServerlessDatabaseCapacity=[(0.2, 2.0), (30, 4.0), (50, 8.0)],
+    )
+    metered = measure_cluster_usage(ledger(("shop-1", [span(0, 48, "db.serverless")])), metrics, "shop")
+    usage = metered.usage
+    assert usage.volume is not None
+    assert usage.volume.integral(0, 10) == 5 * 10 + 5 * 20
+    assert usage.reads is not None
+    assert usage.reads.integral(0, 10) == 120 * 600
+    assert usage.writes is not None
+    assert usage.writes.integral(0, 10) == 60 * 600
+    (serverless,) = usage.serverless
+    assert serverless.capacity is not None
+    assert serverless.capacity.integral(0, 10) == 5 * 2 + 3 * 4
+    assert usage.not_measured[0].startswith("log writes of shop in 300 lab minutes (no instance ran then")
+    assert not metered.assumptions
+
+
+def test_stopped_serverless_instance_uses_no_capacity() -> None:
+    spans = [span(0, 6, "db.serverless"), span(30, None, "db.serverless")]
+    metrics = FakeMetrics(ServerlessDatabaseCapacity=[(0, 2.0), (36, 4.0)])
+    metered = measure_cluster_usage(ledger(("shop-1", spans)), metrics, "shop")
+    (serverless,) = metered.usage.serverless
+    assert serverless.capacity is not None
+    assert serverless.capacity.integral(0, 10) == 1 * 2 + 5 * 4
+    assert metered.assumptions == (
+        "ServerlessDatabaseCapacity of shop-1 was first seen 60 lab minutes after the start, "
+        "and is assumed to have been the same before.",
+    )
+
+
+def test_volume_without_metric_is_assumed_to_have_current_size() -> None:
+    metered = measure_cluster_usage(ledger(), FakeMetrics(), "shop", bytes_now=3 * GB)
+    assert metered.usage.volume is not None
+    assert metered.usage.volume.integral(0, 10) == 30
+    assert "its current size is assumed" in metered.assumptions[0]
+
+
+def test_snapshot_is_billed_after_retention_period_or_cluster_deletion() -> None:
+    snapshots = [
+        {"cluster": "cluster-1", "start": at(6), "end": None},
+        {"cluster": "other", "start": at(0), "end": None},
+    ]
+    volume = FakeMetrics(VolumeBytesUsed=[(0, 10.0 * GB), (12, 20.0 * GB)])
+    existing = measure_cluster_usage(ledger(now=60 * 3, snapshots=snapshots), volume, "shop")
+    assert existing.usage.snapshots is not None
+    assert existing.usage.snapshots.integral(0, 30) == 5 * 10
+    deleted = measure_cluster_usage(
+        ledger(now=60, snapshots=snapshots, cluster={"end": at(30)}), volume, "shop"
+    )
+    assert deleted.end == 10
+    assert deleted.usage.snapshots is not None
+    assert deleted.usage.snapshots.integral(0, 10) == 5 * 10
+    assert deleted.usage.volume is not None
+    assert deleted.usage.volume.integral(5, 10) == 0
+
+
+def test_usage_of_deleted_cluster_ends_at_deletion() -> None:
+    metered = measure_cluster_usage(
+        ledger(("shop-1", [span(0, 24)]), cluster={"end": at(30)}), FakeMetrics(), "shop"
+    )
+    assert metered.end == 5
+
+
+def test_since_and_last_hours_limit_measured_period() -> None:
+    metered = measure_cluster_usage(ledger(), FakeMetrics(), "shop", since=NOON + timedelta(minutes=30))
+    assert (metered.start, metered.end) == (5, 10)
+    assert measure_cluster_usage(ledger(), FakeMetrics(), "shop", since=NOON - timedelta(days=1)).start == 0
+    assert measure_cluster_usage(
+        ledger(), FakeMetrics(), "shop", last_hours=Fraction(1, 2)
+    ).start == Fraction(19, 2)
+    assert measure_cluster_usage(ledger(), FakeMetrics(), "shop", since=NOON + timedelta(days=1)).start == 10
+
+
+def test_old_version_is_billed_extended_support_unless_disabled() -> None:
+    old = {"engine_version": "13.20"}
+    assert measure_cluster_usage(ledger(cluster=old), FakeMetrics(), "shop").usage.support == (
+        (0, SupportTier.YEARS_1_2),
+    )
+    disabled = {**old, "support": "open-source-rds-extended-support-disabled"}
+    assert measure_cluster_usage(ledger(cluster=disabled), FakeMetrics(), "shop").usage.support == (
+        (0, SupportTier.NONE),
+    )
+
+
+def test_unknown_cluster_raises_error() -> None:
+    with pytest.raises(UnknownClusterError, match="The region has never had a cluster store"):
+        measure_cluster_usage(ledger(), FakeMetrics(), "store")

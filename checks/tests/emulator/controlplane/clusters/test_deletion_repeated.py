@@ -1,0 +1,57 @@
+"""Deleting a resource twice returns AWS's exact errors, which tools rely on after an interrupted run."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.fakes.region import FakePlane
+
+
+@pytest.fixture
+def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
+    with start_fake_rds_region(tmp_path) as region:
+        yield region
+
+
+@pytest.fixture
+def blocked_deletions(monkeypatch: pytest.MonkeyPatch, region: FakeRdsRegion) -> Iterator[None]:
+    """Keep deletions in progress until the test ends."""
+    del region  # Requested so that it is closed after this fixture.
+    test_finished = threading.Event()
+    for name in ("remove", "delete"):
+        original = getattr(FakePlane, name)
+
+        def block_then_call(self: FakePlane, *args: Any, original: Any = original, **kwargs: Any) -> None:
+            assert test_finished.wait(30.0)
+            original(self, *args, **kwargs)
+
+        monkeypatch.setattr(FakePlane, name, block_then_call)
+    yield
+    test_finished.set()
+
+
+@pytest.mark.usefixtures("blocked_deletions")
+def test_deleting_instance_twice_fails_with_already_being_deleted(region: FakeRdsRegion) -> None:
+    region.create_cluster("shop")
+    region.create_rds_instance("pg")
+    for name in ("shop-1", "pg"):
+        region.rds("DeleteDBInstance", DBInstanceIdentifier=name, SkipFinalSnapshot=True)
+        with pytest.raises(AwsError, match=f"Instance {name} is already being deleted") as caught:
+            region.rds("DeleteDBInstance", DBInstanceIdentifier=name, SkipFinalSnapshot=True)
+        assert caught.value.code == "InvalidDBInstanceState"
+
+
+@pytest.mark.usefixtures("blocked_deletions")
+def test_final_snapshot_of_deleting_cluster_is_rejected(region: FakeRdsRegion) -> None:
+    region.create_cluster("shop", instances=0)
+    region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
+    with pytest.raises(AwsError, match="is not currently in the available state: it is deleting") as caught:
+        region.rds("DeleteDBCluster", DBClusterIdentifier="shop", FinalDBSnapshotIdentifier="last")
+    assert caught.value.code == "InvalidDBClusterStateFault"

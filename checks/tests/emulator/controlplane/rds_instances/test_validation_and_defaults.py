@@ -1,0 +1,374 @@
+"""Validation and defaults of the request parameters of RDS instances, on a fake data plane."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.rds_instances.windows import windows_overlap
+from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.waiting import eventually
+
+ROLE_ARN = "arn:aws:iam::123456789012:role/monitoring"
+INVALID_VALUE, INVALID_COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"
+
+
+@pytest.fixture
+def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
+    with start_fake_rds_region(tmp_path) as region:
+        yield region
+
+
+@pytest.fixture(scope="module")
+def shared_region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
+    """A region for tests that create no resources."""
+    with start_fake_rds_region(tmp_path_factory.mktemp("shared")) as region:
+        yield region
+
+
+def test_new_instance_has_aws_default_storage_and_groups(region: FakeRdsRegion) -> None:
+    instance = region.create_rds_instance("pg-1")
+    assert (instance["StorageType"], instance["Iops"], instance["StorageThroughput"]) == ("gp3", 3000, 125)
+    assert instance["PubliclyAccessible"] is True
+    assert instance["BackupRetentionPeriod"] == 1
+    assert instance["OptionGroupMemberships"] == [
+        {"OptionGroupName": "default:postgres-17", "Status": "in-sync"}
+    ]
+    assert instance["DBSubnetGroup"]["DBSubnetGroupName"] == "default"
+    assert len(instance["DBSubnetGroup"]["Subnets"]) == 3
+    assert instance["DBSubnetGroup"]["VpcId"].startswith("vpc-")
+    assert instance["DBParameterGroups"] == [
+        {"DBParameterGroupName": "default.postgres17", "ParameterApplyStatus": "in-sync"}
+    ]
+
+
+@pytest.mark.parametrize(
+    "instance_class", ["db.t3.micro", "db.t4g.micro", "db.m6g.large", "db.t3.small", "db.m7g.xlarge"]
+)
+def test_common_instance_classes_are_accepted(region: FakeRdsRegion, instance_class: str) -> None:
+    assert (
+        region.create_rds_instance(DBInstanceClass=instance_class, wait=False)["DBInstanceClass"]
+        == instance_class
+    )
+
+
+def test_document_of_older_release_gets_defaults_for_missing_fields(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
+
+    def remove_newer_fields(item: dict[str, Any]) -> None:
+        for name in ("OptionGroupMemberships", "DBSubnetGroup", "DatabaseInsightsMode", "StorageThroughput"):
+            del item[name]
+
+    region.update_document("DBInstance", "pg", remove_newer_fields)
+    instance = region.describe_instance()
+    assert instance["OptionGroupMemberships"][0]["OptionGroupName"] == "default:postgres-17"
+    assert instance["DBSubnetGroup"]["DBSubnetGroupName"] == "default"
+    region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", AllocatedStorage=30, ApplyImmediately=True)
+    assert region.wait_for_instance()["AllocatedStorage"] == 30
+
+
+@pytest.mark.parametrize(
+    ("params", "code", "message"),
+    [
+        ({"MasterUserPassword": "short"}, INVALID_VALUE, "from 8 to 128 characters"),
+        ({"MasterUserPassword": "a" * 129}, INVALID_VALUE, "from 8 to 128 characters"),
+        ({"MasterUserPassword": "correct@horse"}, INVALID_VALUE, "besides"),
+        ({"StorageType": "io1", "AllocatedStorage": 100, "Iops": 100_000}, INVALID_COMBINATION, "ratio"),
+        ({"StorageType": "io1", "AllocatedStorage": 100}, INVALID_COMBINATION, "requires iops"),
+        ({"StorageType": "gp3", "Iops": 5000}, INVALID_COMBINATION, "storage size less than 400"),
+        ({"StorageType": "gp2", "Iops": 5000}, INVALID_COMBINATION, "Invalid iops value"),
+        ({"AllocatedStorage": 19}, INVALID_COMBINATION, "Invalid storage size"),
+        ({"MaxAllocatedStorage": 10}, INVALID_COMBINATION, "greater than storage size"),
+        ({"MaxAllocatedStorage": 21}, INVALID_COMBINATION, "at least 10 percent"),
+        ({"MonitoringInterval": 7}, INVALID_VALUE, "MonitoringInterval"),
+        ({"MonitoringInterval": 60}, INVALID_COMBINATION, "A MonitoringRoleARN value is required"),
+        ({"MonitoringRoleArn": ROLE_ARN}, INVALID_COMBINATION, "other than 0"),
+        ({"EngineLifecycleSupport": "nonsense"}, INVALID_VALUE, "EngineLifecycleSupport"),
+        ({"PerformanceInsightsRetentionPeriod": 94}, INVALID_VALUE, "retention period"),
+        ({"DatabaseInsightsMode": "advanced"}, INVALID_COMBINATION, "465"),
+        ({"EnableCloudwatchLogsExports": ["audit"]}, INVALID_COMBINATION, "log types 'audit'"),
+        ({"NetworkType": "DUAL"}, "NetworkTypeNotSupported", "DUAL"),
+        ({"DBSubnetGroupName": "nope"}, "DBSubnetGroupNotFoundFault", "nope"),
+        ({"DBParameterGroupName": "nope"}, "DBParameterGroupNotFound", "nope"),
+        ({"DBParameterGroupName": "default.aurora-postgresql17"}, INVALID_COMBINATION, "postgres17"),
+        ({"OptionGroupName": "nope"}, "OptionGroupNotFoundFault", "nope"),
+        ({"CACertificateIdentifier": "nope"}, "CertificateNotFound", "nope"),
+        ({"KmsKeyId": "nope"}, "KMSKeyNotAccessibleFault", "nope"),
+        ({"DBInstanceClass": "db.serverless"}, INVALID_VALUE, "db.serverless"),
+        ({"Domain": "d-1234"}, INVALID_COMBINATION, "Domain is not offered"),
+        ({"ManageMasterUserPassword": True}, INVALID_COMBINATION, "Secrets Manager"),
+        ({"StorageType": "aurora"}, INVALID_VALUE, ""),
+        ({"AvailabilityZone": "us-west-2x"}, INVALID_VALUE, ""),
+        ({"BackupRetentionPeriod": 36}, INVALID_VALUE, ""),
+        ({"MultiAZ": True, "AvailabilityZone": "us-west-2a"}, INVALID_COMBINATION, ""),
+        ({"DBClusterIdentifier": "some"}, INVALID_COMBINATION, ""),
+        ({"EngineVersion": "9.6"}, INVALID_COMBINATION, ""),
+        ({"LicenseModel": "bring-your-own-license"}, INVALID_COMBINATION, ""),
+        (
+            {"PreferredMaintenanceWindow": "wed:18:00-wed:22:00", "PreferredBackupWindow": "20:00-20:30"},
+            INVALID_VALUE,
+            "must not overlap",
+        ),
+    ],
+    ids=str,
+)
+def test_create_instance_rejects_invalid_parameters(
+    shared_region: FakeRdsRegion, params: dict[str, Any], code: str, message: str
+) -> None:
+    defaults = {"Engine": "postgres", "DBInstanceClass": "db.t4g.micro", "AllocatedStorage": 20}
+    login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
+    error = shared_region.rds.expect_error(
+        "CreateDBInstance", DBInstanceIdentifier="pg", **{**defaults, **login, **params}
+    )
+    assert error[0] == code
+    assert message in error[1]
+
+
+def test_password_of_128_characters_with_single_quote_is_accepted(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(MasterUserPassword="it's-" + "a" * 123, wait=False)
+
+
+def test_gp3_from_400_gib_has_higher_baseline_and_accepts_custom_iops(region: FakeRdsRegion) -> None:
+    instance = region.create_rds_instance(AllocatedStorage=400, wait=False)
+    assert (instance["Iops"], instance["StorageThroughput"]) == (12_000, 500)
+    instance = region.create_rds_instance(
+        "more", StorageType="gp3", AllocatedStorage=400, Iops=20_000, StorageThroughput=600, wait=False
+    )
+    assert (instance["Iops"], instance["StorageThroughput"]) == (20_000, 600)
+
+
+def test_second_storage_change_within_six_hours_is_rejected(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
+    grow = {"DBInstanceIdentifier": "pg", "ApplyImmediately": True}
+    region.clock.scale = 10.0  # Slow enough that a busy machine doesn't miss the status.
+    region.rds("ModifyDBInstance", **grow, AllocatedStorage=30)
+    eventually(
+        lambda: region.describe_instance()["DBInstanceStatus"] == "storage-optimization", "it is optimized"
+    )
+    region.clock.scale = 300.0
+    # Other modifications are allowed during storage optimization.
+    region.rds("ModifyDBInstance", **grow, DBInstanceClass="db.t4g.small")
+    assert region.wait_for_instance()["AllocatedStorage"] == 30
+    code, message = region.rds.expect_error("ModifyDBInstance", **grow, AllocatedStorage=40)
+    assert (code, "previous storage change" in message) == (INVALID_COMBINATION, True)
+    region.rds("ModifyDBInstance", **grow, AllocatedStorage=30, MonitoringInterval=0)
+
+
+def test_online_modifications_take_effect_without_apply_immediately(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
+    groups = [{"VpcSecurityGroupId": "sg-11111111", "Status": "active"}]
+    for params, expected in (
+        ({"VpcSecurityGroupIds": ["sg-11111111"]}, {"VpcSecurityGroups": groups}),
+        ({"MaxAllocatedStorage": 100}, {"MaxAllocatedStorage": 100}),
+        ({"BackupRetentionPeriod": 9}, {"BackupRetentionPeriod": 9}),
+        (
+            {"MonitoringInterval": 60, "MonitoringRoleArn": ROLE_ARN},
+            {"MonitoringInterval": 60, "MonitoringRoleArn": ROLE_ARN},
+        ),
+        ({"MonitoringInterval": 0}, {"MonitoringInterval": 0}),
+        ({"EnablePerformanceInsights": True}, {"PerformanceInsightsEnabled": True}),
+        (
+            {"CloudwatchLogsExportConfiguration": {"EnableLogTypes": ["upgrade", "postgresql"]}},
+            {"EnabledCloudwatchLogsExports": ["postgresql", "upgrade"]},
+        ),
+        (
+            {"CloudwatchLogsExportConfiguration": {"DisableLogTypes": ["upgrade"]}},
+            {"EnabledCloudwatchLogsExports": ["postgresql"]},
+        ),
+        ({"PreferredBackupWindow": "01:00-01:30"}, {"PreferredBackupWindow": "01:00-01:30"}),
+    ):
+        instance = region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", **params)["DBInstance"]
+        assert {name: instance[name] for name in expected} == expected
+        assert instance["PendingModifiedValues"] == {}
+    assert "MonitoringRoleArn" not in region.describe_instance()
+    region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", MaxAllocatedStorage=20)
+    assert "MaxAllocatedStorage" not in region.describe_instance(), (
+        "a maximum equal to the storage turns autoscaling off"
+    )
+
+
+def test_disruptive_modifications_stay_pending_until_apply_immediately(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
+    for params, name, value in (
+        ({"BackupRetentionPeriod": 0}, "BackupRetentionPeriod", 0),
+        ({"DBInstanceClass": "db.t4g.small"}, "DBInstanceClass", "db.t4g.small"),
+        ({"NewDBInstanceIdentifier": "other"}, "DBInstanceIdentifier", "other"),
+        ({"AllocatedStorage": 21}, "AllocatedStorage", 22),  # At least a tenth more (API).
+    ):
+        instance = region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", **params)["DBInstance"]
+        assert instance["PendingModifiedValues"][name] == value
+        assert instance[name] != value
+    region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", ApplyImmediately=True)
+    instance = region.wait_for_instance("other")
+    assert instance["PendingModifiedValues"] == {}
+    assert instance["BackupRetentionPeriod"] == 0
+    assert instance["DBInstanceClass"] == "db.t4g.small"
+
+
+def test_renamed_instance_keeps_tags_and_replicas(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(Tags=[{"Key": "course", "Value": "aurora"}])
+    region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg")
+    region.wait_for_instance("rr")
+    region.rds(
+        "ModifyDBInstance", DBInstanceIdentifier="pg", NewDBInstanceIdentifier="new", ApplyImmediately=True
+    )
+    instance = region.wait_for_instance("new")
+    resource = [{"Name": "dbi-resource-id", "Values": [instance["DbiResourceId"]]}]
+    assert region.rds("DescribeDBInstances", Filters=resource)["DBInstances"] == [instance]
+    assert instance["Endpoint"]["Address"].startswith("new.")
+    assert instance["TagList"] == [{"Key": "course", "Value": "aurora"}]
+    assert instance["ReadReplicaDBInstanceIdentifiers"] == ["rr"]
+    assert region.wait_for_instance("rr")["ReadReplicaSourceDBInstanceIdentifier"] == "new"
+    assert (
+        region.rds.expect_error("DescribeDBInstances", DBInstanceIdentifier="pg")[0] == "DBInstanceNotFound"
+    )
+
+
+def test_modify_instance_rejects_invalid_parameters(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(StorageType="io1", AllocatedStorage=100, Iops=1000)
+    subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
+    region.rds(
+        "CreateDBSubnetGroup", DBSubnetGroupName="other", DBSubnetGroupDescription="x", SubnetIds=subnets
+    )
+    for params, code in (
+        ({"AllocatedStorage": 200}, INVALID_COMBINATION),
+        ({"MonitoringInterval": 60}, INVALID_COMBINATION),
+        ({"DBSubnetGroupName": "other"}, "InvalidVPCNetworkStateFault"),
+        ({"EngineVersion": "9.6"}, INVALID_COMBINATION),
+        ({"TagSpecifications": [{"ResourceType": "auto-backup"}]}, INVALID_COMBINATION),
+        ({"PreferredMaintenanceWindow": "wed:09:00-wed:10:00"}, INVALID_VALUE),
+    ):
+        assert region.rds.expect_error("ModifyDBInstance", DBInstanceIdentifier="pg", **params)[0] == code, (
+            params
+        )
+
+
+def test_actions_invalid_for_instance_state_or_kind_are_rejected(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(DeletionProtection=True, BackupRetentionPeriod=0)
+    region.create_cluster("shop")
+    rds_instance, member = {"DBInstanceIdentifier": "pg"}, {"DBInstanceIdentifier": "shop-1"}
+    replica = {"DBInstanceIdentifier": "rr"}
+    with pytest.raises(AwsError, match="DBInstanceAlreadyExists"):
+        region.create_rds_instance()
+    for operation, params, code in (
+        ("DeleteDBInstance", {**rds_instance, "SkipFinalSnapshot": True}, INVALID_COMBINATION),
+        ("DeleteDBInstance", rds_instance, INVALID_COMBINATION),
+        ("PromoteReadReplica", rds_instance, "InvalidDBInstanceState"),
+        ("StartDBInstance", rds_instance, "InvalidDBInstanceState"),
+        ("ModifyDBInstance", {**rds_instance, "AllocatedStorage": 10}, INVALID_COMBINATION),
+        # A replica's source must have backups (API `CreateDBInstanceReadReplica`).
+        (
+            "CreateDBInstanceReadReplica",
+            {**replica, "SourceDBInstanceIdentifier": "pg"},
+            "InvalidDBInstanceState",
+        ),
+        # Actions for RDS instances are rejected for members of an Aurora cluster.
+        ("StopDBInstance", member, INVALID_COMBINATION),
+        ("StartDBInstance", member, INVALID_COMBINATION),
+        (
+            "CreateDBInstanceReadReplica",
+            {**replica, "SourceDBInstanceIdentifier": "shop-1"},
+            INVALID_COMBINATION,
+        ),
+        ("PromoteReadReplica", member, "InvalidDBInstanceState"),
+    ):
+        assert region.rds.expect_error(operation, **params)[0] == code, (operation, params)
+    for name, value, expected_id in (("db-cluster-id", "shop", "shop-1"), ("engine", "postgres", "pg")):
+        instances = region.rds("DescribeDBInstances", Filters=[{"Name": name, "Values": [value]}])[
+            "DBInstances"
+        ]
+        assert [item["DBInstanceIdentifier"] for item in instances] == [expected_id]
+
+
+def test_read_replica_inherits_settings_but_has_no_backups(region: FakeRdsRegion) -> None:
+    region.create_rds_instance(
+        AutoMinorVersionUpgrade=False, AllocatedStorage=30, PreferredBackupWindow="01:00-01:30"
+    )
+    response = region.rds(
+        "CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg"
+    )
+    instance = response["DBInstance"]
+    assert instance["AutoMinorVersionUpgrade"] is False
+    assert instance["PreferredBackupWindow"] == "01:00-01:30"
+    assert (instance["AllocatedStorage"], instance["DBInstanceClass"]) == (30, "db.t4g.micro")
+    assert instance["BackupRetentionPeriod"] == 0
+    error = region.rds.expect_error(
+        "CreateDBInstanceReadReplica",
+        DBInstanceIdentifier="rr2",
+        SourceDBInstanceIdentifier="pg",
+        DBParameterGroupName="mine",
+    )
+    assert error[0] == INVALID_COMBINATION
+
+
+def test_deleting_source_triggers_replica_promotion(region: FakeRdsRegion) -> None:
+    region.create_rds_instance()
+    region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg")
+    region.wait_for_instance("rr")
+    region.rds("DeleteDBInstance", DBInstanceIdentifier="pg", SkipFinalSnapshot=True)
+    region.wait_until_deleted()
+    assert "ReadReplicaSourceDBInstanceIdentifier" not in region.wait_for_instance("rr")
+
+
+def test_subnet_group_cannot_be_deleted_while_instance_uses_it(region: FakeRdsRegion) -> None:
+    subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
+    region.rds(
+        "CreateDBSubnetGroup", DBSubnetGroupName="net", DBSubnetGroupDescription="x", SubnetIds=subnets
+    )
+    instance = region.create_rds_instance("pg-3", DBSubnetGroupName="NET")
+    assert [item["SubnetIdentifier"] for item in instance["DBSubnetGroup"]["Subnets"]] == subnets
+    assert instance["PubliclyAccessible"] is False
+    code, message = region.rds.expect_error("DeleteDBSubnetGroup", DBSubnetGroupName="net")
+    assert code == "InvalidDBSubnetGroupStateFault"
+    assert "database instance: pg-3" in message
+    region.rds("DeleteDBInstance", DBInstanceIdentifier="pg-3", SkipFinalSnapshot=True)
+    region.wait_until_deleted("pg-3")
+    region.rds("DeleteDBSubnetGroup", DBSubnetGroupName="net")
+
+
+def test_option_group_can_be_created_and_attached_but_not_deleted_in_use(region: FakeRdsRegion) -> None:
+    params = {"EngineName": "postgres", "MajorEngineVersion": "17", "OptionGroupDescription": "of a test"}
+    group = region.rds("CreateOptionGroup", OptionGroupName="Mine", **params)["OptionGroup"]
+    assert (group["OptionGroupName"], group["Options"]) == ("mine", [])
+    listed = region.rds("DescribeOptionGroups", EngineName="postgres")["OptionGroupsList"]
+    assert [item["OptionGroupName"] for item in listed] == ["default:postgres-17", "mine"]
+    assert (
+        region.rds.expect_error("CreateOptionGroup", OptionGroupName="mine", **params)[0]
+        == "OptionGroupAlreadyExistsFault"
+    )
+    instance = region.create_rds_instance(OptionGroupName="mine")
+    assert instance["OptionGroupMemberships"] == [{"OptionGroupName": "mine", "Status": "in-sync"}]
+    for name in ("mine", "default:postgres-17"):
+        assert (
+            region.rds.expect_error("DeleteOptionGroup", OptionGroupName=name)[0]
+            == "InvalidOptionGroupStateFault"
+        )
+    region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", OptionGroupName="default:postgres-17")
+    region.rds("AddTagsToResource", ResourceName=group["OptionGroupArn"], Tags=[{"Key": "a", "Value": "b"}])
+    region.rds("DeleteOptionGroup", OptionGroupName="mine")
+    assert (
+        region.rds.expect_error("DescribeOptionGroups", OptionGroupName="mine")[0]
+        == "OptionGroupNotFoundFault"
+    )
+
+
+@pytest.mark.parametrize(
+    ("backup", "maintenance", "overlaps"),
+    [
+        ("09:00-09:30", "sun:10:00-sun:10:30", False),
+        ("09:00-10:00", "sun:10:00-sun:10:30", False),
+        ("09:00-10:01", "sun:10:00-sun:10:30", True),
+        ("23:30-00:30", "mon:00:00-mon:00:30", True),
+        ("23:30-00:30", "sun:23:00-mon:00:00", True),
+        ("00:00-00:30", "sun:23:00-mon:00:00", False),
+        ("12:00-12:30", "wed:00:00-thu:00:00", True),
+    ],
+)
+def test_overlap_of_backup_and_maintenance_windows_is_detected(
+    backup: str, maintenance: str, *, overlaps: bool
+) -> None:
+    assert windows_overlap(backup, maintenance) is overlaps
