@@ -36,8 +36,8 @@ class ValidatingClient:
             assert not report.has_errors(), report.generate_report()
         return output
 
-    def expect_error(self, operation: str, **asked: Any) -> tuple[str, str]:
+    def expect_error(self, operation: str, **params: Any) -> tuple[str, str]:
         """Call an operation that must fail, and return the error's code and message."""
         with pytest.raises(AwsError) as caught:
-            self(operation, **asked)
+            self(operation, **params)
         return caught.value.code, caught.value.message

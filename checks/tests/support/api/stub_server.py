@@ -125,10 +125,10 @@ def parse_xml_error(response: tuple[int, dict[str, str], bytes]) -> tuple[int, s
     return status, fields["Code"], fields["Message"]
 
 
-def expect_client_error(call: Callable[..., Any], **asked: Any) -> tuple[str, str]:
+def expect_client_error(call: Callable[..., Any], **params: Any) -> tuple[str, str]:
     """Make a boto3 call that must fail, and return the error's code and message."""
     with pytest.raises(ClientError) as caught:
-        call(**asked)
+        call(**params)
     error = caught.value.response["Error"]
     return error["Code"], error["Message"]
 

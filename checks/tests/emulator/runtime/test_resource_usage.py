@@ -1,0 +1,49 @@
+"""Tests reading a process's CPU time, memory and liveness from /proc."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import psutil
+import pytest
+
+from aurora_lab.emulator.runtime import processes, resource_usage
+from support.live.region import eventually
+
+WORKLOAD_SCRIPT = """
+import sys
+held = bytearray(50 << 20)
+sum(range(5_000_000))
+print(flush=True)
+sys.stdin.readline()
+more = bytearray(b"x" * (100 << 20))
+print(flush=True)
+sys.stdin.readline()
+"""
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems use psutil")
+def test_cpu_and_memory_track_live_process_and_are_zero_after_exit() -> None:
+    with subprocess.Popen([sys.executable, "-c", WORKLOAD_SCRIPT], stdin=-1, stdout=-1, text=True) as program:
+        assert program.stdin is not None
+        assert program.stdout is not None
+        program.stdout.readline()
+        process = psutil.Process(program.pid)
+        used = process.cpu_times()
+        assert resource_usage.cpu_seconds([program.pid]) == pytest.approx(used.user + used.system, abs=0.05)
+        cache: resource_usage.PssCache = {}
+        before = resource_usage.memory_bytes([program.pid], cache)
+        # The process may still allocate a page as it starts to wait.
+        assert resource_usage.memory_bytes([program.pid], cache) == pytest.approx(before, abs=1 << 20)
+        program.stdin.write("\n")
+        program.stdin.flush()
+        program.stdout.readline()
+        assert resource_usage.memory_bytes([program.pid], cache) > before + (90 << 20)
+        assert processes.is_alive(process)
+        assert processes.is_alive(process)
+        program.kill()
+        eventually(lambda: not processes.is_alive(process), "the unreaped process counts as dead")
+    assert not processes.is_alive(process)
+    assert resource_usage.cpu_seconds([program.pid]) == 0
+    assert resource_usage.memory_bytes([program.pid], cache) == 0
