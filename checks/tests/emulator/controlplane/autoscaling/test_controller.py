@@ -1,0 +1,347 @@
+"""Tests of the auto scaling controller, one reconcile pass at a time, in a region without servers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.autoscaling.activities import scale_out_cooldowns
+from aurora_lab.emulator.controlplane.autoscaling.alarms import (
+    build_policy_reading,
+    collect_datapoints,
+    list_scaling_alarms,
+)
+from aurora_lab.emulator.controlplane.moto.mount import MotoMount
+from support.api.stub_server import boto_client, serve_providers
+from support.fakes.autoscaling import FakeScalingRegion, make_scaling_region, scalable_target, tracking_policy
+
+
+@pytest.fixture
+def region(tmp_path: Path) -> Iterator[FakeScalingRegion]:
+    with make_scaling_region(tmp_path) as opened:
+        yield opened
+
+
+def register_target(
+    region: FakeScalingRegion, low: int = 0, high: int = 5, cluster: str = "shop", **more: Any
+) -> None:
+    region.provider.register_scalable_target(
+        **scalable_target(cluster), MinCapacity=low, MaxCapacity=high, **more
+    )
+
+
+def put_policy(
+    region: FakeScalingRegion, value: float = 10, name: str = "p", cluster: str = "shop", **more: Any
+) -> None:
+    region.provider.put_scaling_policy(
+        PolicyName=name, **scalable_target(cluster), **tracking_policy(value, **more)
+    )
+
+
+def activities(region: FakeScalingRegion, **more: Any) -> list[dict[str, Any]]:
+    """Return the scaling activities, newest first."""
+    response = region.provider.describe_scaling_activities(ServiceNamespace="rds", **more)
+    items: list[dict[str, Any]] = response["ScalingActivities"]
+    return items
+
+
+def not_scaled_reasons(region: FakeScalingRegion) -> list[str]:
+    """Return the codes of the reasons for not scaling, newest first."""
+    items = activities(region, IncludeNotScaledActivities=True)
+    return [reason["Code"] for item in items for reason in item.get("NotScaledReasons", [])]
+
+
+def cooldowns(seconds: int = 0) -> dict[str, Any]:
+    return {"ScaleOutCooldown": seconds, "ScaleInCooldown": seconds}
+
+
+def test_readers_scale_out_with_load_and_scale_in_without_it(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    put_policy(region, **cooldowns())
+    region.simulate_minutes("shop", total=25, count=2)
+    assert activities(region) == []
+    region.simulate_minutes("shop", total=25, count=1)
+    _, *added = region.readers("shop")
+    assert len(added) == 2
+    for reader in added:
+        assert reader["DBInstanceIdentifier"].startswith("application-autoscaling-")
+        assert (reader["DBInstanceClass"], reader["PromotionTier"]) == ("db.r6g.large", 15)
+        tags = region.store.get("Tags", reader["DBInstanceArn"]) or {}
+        assert tags["TagList"] == [{"Key": "application-autoscaling:resourceId", "Value": "cluster:shop"}]
+    (activity,) = activities(region)
+    assert (
+        activity["Description"] == "Setting read replica count to 3."
+        and activity["StatusCode"] == "Successful"
+    )
+    assert activity["Cause"].startswith("monitor alarm TargetTracking-cluster:shop-AlarmHigh-")
+    assert activity["Cause"].endswith(" in state ALARM triggered policy p")
+    assert activity["StatusMessage"].endswith("Change successfully fulfilled by rds.")
+    region.simulate_minutes("shop", total=0, count=14)
+    assert len(region.readers("shop")) == 3
+    region.simulate_minutes("shop", total=0, count=1)
+    # Scale-in stops above the minimum, because it never deletes manually created readers.
+    assert [item["DBInstanceIdentifier"] for item in region.readers("shop")] == ["shop-1"]
+    assert activities(region)[0]["Description"] == "Setting read replica count to 1."
+    region.simulate_minutes("shop", total=0, count=20)
+    assert len(region.readers("shop")) == 1 and len(activities(region)) == 2
+
+
+def test_new_reader_without_metrics_does_not_cause_further_scale_out(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=2)
+    register_target(region)
+    put_policy(region, 4, **cooldowns())
+    region.simulate_minutes("shop", 12, 3)
+    assert len(region.readers("shop")) == 3
+    # Only two of the three readers report in this minute. Scaling to 3 × 6 ÷ 4 readers would be too many.
+    at = datetime.now(UTC)
+    for _ in range(2):
+        region.metrics.record(
+            "DatabaseConnections", 6.0, "Count", {"DBClusterIdentifier": "shop", "Role": "READER"}, at=at
+        )
+    region.reader_scaling.reconcile()
+    region.reader_scaling.reconcile()
+    assert len(region.readers("shop")) == 3
+    region.simulate_minutes("shop", 12, 3)
+    assert len(region.readers("shop")) == 3
+    region.simulate_minutes("shop", 20, 3)
+    assert len(region.readers("shop")) == 5
+
+
+def test_cluster_without_readers_is_not_scaled(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop")
+    register_target(region)
+    put_policy(region)
+    later = datetime.now(UTC) + timedelta(hours=1)
+    region.metrics.record(
+        "DatabaseConnections", 900, "Count", {"DBClusterIdentifier": "shop", "Role": "WRITER"}, at=later
+    )
+    for _ in range(20):
+        region.reader_scaling.reconcile()
+    assert region.readers("shop") == [] and activities(region, IncludeNotScaledActivities=True) == []
+    assert {alarm.state for alarm in list_scaling_alarms(region)} == {"INSUFFICIENT_DATA"}  # type: ignore[arg-type]
+
+
+def test_alarm_becomes_insufficient_data_after_minutes_without_metrics(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region, 1, 1)
+    put_policy(region)
+    region.simulate_minutes("shop", total=20, count=3)
+    (policy,) = region.store.all("ScalingPolicy")
+    states = []
+    now = datetime.fromisoformat(policy["_lab"]["seen"]) + timedelta(minutes=3)
+    assert not collect_datapoints(region, policy, now), "a minute may be late"  # type: ignore[arg-type]
+    for _ in range(5):
+        now += timedelta(minutes=1)
+        assert collect_datapoints(region, policy, now)  # type: ignore[arg-type]
+        states.append(policy["_lab"]["alarms"]["High"]["state"])
+        assert build_policy_reading(policy).metric is None
+    assert states == ["ALARM"] * 4 + ["INSUFFICIENT_DATA"]
+
+
+@pytest.mark.parametrize(("unit", "state"), [("Count", "ALARM"), ("Percent", "INSUFFICIENT_DATA")])
+def test_alarm_counts_only_datapoints_with_policy_unit(
+    region: FakeScalingRegion, unit: str, state: str
+) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    custom = {
+        "MetricName": "DatabaseConnections",
+        "Namespace": "AWS/RDS",
+        "Statistic": "Average",
+        "Unit": unit,
+        "Dimensions": [{"Name": "DBClusterIdentifier", "Value": "shop"}, {"Name": "Role", "Value": "READER"}],
+    }
+    region.provider.put_scaling_policy(
+        PolicyName="p",
+        **scalable_target("shop"),
+        PolicyType="TargetTrackingScaling",
+        TargetTrackingScalingPolicyConfiguration={"TargetValue": 10, "CustomizedMetricSpecification": custom},
+    )
+    region.simulate_minutes("shop", total=25, count=3)
+    (high, _) = list_scaling_alarms(region)  # type: ignore[arg-type]
+    assert (high.definition["unit"], high.state) == (unit, state)
+
+
+def test_cooldowns_delay_scaling_and_expire_on_lab_clock(region: FakeScalingRegion) -> None:
+    def backdate(key: str, lab_seconds: float) -> None:
+        """Move the time of the last scaling activity back by `lab_seconds`."""
+        stored = region.store.get("ScalableTarget", "cluster:shop")
+        assert stored is not None
+        stored["_lab"]["past"][key] -= region.clock.to_real_seconds(lab_seconds)
+        region.store.put("ScalableTarget", "cluster:shop", stored)
+
+    region.add_cluster("shop", readers=1)
+    register_target(region, 0, 15)
+    put_policy(region, **cooldowns(3000))
+    region.simulate_minutes("shop", total=40, count=3)
+    assert len(region.readers("shop")) == 4
+    # A scale-out doesn't delay a scale-in.
+    region.simulate_minutes("shop", total=25, count=15)
+    assert len(region.readers("shop")) == 3
+    region.simulate_minutes("shop", total=5, count=15)
+    assert len(region.readers("shop")) == 3, "a scale-in delays the next one"
+    backdate("in_at", 3000)
+    region.simulate_minutes("shop", total=15, count=1)
+    assert len(region.readers("shop")) == 2
+    region.simulate_minutes("shop", total=35, count=3)
+    assert len(region.readers("shop")) == 2, "a scale-out delays the next one"
+    region.simulate_minutes("shop", total=45, count=1)
+    assert len(region.readers("shop")) == 5, "unless the next one is larger"
+    region.simulate_minutes("shop", total=25, count=15)
+    assert len(region.readers("shop")) == 3, "and it ends the cooldown of a scale-in"
+    region.simulate_minutes("shop", total=35, count=3)
+    assert len(region.readers("shop")) == 3
+    backdate("out_at", 3000)
+    region.simulate_minutes("shop", total=35, count=1)
+    assert len(region.readers("shop")) == 4
+
+
+def test_each_scale_out_records_cooldown_in_effect(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    put_policy(region, **cooldowns(60))
+    region.simulate_minutes("shop", total=25, count=3)
+    put_policy(region, **cooldowns(36_000))
+    (activity,) = activities(region)
+    assert scale_out_cooldowns(region, "cluster:shop") == {activity["ActivityId"]: 60}
+    region.simulate_minutes("shop", total=45, count=3)
+    assert scale_out_cooldowns(region, "cluster:shop")[activities(region)[0]["ActivityId"]] == 36_000
+    region.simulate_minutes("shop", total=0, count=15)
+    assert len(activities(region)) == 3
+    assert len(scale_out_cooldowns(region, "cluster:shop")) == 2, "a scale-in records none"
+
+
+def test_min_and_max_capacity_are_enforced_only_on_available_cluster(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop")
+    register_target(region, 2, 5)
+    region.simulate_minutes("shop", total=0, count=1)
+    assert len(region.readers("shop")) == 2
+    assert activities(region)[0]["Cause"] == "minimum capacity was set to 2"
+    register_target(region, 0, 1)
+    region.simulate_minutes("shop", total=0, count=1)
+    assert len(region.readers("shop")) == 1
+    assert activities(region)[0]["Cause"] == "maximum capacity was set to 1"
+    region.add_cluster("busy", status="modifying")
+    register_target(region, 1, 1, cluster="busy")
+    region.simulate_minutes("busy", total=0, count=1)
+    assert region.readers("busy") == []
+
+
+def test_reason_for_not_scaling_is_recorded_once(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region, 1, 2)
+    put_policy(region, **cooldowns())
+    region.simulate_minutes("shop", total=90, count=9)
+    assert len(region.readers("shop")) == 2
+    assert not_scaled_reasons(region) == ["AlreadyAtMaxCapacity"]
+    assert [item["Description"] for item in activities(region)] == ["Setting read replica count to 2."]
+    region.simulate_minutes("shop", total=0, count=25)
+    assert not_scaled_reasons(region) == ["AlreadyAtMinCapacity", "AlreadyAtMaxCapacity"]
+
+
+@pytest.mark.parametrize("suspended", ["DynamicScalingOutSuspended", "DynamicScalingInSuspended"])
+def test_suspended_direction_does_not_scale(region: FakeScalingRegion, suspended: str) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region, SuspendedState={suspended: True})
+    put_policy(region, **cooldowns())
+    region.simulate_minutes("shop", total=30, count=3)
+    grown = len(region.readers("shop"))
+    region.simulate_minutes("shop", total=0, count=15)
+    counts = (grown, len(region.readers("shop")))
+    assert counts == ((1, 1) if "Out" in suspended else (3, 3))
+
+
+def test_rds_error_marks_scaling_activity_failed(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    put_policy(region)
+    region.reader_scaling.instance_actions.create_error = aws_error(
+        "InstanceQuotaExceededFault", "Quota exceeded."
+    )  # type: ignore[attr-defined]
+    region.simulate_minutes("shop", total=30, count=3)
+    (failed,) = activities(region)
+    assert (failed["StatusCode"], failed["StatusMessage"]) == (
+        "Failed",
+        "Failed to set read replica count to 3. Reason: Quota exceeded.",
+    )
+
+
+def test_scaling_activity_resumes_after_region_restart(region: FakeScalingRegion, tmp_path: Path) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    put_policy(region, **cooldowns())
+    region.simulate_minutes("shop", total=30, count=2)
+    reopened = FakeScalingRegion(tmp_path / "region.sqlite3")
+    dimensions = {"DBClusterIdentifier": "shop", "Role": "READER"}
+    reopened.metrics.record("DatabaseConnections", 30, "Count", dimensions)
+    reopened.reader_scaling.reconcile()
+    (activity,) = activities(reopened)
+    assert activity["StatusCode"] == "Pending" and len(reopened.readers("shop")) == 1
+    reopened.store.close()
+    reopened_again = FakeScalingRegion(tmp_path / "region.sqlite3")
+    reopened_again.reader_scaling.reconcile()
+    assert (
+        activities(reopened_again)[0]["StatusCode"] == "InProgress"
+        and len(reopened_again.readers("shop")) == 3
+    )
+    reopened_again.reader_scaling.reconcile()
+    assert activities(reopened_again)[0]["StatusCode"] == "Successful"
+    reopened_again.store.close()
+
+
+def test_deleting_cluster_removes_its_target_and_policies(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    put_policy(region)
+    region.store.delete("DBCluster", "shop")
+    region.reader_scaling.reconcile()
+    assert region.store.all("ScalableTarget") == [] and region.store.all("ScalingPolicy") == []
+
+
+def test_cloudwatch_describes_policy_alarms_until_policy_is_deleted(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    put_policy(region, 50)
+
+    def alarms() -> list[Any]:
+        return list_scaling_alarms(region)  # type: ignore[arg-type]
+
+    with serve_providers({}, fallback=MotoMount(region.metrics, alarms=alarms)) as server:
+        cloudwatch = boto_client(server, "cloudwatch")
+
+        def describe_alarm(side: str) -> dict[str, Any]:
+            prefix = f"TargetTracking-cluster:shop-Alarm{side}"
+            matches: list[dict[str, Any]] = cloudwatch.describe_alarms(AlarmNamePrefix=prefix)["MetricAlarms"]
+            assert len(matches) == 1
+            return matches[0]
+
+        assert {describe_alarm(side)["StateValue"] for side in ("High", "Low")} == {"INSUFFICIENT_DATA"}
+        region.simulate_minutes("shop", total=60, count=3)
+        high, low = describe_alarm("High"), describe_alarm("Low")
+        assert (high["StateValue"], low["StateValue"]) == ("ALARM", "OK")
+        assert "3 datapoints [60" in high["StateReason"] and high["Period"] == 60
+        for alarm, operator, threshold, points in (
+            (high, "GreaterThanThreshold", 50, 3),
+            (low, "LessThanThreshold", 45, 15),
+        ):
+            assert (alarm["ComparisonOperator"], alarm["Threshold"]) == (operator, threshold)
+            assert (alarm["EvaluationPeriods"], alarm["Statistic"]) == (points, "Average")
+            assert {dimension["Name"]: dimension["Value"] for dimension in alarm["Dimensions"]} == {
+                "DBClusterIdentifier": "shop",
+                "Role": "READER",
+            }
+        since = describe_alarm("High")["StateUpdatedTimestamp"]
+        cloudwatch.delete_alarms(AlarmNames=[high["AlarmName"]])
+        assert describe_alarm("High")["StateUpdatedTimestamp"] == since
+        user_alarm = {"AlarmName": "mine", "EvaluationPeriods": 1, "ComparisonOperator": "LessThanThreshold"}
+        cloudwatch.put_metric_alarm(
+            **user_alarm, Threshold=1, Period=60, MetricName="m", Namespace="n", Statistic="Sum"
+        )
+        region.provider.delete_scaling_policy(PolicyName="p", **scalable_target("shop"))
+        assert [item["AlarmName"] for item in cloudwatch.describe_alarms()["MetricAlarms"]] == ["mine"]

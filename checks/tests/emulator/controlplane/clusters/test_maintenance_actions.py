@@ -1,0 +1,36 @@
+"""Tests of describing and applying pending maintenance actions."""
+
+from __future__ import annotations
+
+from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MAINTENANCE_ACTIONS, OPT_IN_TYPES
+from support.fakes.bare_region import (
+    BareRegion,
+    BareRegionClient,
+    expect_error,
+    parameter_documentation,
+    store_cluster,
+)
+
+
+def test_newest_version_has_no_pending_maintenance_to_describe_or_apply(
+    call_rds: BareRegionClient, bare_region: BareRegion
+) -> None:
+    newest = {"Engine": "aurora-postgresql", "EngineVersion": bare_region.engines.offered_versions()[-1]}
+    arn = store_cluster(bare_region, **newest)["DBClusterArn"]
+    assert call_rds("DescribePendingMaintenanceActions")["PendingMaintenanceActions"] == []
+    filters = [{"Name": "db-cluster-id", "Values": ["c1"]}]
+    params = {"ResourceIdentifier": arn, "Filters": filters}
+    assert call_rds("DescribePendingMaintenanceActions", **params)["PendingMaintenanceActions"] == []
+    gone = bare_region.arn("db", "nobody")
+    not_found = ("ResourceNotFoundFault", 404)
+    assert (
+        expect_error(call_rds, "DescribePendingMaintenanceActions", ResourceIdentifier=gone)[:2] == not_found
+    )
+    defaults = {"ResourceIdentifier": arn, "ApplyAction": "system-update", "OptInType": "immediate"}
+    assert expect_error(call_rds, "ApplyPendingMaintenanceAction", **defaults)[:2] == not_found
+    for invalid in ({"ApplyAction": "paint"}, {"OptInType": "never"}):
+        params = {**defaults, **invalid}
+        assert expect_error(call_rds, "ApplyPendingMaintenanceAction", **params)[0] == "InvalidParameterValue"
+    for member, known in (("ApplyAction", MAINTENANCE_ACTIONS), ("OptInType", OPT_IN_TYPES)):
+        text = parameter_documentation(call_rds, "ApplyPendingMaintenanceAction", member)
+        assert all(value in text for value in known)

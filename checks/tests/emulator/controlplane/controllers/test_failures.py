@@ -1,0 +1,57 @@
+"""Tests that a server which can never start ends in the status `failed`, without repeated events."""
+
+from __future__ import annotations
+
+import secrets
+from typing import NoReturn
+
+import pytest
+
+from aurora_lab.emulator.controlplane.clusters import steps, volume_steps
+from aurora_lab.emulator.runtime.base import ToolError
+from aurora_lab.emulator.runtime.errors import PermanentStartError
+from support.fakes.mysql_clusters import MYSQL, create_mysql_cluster
+from support.fakes.region import FakePlane, FakeRegion
+from support.waiting import eventually
+
+CAUSE = "the option is not supported"
+
+
+def failure_events(region: FakeRegion) -> list[str]:
+    return [event["Message"] for event in region.rds("DescribeEvents")["Events"] if CAUSE in event["Message"]]
+
+
+@pytest.mark.parametrize("step", ["create_volume", "start_writer"])
+def test_permanent_start_error_fails_without_retry_and_emits_one_event(
+    fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch, step: str
+) -> None:
+    def fail(*_: object) -> NoReturn:
+        raise PermanentStartError(CAUSE)
+
+    monkeypatch.setattr(FakePlane, step, fail)
+    create_mysql_cluster(fake_region)
+    if step == "start_writer":
+        instance = {"DBInstanceIdentifier": "shop-1", "DBInstanceClass": "db.r6g.large", **MYSQL}
+        fake_region.rds("CreateDBInstance", DBClusterIdentifier="shop", **instance)
+    eventually(lambda: "failed" in fake_region.statuses("shop"), "it has failed")
+    assert len(failure_events(fake_region)) == 1
+
+
+@pytest.mark.ci("retries that last seconds", unless="aurora_lab/emulator/controlplane/controllers/")
+def test_error_with_random_path_is_emitted_once_and_again_at_retry_limit(
+    fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object) -> NoReturn:
+        raise ToolError(f"/data/template.making-{secrets.token_hex(4)}/data: {CAUSE}")
+
+    monkeypatch.setattr(volume_steps, "VOLUME_RETRY_LIMIT_SECONDS", 5.0)
+    monkeypatch.setattr(steps, "INSTANCE_RETRY_LIMIT_SECONDS", 5.0)
+    monkeypatch.setattr(FakePlane, "create_volume", fail)
+    create_mysql_cluster(fake_region)
+    eventually(lambda: fake_region.statuses("shop") == {"failed"}, "it has failed")
+    assert [
+        message.startswith("The cluster could not be created") for message in failure_events(fake_region)
+    ] == [
+        False,
+        True,
+    ]

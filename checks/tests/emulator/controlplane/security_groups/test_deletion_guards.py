@@ -1,0 +1,158 @@
+"""Tests of how RDS depends on security groups, subnets and KMS keys, through boto3 with fake servers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from moto.ec2.models import ec2_backends
+
+from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
+from support.api.stub_server import expect_client_error
+from support.fakes.served_region import ServedRegion, start_served_region
+from support.waiting import eventually
+
+LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
+
+
+@pytest.fixture
+def served(tmp_path: Path) -> Iterator[ServedRegion]:
+    with start_served_region(tmp_path) as region:
+        with patch_default_vpc_ids():
+            ec2_backends[region.region.account][region.region.name].reset()
+        yield region
+
+
+def test_security_group_cannot_be_deleted_while_cluster_proxy_or_rule_uses_it(served: ServedRegion) -> None:
+    ec2, rds = served.boto_client("ec2"), served.rds
+    group, other = (
+        ec2.create_security_group(GroupName=name, Description="of a test")["GroupId"]
+        for name in ("db", "web")
+    )
+    violation = ("DependencyViolation", f"resource {group} has a dependent object")
+    rds.create_db_cluster(
+        DBClusterIdentifier="shop", Engine="aurora-postgresql", VpcSecurityGroupIds=[group], **LOGIN
+    )
+    assert expect_client_error(ec2.delete_security_group, GroupId=group) == violation
+    assert expect_client_error(ec2.delete_security_group, GroupName="db") == violation
+    rds.modify_db_cluster(DBClusterIdentifier="shop", VpcSecurityGroupIds=[other])
+    secret = served.boto_client("secretsmanager").create_secret(Name="px", SecretString="{}")["ARN"]
+    rds.create_db_proxy(
+        DBProxyName="px",
+        EngineFamily="POSTGRESQL",
+        RoleArn="arn:aws:iam::123456789012:role/px",
+        Auth=[{"AuthScheme": "SECRETS", "SecretArn": secret, "IAMAuth": "DISABLED"}],
+        VpcSubnetIds=["subnet-0a0000000000000a0", "subnet-0b0000000000000b0"],
+        VpcSecurityGroupIds=[group],
+    )
+    assert expect_client_error(ec2.delete_security_group, GroupId=group) == violation
+    eventually(
+        lambda: rds.describe_db_proxies()["DBProxies"][0]["Status"] == "available", "the proxy is available"
+    )
+    rds.modify_db_proxy(DBProxyName="px", SecurityGroups=[other])
+    # A rule of another group refers to it.
+    rule = {"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "UserIdGroupPairs": [{"GroupId": group}]}
+    ec2.authorize_security_group_ingress(GroupId=other, IpPermissions=[rule])
+    assert expect_client_error(ec2.delete_security_group, GroupId=group) == violation
+    ec2.revoke_security_group_ingress(GroupId=other, IpPermissions=[rule])
+    ec2.delete_security_group(GroupId=group)
+    assert expect_client_error(ec2.delete_security_group, GroupId=group)[0] == "InvalidGroup.NotFound"
+
+
+def test_create_cluster_rejects_disabled_or_unknown_kms_key(served: ServedRegion) -> None:
+    kms, rds = served.boto_client("kms"), served.rds
+    params = {"Engine": "aurora-postgresql", **LOGIN}
+    key, disabled = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+    kms.disable_key(KeyId=disabled)
+    response = rds.create_db_cluster(DBClusterIdentifier="shop", KmsKeyId=key.partition("/")[2], **params)
+    assert response["DBCluster"]["KmsKeyId"] == key
+    for unusable in (disabled, "alias/none"):
+        code, message = expect_client_error(
+            rds.create_db_cluster, DBClusterIdentifier="b", KmsKeyId=unusable, **params
+        )
+        assert code == "KMSKeyNotAccessibleFault"
+        assert f"[{unusable}] does not exist, is not enabled or you do not have permissions" in message
+
+
+def test_boto3_waiters_succeed_on_first_attempt(served: ServedRegion) -> None:
+    """The region holds a waiter's first call until the resource is ready, which avoids its delay of 30 s."""
+    once = {"WaiterConfig": {"MaxAttempts": 1}}
+    params = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql"}
+    served.rds.create_db_cluster(**params, **LOGIN)
+    served.rds.create_db_instance(DBInstanceIdentifier="one", DBInstanceClass="db.r6g.large", **params)
+    served.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop", **once)
+    served.rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="one", **once)
+
+
+def test_default_security_group_is_only_deleted_with_its_vpc(served: ServedRegion) -> None:
+    ec2 = served.boto_client("ec2")
+    (default,) = ec2.describe_security_groups(GroupNames=["default"])["SecurityGroups"]
+    assert expect_client_error(ec2.delete_security_group, GroupId=default["GroupId"]) == (
+        "CannotDelete",
+        f'the specified group: "{default["GroupId"]}" name: "default" cannot be deleted by a user',
+    )
+    vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
+    group = ec2.create_security_group(GroupName="mine", Description="of a test", VpcId=vpc)["GroupId"]
+    assert expect_client_error(ec2.delete_vpc, VpcId=vpc)[0] == "DependencyViolation"
+    ec2.delete_security_group(GroupId=group)
+    ec2.delete_vpc(VpcId=vpc)  # This also deletes its default group.
+
+
+def test_subnet_group_takes_vpc_and_zones_from_ec2_subnets(served: ServedRegion) -> None:
+    """API `DBSubnetGroup`, and the errors of `CreateDBSubnetGroup`."""
+    ec2, rds = served.boto_client("ec2"), served.rds
+    vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
+    first, same_zone, third = (
+        ec2.create_subnet(VpcId=vpc, CidrBlock=f"10.0.{number}.0/24", AvailabilityZone=f"us-west-2{zone}")[
+            "Subnet"
+        ]["SubnetId"]
+        for number, zone in enumerate("aac")
+    )
+    group_params = {"DBSubnetGroupName": "net", "DBSubnetGroupDescription": "of a test"}
+    create = rds.create_db_subnet_group
+    assert (
+        expect_client_error(create, **group_params, SubnetIds=[first, same_zone])[0]
+        == "DBSubnetGroupDoesNotCoverEnoughAZs"
+    )
+    assert (
+        expect_client_error(create, **group_params, SubnetIds=[first, "subnet-0b0000000000000b0"])[0]
+        == "InvalidSubnet"
+    )
+    group = create(**group_params, SubnetIds=[third, first])["DBSubnetGroup"]
+    assert group["VpcId"] == vpc
+    zones = {item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in group["Subnets"]}
+    assert zones == {third: "us-west-2c", first: "us-west-2a"}
+    rds.create_db_cluster(
+        DBClusterIdentifier="shop", Engine="aurora-postgresql", DBSubnetGroupName="net", **LOGIN
+    )
+    (backup,) = rds.describe_db_cluster_automated_backups()["DBClusterAutomatedBackups"]
+    assert backup["VpcId"] == vpc
+
+
+def test_subnets_and_vpc_cannot_be_deleted_while_cluster_uses_them(served: ServedRegion) -> None:
+    ec2, rds = served.boto_client("ec2"), served.rds
+    vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
+    subnets = [
+        ec2.create_subnet(VpcId=vpc, CidrBlock=f"10.0.{number}.0/24", AvailabilityZone=f"us-west-2{zone}")
+        for number, zone in enumerate("ab")
+    ]
+    first, second = (item["Subnet"]["SubnetId"] for item in subnets)
+    rds.create_db_subnet_group(
+        DBSubnetGroupName="Net", DBSubnetGroupDescription="of a test", SubnetIds=[first, second]
+    )
+    params = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql", "DBSubnetGroupName": "Net"}
+    rds.create_db_cluster(**params, **LOGIN)
+    expected = ("DependencyViolation", f"The subnet '{first}' has dependencies and cannot be deleted.")
+    assert expect_client_error(ec2.delete_subnet, SubnetId=first) == expected
+    assert expect_client_error(ec2.delete_vpc, VpcId=vpc)[0] == "DependencyViolation"
+    assert (
+        expect_client_error(rds.delete_db_subnet_group, DBSubnetGroupName="net")[0]
+        == "InvalidDBSubnetGroupStateFault"
+    )
+    rds.delete_db_cluster(DBClusterIdentifier="shop", SkipFinalSnapshot=True)
+    eventually(lambda: not rds.describe_db_clusters()["DBClusters"], "the cluster is gone")
+    rds.delete_db_subnet_group(DBSubnetGroupName="net")
+    for subnet in (first, second):
+        ec2.delete_subnet(SubnetId=subnet)
+    ec2.delete_vpc(VpcId=vpc)

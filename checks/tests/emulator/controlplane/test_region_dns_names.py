@@ -1,0 +1,67 @@
+"""Tests that every host name in an API response has a DNS record.
+
+The host names of RDS instances and DSQL clusters are tested against a live region.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from support.fakes.region import start_fake_region
+from support.waiting import eventually
+
+HOST_PATTERN = re.compile(r"[\w.-]+\.rds\.amazonaws\.com")
+DESCRIBE_ACTIONS = (
+    "DescribeDBClusters",
+    "DescribeDBInstances",
+    "DescribeDBClusterEndpoints",
+    "DescribeDBProxies",
+    "DescribeDBProxyEndpoints",
+    "DescribeGlobalClusters",
+)
+
+
+def find_host_names(value: Any) -> Iterator[str]:
+    for child in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
+        yield from find_host_names(child)
+    if isinstance(value, str) and HOST_PATTERN.fullmatch(value):
+        yield value
+
+
+def test_dns_zone_has_exactly_the_host_names_that_api_returns(tmp_path: Path) -> None:
+    subnets = ["subnet-0a0000000000000a0"]
+    auth = [{"SecretArn": "arn:aws:secretsmanager:us-west-2:123456789012:secret:shop"}]
+    with start_fake_region(tmp_path) as region:
+        region.create_cluster("shop", instances=2)
+        region.rds(
+            "CreateDBClusterEndpoint",
+            DBClusterIdentifier="shop",
+            DBClusterEndpointIdentifier="reports",
+            EndpointType="READER",
+        )
+        region.rds(
+            "CreateDBProxy",
+            DBProxyName="till",
+            EngineFamily="POSTGRESQL",
+            Auth=auth,
+            RoleArn="arn:aws:iam::123456789012:role/proxy",
+            VpcSubnetIds=subnets,
+        )
+        eventually(
+            lambda: region.rds("DescribeDBProxies")["DBProxies"][0]["Status"] == "available",
+            "the proxy is available",
+        )
+        region.rds(
+            "CreateDBProxyEndpoint", DBProxyName="till", DBProxyEndpointName="till-ro", VpcSubnetIds=subnets
+        )
+        region.rds(
+            "CreateGlobalCluster",
+            GlobalClusterIdentifier="world",
+            SourceDBClusterIdentifier=region.describe_cluster("shop")["DBClusterArn"],
+        )
+        names = {host for operation in DESCRIBE_ACTIONS for host in find_host_names(region.rds(operation))}
+        assert len(names) == 8
+        assert set(region.dns_zone.names()) == names
