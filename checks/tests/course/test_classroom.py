@@ -1,4 +1,4 @@
-"""What an instructor sees of a class, from what learners' regions have noted."""
+"""Tests the instructor's view of a class, which is read from the learners' homes."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def learners(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_each_learners_tries_and_who_is_stuck(learners: Path) -> None:
+def test_class_status_reports_attempts_predictions_and_stuck_learners(learners: Path) -> None:
     ann, bo, cy = read_class_status(learners, "05")
     assert (ann.attempts["05.1"].passed, ann.is_stuck) == (True, False)
     assert (bo.attempts["05.1"].failures, bo.attempts["05.1"].last_mistake, bo.is_stuck) == (
@@ -61,7 +61,7 @@ def test_each_learners_tries_and_who_is_stuck(learners: Path) -> None:
     assert count_predictions([ann, bo, cy], "05.1") == {"a": 1, "c": 1}
 
 
-def test_whoever_has_finished_is_not_stuck_and_ten_wrong_tries_are(learners: Path) -> None:
+def test_ten_failures_count_as_stuck_but_idle_after_finishing_does_not(learners: Path) -> None:
     ann, cy = (LessonRecord(Home(learners / name / "region"), "05") for name in ("ann", "cy"))
     entry = select_lesson("5", [], read_catalog(find_places().lessons))
     for exercise in entry.unsolved_required([]):
@@ -70,15 +70,19 @@ def test_whoever_has_finished_is_not_stuck_and_ten_wrong_tries_are(learners: Pat
     os.utime(ann.path, (long_ago, long_ago))
     for _ in range(10):
         cy.record_failure("05.2", "no-instance")
-    seen = {each.name: each for each in read_class_status(learners, "05")}
-    assert (seen["ann"].is_done, seen["ann"].is_stuck) == (True, False)
-    assert (seen["cy"].is_done, seen["cy"].is_stuck, seen["cy"].current_exercise) == (False, True, "05.2")
+    statuses = {item.name: item for item in read_class_status(learners, "05")}
+    assert (statuses["ann"].is_done, statuses["ann"].is_stuck) == (True, False)
+    assert (statuses["cy"].is_done, statuses["cy"].is_stuck, statuses["cy"].current_exercise) == (
+        False,
+        True,
+        "05.2",
+    )
     cy.record_pass("05.2")
     cy.record_failure("05.3", "no-table")
     assert not read_class_status(learners, "05")[2].is_stuck
 
 
-def test_what_an_earlier_release_has_noted_is_shown(learners: Path) -> None:
+def test_class_status_reads_record_of_earlier_release(learners: Path) -> None:
     path = LessonRecord(Home(learners / "cy" / "region"), "05").path
     path.parent.mkdir()
     path.write_text(
@@ -88,112 +92,112 @@ def test_what_an_earlier_release_has_noted_is_shown(learners: Path) -> None:
     assert (cy.attempts["05.1"].last_mistake, cy.attempts["05.2"].passed, cy.is_stuck) == ("b", True, False)
 
 
-def test_whoever_was_only_brought_to_an_exercise_has_not_begun(learners: Path) -> None:
+def test_checkpoint_evidence_is_neither_activity_nor_pass(learners: Path) -> None:
     """A checkpoint runs the solution, which leaves its values in the record."""
     for name in ("bo", "cy"):
         LessonRecord(Home(learners / name / "region"), "05").record_evidence("05.5", {"refusal": ["25006"]})
-    seen = {each.name: each for each in read_class_status(learners, "05")}
-    assert seen["cy"].idle_seconds is None
-    assert seen["bo"].idle_seconds is not None
-    assert not any(seen[name].attempts["05.5"].passed for name in ("bo", "cy"))
+    statuses = {item.name: item for item in read_class_status(learners, "05")}
+    assert statuses["cy"].idle_seconds is None
+    assert statuses["bo"].idle_seconds is not None
+    assert not any(statuses[name].attempts["05.5"].passed for name in ("bo", "cy"))
 
 
-def test_the_room_sees_no_names(learners: Path) -> None:
+def test_projector_view_has_counts_but_no_names_or_mistakes(learners: Path) -> None:
     entry = select_lesson("05", [], read_catalog(find_places().lessons))
     text = projector_view_json(read_class_status(learners, "05"), entry)
-    found = json.loads(text)
-    assert (found["learners"], found["solved"]["05.1"], found["solved"]["05.2"]) == (3, 1, 0)
-    assert found["predictions"] == {"05.1": {"a": 1, "c": 1}}
+    view = json.loads(text)
+    assert (view["learners"], view["solved"]["05.1"], view["solved"]["05.2"]) == (3, 1, 0)
+    assert view["predictions"] == {"05.1": {"a": 1, "c": 1}}
     assert "ann" not in text
     assert "no-database" not in text
 
 
-def test_a_lesson_is_chosen_as_people_type_it(learners: Path) -> None:
+def test_select_lesson_accepts_loose_numbers_and_rejects_unknown(learners: Path) -> None:
     entries = read_catalog(find_places().lessons)
-    asked = {
+    selected = {
         typed: select_lesson(typed, learner_homes(learners).values(), entries).number
         for typed in ("5", "05", " 7 ", "")
     }
-    assert asked == {"5": "05", "05": "05", " 7 ": "07", "": "05"}
+    assert selected == {"5": "05", "05": "05", " 7 ": "07", "": "05"}
     with pytest.raises(NoClassError, match=r"no lesson 99\. There are 00 to"):
         select_lesson("99", [], entries)
 
 
-def test_a_page_gets_a_row_for_each_learner_and_a_column_for_each_exercise(learners: Path) -> None:
-    entry = next(each for each in read_catalog(find_places().lessons) if each.number == "05")
-    found = json.loads(teacher_view_json(read_class_status(learners, "05"), entry))
-    assert found["exercises"] == list(entry.exercises)
-    assert [row["name"] for row in found["learners"]] == ["ann", "bo", "cy"]
-    assert found["predictions"] == {"05.1": {"a": 1, "c": 1}}
+def test_teacher_view_lists_learners_exercises_and_predictions(learners: Path) -> None:
+    entry = next(item for item in read_catalog(find_places().lessons) if item.number == "05")
+    view = json.loads(teacher_view_json(read_class_status(learners, "05"), entry))
+    assert view["exercises"] == list(entry.exercises)
+    assert [row["name"] for row in view["learners"]] == ["ann", "bo", "cy"]
+    assert view["predictions"] == {"05.1": {"a": 1, "c": 1}}
 
 
-def test_the_command_shows_the_lesson_that_is_on(learners: Path) -> None:
-    said = CliRunner().invoke(main, ["class", str(learners)])
-    assert said.exit_code == 0, said.output
-    assert "05 Hands-on with psql" in said.output
-    assert "✗3 no-database" in said.output
-    assert "not begun" in said.output
+def test_class_command_prints_current_lesson_and_prediction_bars(learners: Path) -> None:
+    result = CliRunner().invoke(main, ["class", str(learners)])
+    assert result.exit_code == 0, result.output
+    assert "05 Hands-on with psql" in result.output
+    assert "✗3 no-database" in result.output
+    assert "not begun" in result.output
     bars = CliRunner().invoke(main, ["class", str(learners), "--predictions", "05.1"]).output
     assert "█" in bars
 
 
 @pytest.mark.parametrize(
-    ("arguments", "why"),
+    ("arguments", "message"),
     [
         (["--checkpoint", "05"], "Run it with --yes"),
         (["nowhere"], "There is no learner's region in nowhere"),
         (["--predictions", "05.99"], "no exercise 05.99"),
     ],
 )
-def test_what_is_not_there_is_one_sentence(learners: Path, arguments: list[str], why: str) -> None:
+def test_class_command_rejects_invalid_arguments(learners: Path, arguments: list[str], message: str) -> None:
     where = [] if arguments[0] == "nowhere" else [str(learners)]
-    done = CliRunner().invoke(main, ["class", *where, *arguments])
-    assert done.exit_code == 1
-    assert why in done.output.replace("\n", " ")
+    result = CliRunner().invoke(main, ["class", *where, *arguments])
+    assert result.exit_code == 1
+    assert message in result.output.replace("\n", " ")
 
 
-def test_a_checkpoint_of_the_class_is_in_each_learners_own_folder(
-    learners: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_class_checkpoint_runs_in_each_learners_home(learners: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A terminal in the teacher's JupyterLab has the teacher's folder of notebooks in its environment."""
-    asked: list[dict[str, str]] = []
+    environments: list[dict[str, str]] = []
 
-    def run(command: list[str], *, env: dict[str, str], **_more: object) -> subprocess.CompletedProcess[str]:
-        asked.append(env)
+    def run(
+        command: list[str], *, env: dict[str, str], **_kwargs: object
+    ) -> subprocess.CompletedProcess[str]:
+        environments.append(env)
         return subprocess.CompletedProcess(command, 0, "", "")
 
     monkeypatch.setenv("AURORA_LAB_WORKSPACE", str(learners / "teacher" / "notebooks"))
     monkeypatch.setattr("aurora_lab.cli.teaching.classroom.subprocess.run", run)
-    done = CliRunner().invoke(main, ["class", str(learners), "--checkpoint", "05.4", "--yes"])
-    assert done.exit_code == 0, done.output
-    assert {env["HOME"] for env in asked} == {str(learners / name) for name in ("ann", "bo", "cy")}
-    assert not any("AURORA_LAB_WORKSPACE" in env for env in asked)
+    result = CliRunner().invoke(main, ["class", str(learners), "--checkpoint", "05.4", "--yes"])
+    assert result.exit_code == 0, result.output
+    assert {env["HOME"] for env in environments} == {str(learners / name) for name in ("ann", "bo", "cy")}
+    assert not any("AURORA_LAB_WORKSPACE" in env for env in environments)
 
 
-def test_the_teacher_is_no_learner_but_everybodys_region_ends(
+def test_teacher_is_not_listed_but_stop_regions_includes_teacher(
     learners: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (learners / TEACHER_USER / "region").mkdir(parents=True)
-    assert [each.name for each in read_class_status(learners, "05")] == ["ann", "bo", "cy"]
-    ended: list[Home] = []
-    monkeypatch.setattr("aurora_lab.course.classroom.stop_region", ended.append)
+    assert [item.name for item in read_class_status(learners, "05")] == ["ann", "bo", "cy"]
+    stopped: list[Home] = []
+    monkeypatch.setattr("aurora_lab.course.classroom.stop_region", stopped.append)
     stop_regions(learners)
-    assert {home.folder.parent.name for home in ended} == {"ann", "bo", "cy", TEACHER_USER}
+    assert {home.folder.parent.name for home in stopped} == {"ann", "bo", "cy", TEACHER_USER}
 
 
-def test_a_night_on_call_is_shown_by_the_minute(learners: Path) -> None:
+def test_views_show_shift_income_unless_record_is_old_or_corrupt(learners: Path) -> None:
     entry = select_lesson("05", [], read_catalog(find_places().lessons))
     assert json.loads(projector_view_json(read_class_status(learners, "05"), entry))["income"] == []
     for name, income in {"ann": [[100, 100], [0, 100]], "bo": [[50, 100]]}.items():
-        earned = sum(came for came, _ in income)
+        earned = sum(amount for amount, _ in income)
         save_shift(
             Home(learners / name / "region"), ShiftRecord(7, 45, "2027-01-02", 5, [], earned, 200, income)
         )
-    seen = read_class_status(learners, "05")
-    rows = {row["name"]: row["night"] for row in json.loads(teacher_view_json(seen, entry))["learners"]}
+    statuses = read_class_status(learners, "05")
+    rows = {row["name"]: row["night"] for row in json.loads(teacher_view_json(statuses, entry))["learners"]}
     assert rows["ann"] == {"income": [[100, 100], [0, 100]], "earned": 100, "fixed": 0, "of": 5}
     assert rows["cy"] is None
-    assert json.loads(projector_view_json(seen, entry))["income"] == [[150, 200], [0, 100]]
+    assert json.loads(projector_view_json(statuses, entry))["income"] == [[150, 200], [0, 100]]
     for command in (["class"], ["progress", "--class"]):
         assert "█·" in CliRunner().invoke(main, [*command, str(learners)]).output
     (learners / "bo" / "region" / "course" / "night.json").write_text('{"income": [["x"]], "outcomes": []}')
@@ -203,12 +207,12 @@ def test_a_night_on_call_is_shown_by_the_minute(learners: Path) -> None:
     assert read_class_status(learners, "05")[0].shift is None
 
 
-def test_who_took_part_and_what_they_solved_is_written_for_a_spreadsheet(learners: Path) -> None:
-    def written(*options: str) -> list[list[str]]:
-        done = CliRunner().invoke(
+def test_csv_lists_solved_exercises_per_learner_and_lesson(learners: Path) -> None:
+    def csv_rows(*options: str) -> list[list[str]]:
+        result = CliRunner().invoke(
             main, ["class", str(learners), "--csv", str(learners / "all.csv"), *options]
         )
-        assert done.exit_code == 0, done.output
+        assert result.exit_code == 0, result.output
         return list(csv.reader((learners / "all.csv").read_text(encoding="utf-8-sig").splitlines()))[1:]
 
     entries = read_catalog(find_places().lessons)
@@ -225,21 +229,21 @@ def test_who_took_part_and_what_they_solved_is_written_for_a_spreadsheet(learner
     LessonRecord(Home(learners / "cy" / "region"), "05").record_evidence("05.5", {"by": "a checkpoint"})
     for name in ("=1+1", TEACHER_USER):
         (learners / name / "region").mkdir(parents=True)
-    all_of, many = str(len(first.exercises)), str(len(fifth.exercises))
-    rows = written()
+    first_count, fifth_count = str(len(first.exercises)), str(len(fifth.exercises))
+    rows = csv_rows()
     assert [row[:6] for row in rows] == [
         ["'=1+1", "", "0", "", "no", ""],
-        ["ann", f"00 {first.title}", all_of, all_of, "yes", " ".join(first.exercises)],
-        ["ann", f"05 {fifth.title}", "1", many, "no", "05.1"],
+        ["ann", f"00 {first.title}", first_count, first_count, "yes", " ".join(first.exercises)],
+        ["ann", f"05 {fifth.title}", "1", fifth_count, "no", "05.1"],
         ["ann", "A night on call", "1", "5", "no", ""],
-        ["bo", f"05 {fifth.title}", "0", many, "no", ""],
+        ["bo", f"05 {fifth.title}", "0", fifth_count, "no", ""],
         ["cy", "", "0", "", "no", ""],
     ]
     assert abs(time.mktime(time.strptime(rows[2][7], "%Y-%m-%d %H:%M")) - time.time()) < 600
-    assert [row[1][:2] for row in written("--lesson", "5")] == ["", "05", "05", ""]
+    assert [row[1][:2] for row in csv_rows("--lesson", "5")] == ["", "05", "05", ""]
 
 
-def test_a_list_that_cannot_be_written_is_one_clear_error(learners: Path) -> None:
+def test_csv_option_rejects_unwritable_path_and_checkpoint_option(learners: Path) -> None:
     command = ["class", str(learners), "--csv", str(learners / "nowhere" / "all.csv")]
     assert "cannot be written (No such file" in CliRunner().invoke(main, command).output
     assert "by itself" in CliRunner().invoke(main, [*command, "--checkpoint", "05"]).output

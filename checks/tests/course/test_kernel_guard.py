@@ -1,4 +1,4 @@
-"""Which kernels the guard takes offline, in each front end."""
+"""Tests which kernels the guard disconnects from the user's AWS account, in Jupyter and VS Code."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
 from aurora_lab.emulator.runtime.environment import use_environment
 
 LESSON = find_places().notebook_path("00")
-USERS = {
+USER_AWS_VARIABLES = {
     "AWS_ACCESS_KEY_ID": "USERSKEY",
     "AWS_SECRET_ACCESS_KEY": "secret",
     "AWS_DEFAULT_REGION": "eu-west-1",
@@ -37,11 +37,11 @@ def kernel_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     kernel_guard._is_lesson_by_name.cache_clear()
     shutil.copy(LESSON, "lesson.ipynb")
     Path("work.ipynb").write_text(notebooks.dumps(notebooks.new_notebook()))
-    with use_environment({**USERS, "HOME": str(tmp_path), "PATH": "/usr/bin"}):
+    with use_environment({**USER_AWS_VARIABLES, "HOME": str(tmp_path), "PATH": "/usr/bin"}):
         yield
 
 
-def before_cell(source: str, variables: dict) -> None:
+def trigger_pre_run_cell(source: str, variables: dict) -> None:
     shell = SimpleNamespace(user_ns=variables)
     shell.events = EventManager(shell, available_events)
     kernel_guard.load_ipython_extension(shell)
@@ -62,21 +62,23 @@ def before_cell(source: str, variables: dict) -> None:
         ("", "", "", "USERSKEY"),
     ],
 )
-def test_only_a_lesson_loses_the_users_keys(jupyter: str, vs_code: str, source: str, key: str) -> None:
+def test_guard_replaces_aws_keys_only_in_lesson_notebooks(
+    jupyter: str, vs_code: str, source: str, key: str
+) -> None:
     os.environ["JPY_SESSION_NAME"] = jupyter
-    before_cell(source, {"__vsc_ipynb_file__": vs_code})
+    trigger_pre_run_cell(source, {"__vsc_ipynb_file__": vs_code})
     assert os.environ["AWS_ACCESS_KEY_ID"] == key
 
 
-def test_clients_of_startup_files_are_forgotten() -> None:
+def test_guard_discards_boto3_clients_from_startup_files() -> None:
     variables = {"rds": boto3.client("rds"), "answer": 42}
-    before_cell(LESSONS_CELL, variables)
+    trigger_pre_run_cell(LESSONS_CELL, variables)
     assert variables == {"answer": 42}
     assert boto3.client("rds").meta.endpoint_url.startswith("http://127.0.0.1:1/")
     assert boto3.DEFAULT_SESSION.get_credentials().access_key == DUMMY_KEY
 
 
-def test_a_region_that_fails_to_start_leaves_the_kernel_offline(tmp_path: Path, monkeypatch) -> None:
+def test_kernel_stays_offline_if_region_fails_to_start(tmp_path: Path, monkeypatch) -> None:
     def fail(*_, **__):
         raise RegionError("No.")
 

@@ -133,7 +133,7 @@ def _run_hub(folder: Path, config: Path) -> Iterator[Hub]:
     command += [f"--ConfigurableHTTPProxy.api_url=http://127.0.0.1:{proxy_api_port}"]
     base_env = learner_environment(folder)
     path = os.pathsep.join((str(Path(sys.executable).parent), base_env["PATH"]))
-    log_file = folder / "said"
+    log_file = folder / "hub.log"
     with log_file.open("wb") as log:
         process = subprocess.Popen(
             command, env={**base_env, "PATH": path, "WORKSHOP_FOLDER": str(folder)}, stdout=log, stderr=log

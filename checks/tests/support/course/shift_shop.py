@@ -14,7 +14,7 @@ from aurora_lab.course.shift.shop import DATABASE, Shop, recreate_cluster
 from support.live.region import start_local_region
 
 SHORT_SALES_WINDOW_SECONDS = 1.5
-"""Replaces six seconds. These tests need not wait for what only one customer in five does."""
+"""Shorter than the real six seconds, since these tests need not wait for the rarest kind of sale."""
 
 
 @contextmanager

@@ -66,8 +66,8 @@ def record_host(event, arguments):
     index = {"socket.getaddrinfo": 0, "socket.gethostbyname": 0, "socket.connect": 1, "socket.sendto": 1}.get(event)
     if index is not None:
         address = arguments[index]
-        with open(os.environ["NOTES"], "a") as notes:
-            print(address[0] if isinstance(address, tuple) else address, file=notes)
+        with open(os.environ["HOSTS_FILE"], "a") as hosts_file:
+            print(address[0] if isinstance(address, tuple) else address, file=hosts_file)
 
 sys.addaudithook(record_host)
 """
@@ -113,18 +113,18 @@ def main(folder: Path, version: str) -> None:
             (home.programs_folder / "aws").unlink(missing_ok=True)
 
         def run_recorded(number: int) -> dict[str, object]:
-            hosts_file = folder / f"notes-{number}"
+            hosts_file = folder / f"hosts-{number}"
             hosts_file.touch()
             result = subprocess.run(
                 shlex.split(COMMANDS[number]),
-                env={**shell_env, "NOTES": str(hosts_file)},
+                env={**shell_env, "HOSTS_FILE": str(hosts_file)},
                 capture_output=True,
                 text=True,
                 check=False,
                 timeout=100,
             )
             hosts = sorted(set(hosts_file.read_text().splitlines()))
-            return {"code": result.returncode, "said": result.stdout + result.stderr, "hosts": hosts}
+            return {"code": result.returncode, "output": result.stdout + result.stderr, "hosts": hosts}
 
         with ThreadPoolExecutor(2) as pool:
             results = dict(zip(COMMANDS, pool.map(run_recorded, range(len(COMMANDS))), strict=True))

@@ -1,0 +1,99 @@
+"""Tests that the handout for a graded class works and contains no answers."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.cli.authoring.handout import write_handout
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.lesson_source import find_solution
+from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
+from support.commands import run_command
+from support.course.lesson_sources import load_source
+
+PLACES = find_places()
+
+
+@pytest.fixture(scope="module")
+def handout(tmp_path_factory: pytest.TempPathFactory) -> CoursePaths:
+    folder = tmp_path_factory.mktemp("class") / "course"
+    write_handout(PLACES, folder)
+    return CoursePaths(folder)
+
+
+@pytest.mark.parametrize("number", PLACES.lesson_numbers())
+def test_handout_checks_keep_explanations_but_drop_wrong_answer_code(
+    handout: CoursePaths, number: str
+) -> None:
+    original, stripped = load_lesson(PLACES.checks_path(number)), load_lesson(handout.checks_path(number))
+    assert list(stripped.exercises) == list(original.exercises)
+    for name, exercise in stripped.exercises.items():
+        wrong_answers = original.exercises[name].wrong
+        assert {mistake: wrong.explanation for mistake, wrong in exercise.wrong.items()} == {
+            mistake: wrong.explanation for mistake, wrong in wrong_answers.items()
+        }
+        assert {wrong.source + wrong.undo for wrong in exercise.wrong.values()} == {""}
+        assert not exercise.leaves
+
+
+@pytest.mark.parametrize("number", PLACES.lesson_numbers())
+def test_handout_checks_contain_no_wrong_answer_calls_or_teacher_notes(
+    handout: CoursePaths, number: str
+) -> None:
+    exercises = load_lesson(PLACES.checks_path(number)).exercises.values()
+    wrong = [each for exercise in exercises for each in exercise.wrong.values()]
+    public_text = "\n".join(
+        [*(hint for each in exercises for hint in each.hints), *(each.explanation for each in wrong)]
+    )
+    calls = {
+        line.strip()
+        for each in wrong
+        for line in f"{each.source}\n{each.undo}".splitlines()
+        if "rds." in line
+    }
+    code = "\n".join(path.read_text(encoding="utf-8") for path in handout.check_files(number))
+    assert [call for call in calls if call in code and call not in public_text] == []
+    notes = [
+        note
+        for each in exercises
+        if (prediction := each.prediction)
+        for note in (prediction.tempting, prediction.ask)
+    ]
+    assert [note for note in notes if note in code] == []
+
+
+def test_handout_contains_no_solutions(handout: CoursePaths) -> None:
+    assert not handout.solutions.exists()
+    texts = {
+        path: path.read_text(encoding="utf-8", errors="replace")
+        for path in handout.root.rglob("*")
+        if path.is_file() and path.suffix in (".py", ".ipynb", ".md")
+    }
+    for number in PLACES.lesson_numbers():
+        source = load_source(number)
+        for exercise in load_lesson(PLACES.checks_path(number)).exercises:
+            answer = find_solution(source, exercise)
+            # A short answer may be a common line.
+            if answer.count("\n") > 3:
+                assert [path for path, text in texts.items() if answer in text] == []
+
+
+def test_notes_command_in_handout_reports_missing_sources(handout: CoursePaths) -> None:
+    environ = {name: value for name, value in os.environ.items() if name != COURSE_ENV_VAR}
+    result = run_command(
+        [sys.executable, "-m", "aurora_lab.cli", "notes", "05"],
+        cwd=handout.root,
+        env={**environ, "PYTHONPATH": str(handout.root)},
+    )
+    assert result.returncode == 1
+    assert "This needs the lessons' sources" in result.stderr
+
+
+def test_write_handout_refuses_non_empty_folder(tmp_path: Path) -> None:
+    (tmp_path / "mine").write_text("")
+    with pytest.raises(CourseError, match="is not empty"):
+        write_handout(PLACES, tmp_path)

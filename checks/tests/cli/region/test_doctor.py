@@ -1,0 +1,59 @@
+"""Tests `aurora-lab doctor` and its checks."""
+
+from __future__ import annotations
+
+import os
+import re
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.cli.region import doctor
+from aurora_lab.cli.region.doctor import Level
+from aurora_lab.emulator.controlplane.home import Home
+from support import marks
+from support.fakes.lab_api import RunCli
+
+pytestmark = [marks.isolated_cli, pytest.mark.user]
+
+
+def test_doctor_passes_on_this_machine_without_creating_home(run_cli: RunCli, home: Home) -> None:
+    result = run_cli("doctor")
+    assert result.exit_code == 0, result.output
+    assert "The lab can run here." in result.stdout
+    for name in ("Python", "PostgreSQL", "Docker", "JupyterLab", "AWS CLI", "psql", "Home", "Disk", "Region"):
+        assert re.search(rf"(ok|note) +{name} ", result.stdout), name
+    assert not home.folder.exists(), "doctor creates no files"
+
+
+def test_doctor_exits_1_if_postgresql_is_missing(run_cli: RunCli, tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+    os.environ["AURORA_LAB_PG_BIN"] = str(tmp_path)
+    result = run_cli("doctor", "--home", str(tmp_path / "home"))
+    assert result.exit_code == 1
+    assert re.search(r"missing +PostgreSQL", result.stdout)
+    assert "The lab cannot run yet: PostgreSQL." in result.stdout
+
+
+def test_doctor_notes_older_aws_cli_earlier_on_path(tmp_path: Path) -> None:
+    older = tmp_path / "aws"
+    older.write_text("#!/bin/sh\necho aws-cli/1.44.0 Python/3.11\n")
+    older.chmod(0o755)
+    finding = doctor.check_aws_cli({"PATH": str(tmp_path)})
+    assert finding.level is Level.NOTE
+    assert f"in this shell `aws` means another one, {older}" in finding.found
+
+
+@pytest.mark.parametrize(
+    ("version", "supported"),
+    [((1, 44, 9), False), ((1, 46, 0), True), ((2, 9, 19), False), ((2, 13, 0), True), ((), False)],
+)
+def test_endpoint_url_support_depends_on_aws_cli_version(version: tuple[int, ...], supported: bool) -> None:
+    assert doctor._supports_endpoint_url(version) is supported
+
+
+def test_doctor_flags_low_memory_old_python_and_aws_profile() -> None:
+    assert doctor.check_memory(100 * 2**20).level is Level.NOTE
+    assert doctor.check_python((3, 10)).level is Level.MISSING
+    assert doctor.check_python((3, 15)).level is Level.GOOD
+    assert doctor.check_environment({"AWS_PROFILE": "work"}).found.endswith("AWS_PROFILE may point elsewhere")

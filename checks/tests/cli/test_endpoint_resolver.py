@@ -1,0 +1,59 @@
+"""Tests `testing.resolver`, which makes Python resolve the region's endpoints."""
+
+from __future__ import annotations
+
+import socket
+from typing import Any
+
+import pytest
+
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.testing.resolver import EndpointResolver, install_resolver
+from support import marks
+from support.fakes.lab_api import DOMAIN, StubLabApi
+
+pytestmark = marks.isolated_cli
+
+GLOBAL = "world.global-gabc.global.rds.amazonaws.com"
+
+
+@pytest.fixture
+def resolver(region: StubLabApi, home: Home) -> EndpointResolver:
+    """A resolver whose fallback returns the host or address that it was called with."""
+    region.names = {
+        f"shop.cluster-{DOMAIN}": "127.9.8.7",
+        f"pooled.proxy-{DOMAIN}": "127.1.2.3",
+        GLOBAL: "127.0.0.1",
+    }
+    return EndpointResolver(home, lambda host, *_: host)
+
+
+@pytest.mark.parametrize(
+    ("host", "expected"),
+    [
+        (f"shop.cluster-{DOMAIN}", "127.9.8.7"),
+        (f"POOLED.proxy-{DOMAIN}.", "127.1.2.3"),
+        (GLOBAL, "127.0.0.1"),
+        # A real database, AWS's API, and values that aren't host names.
+        *((other, other) for other in (f"gone.{DOMAIN}", "rds.us-west-2.amazonaws.com", "", None, b"x")),
+    ],
+)
+def test_resolver_maps_only_region_endpoints_to_local_addresses(
+    resolver: EndpointResolver, host: Any, expected: Any
+) -> None:
+    assert resolver(host, 5432) == expected
+
+
+def test_resolver_falls_back_if_no_region_is_running(home: Home) -> None:
+    assert EndpointResolver(home, lambda host, *_: host)(f"shop.{DOMAIN}", 5432) == f"shop.{DOMAIN}"
+
+
+def test_install_resolver_is_idempotent_and_wraps_existing_getaddrinfo(
+    resolver: EndpointResolver, home: Home, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(socket, "getaddrinfo", resolver)
+    install_resolver(home)
+    assert socket.getaddrinfo is resolver
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_: "another's")
+    install_resolver(home)
+    assert socket.getaddrinfo(f"gone.{DOMAIN}", 5432) == "another's"  # type: ignore[comparison-overlap]

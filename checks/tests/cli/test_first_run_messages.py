@@ -1,0 +1,56 @@
+"""Tests messages that a new user sees first, from `serve`, `doctor`, the sandbox and the authoring commands."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from aurora_lab.cli.learning import jupyter
+from aurora_lab.cli.region.doctor import check_ports
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.grader.sandbox.process import ProcessSandbox
+from support import marks
+from support.fakes.lab_api import RunCli, StubLabApi
+
+pytestmark = marks.isolated_cli
+
+
+def test_serve_prints_url_between_instruction_and_ctrl_c_hint(
+    run_cli: RunCli,
+    region: StubLabApi,  # noqa: ARG001 - it runs
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def serve(*args: Any, ip: str) -> None:  # noqa: ARG001 - as it is called
+        on_ready = args[-1]
+        on_ready("http://127.0.0.1:8888/lab")
+
+    monkeypatch.setattr(jupyter, "serve_jupyterlab", serve)
+    monkeypatch.setattr(client, "stop_region", lambda home: None)  # noqa: ARG005 - as it is called
+    lines = run_cli("serve", "--port", "8899").stdout.splitlines()
+    assert lines[-3].endswith("Open this address in your browser:")
+    assert lines[-2].startswith("http://")
+    assert "Ctrl-C" in lines[-1]
+
+
+def test_doctor_recognizes_port_5432_held_by_region(home: Home, region: StubLabApi) -> None:  # noqa: ARG001 - it runs
+    info = home.info()
+    assert info is not None
+    home.write_info(replace(info, address="127.0.0.1", port=5432))
+    assert check_ports(home).found == "the region has 127.0.0.1:5432"
+    home.write_info(replace(info, port=5433))
+    assert "the region has" not in check_ports(home).found
+
+
+def test_sandbox_description_suggests_root_only_to_other_users(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    assert "or root, would" in ProcessSandbox(None, namespaces=False).description
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    assert "every user may read, would" in ProcessSandbox(None, namespaces=False).description
+
+
+@pytest.mark.parametrize("command", ["notes", "build"])
+def test_authoring_commands_without_sources_point_to_repository(run_cli: RunCli, command: str) -> None:
+    assert "are in the project's repository" in run_cli(command, "05").stderr

@@ -1,0 +1,87 @@
+"""Tests lesson 00's checks with answers other than its solutions and known wrong answers."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
+from aurora_lab.course.region_view import SqlError
+from aurora_lab.course.verdicts import run_check
+
+LESSON = load_lesson(find_places().checks_path("00"))
+AVAILABLE = {"DBInstanceStatus": "available", "DBInstanceClass": "db.t4g.medium"}
+
+
+def fake_region(*instances: str, notes: Any = (), standalone_instance: Any = None, **fields: Any) -> Any:
+    cluster = {
+        "DBClusterIdentifier": "first",
+        "Status": "available",
+        "Engine": "aurora-postgresql",
+        "MasterUsername": "me",
+        "DeletionProtection": False,
+        "Endpoint": "first.cluster-abc",
+        "DBClusterMembers": [{"DBInstanceIdentifier": name, "IsClusterWriter": True} for name in instances],
+        **fields,
+    }
+    return SimpleNamespace(
+        cluster=lambda _name: cluster,
+        instances=lambda _name: dict.fromkeys(instances, AVAILABLE),
+        instance=lambda _name: standalone_instance,
+        engine_versions=lambda _engine: {"17.4"},
+        query=lambda _host, query, _login: (
+            [("text",)] if "format_type" in query else [(each,) for each in notes]
+        ),
+    )
+
+
+def region_with_wrong_password() -> Any:
+    def refuse(*_args: Any) -> None:
+        raise SqlError("", 'connection failed: FATAL:  password authentication failed for user "me"')
+
+    return SimpleNamespace(**vars(fake_region("first-1")) | {"query": refuse})
+
+
+@pytest.mark.parametrize(
+    ("exercise", "view", "evidence"),
+    [
+        ("00.2", fake_region("first-1"), {}),
+        ("00.5", fake_region("first-1"), {"who": [["first-1"]]}),
+        ("00.5", fake_region("first"), {"who": ["first"]}),
+    ],
+    ids=["checked again after 00.3", "a driver's rows", "an instance with the cluster's name"],
+)
+def test_alternative_correct_answers_pass(exercise: str, view: Any, evidence: dict[str, Any]) -> None:
+    assert run_check(LESSON[exercise], view, evidence).passed
+
+
+@pytest.mark.parametrize(
+    ("exercise", "view", "evidence", "expected", "unexpected"),
+    [
+        ("00.1", fake_region(), {"version": {"EngineVersion": "17.4"}}, "a dictionary", "quotes"),
+        ("00.1", fake_region(), {"version": ["17.4"]}, "not a list", "all the versions"),
+        ("00.1", fake_region(), {"version": {"17.4": "x" * 200}}, "x …", "x."),
+        ("00.4", region_with_wrong_password(), {}, "--master-user-password first-steps-1", "try again"),
+        (
+            "00.3",
+            fake_region(standalone_instance=AVAILABLE),
+            {},
+            "belongs to no cluster",
+            "has no DB instance",
+        ),
+        ("00.4", fake_region("first-1", notes=[None] * 3), {}, "Rows in `notes`: 3", "empty"),
+        ("00.5", fake_region("first-1"), {"who": "first-1.abc.example"}, "what the function returns", "-At"),
+        ("00.5", fake_region(), {"who": "first-1"}, "has no DB instance", "answered"),
+        ("00.6", fake_region(DeletionProtection=True), {}, "--no-deletion-protection", "snapshot"),
+        ("00.6", fake_region("first-1", Status="deleting"), {}, "is being deleted", "Delete the instance"),
+    ],
+)
+def test_failure_card_names_actual_cause_and_omits_misleading_advice(
+    exercise: str, view: Any, evidence: dict[str, Any], expected: str, unexpected: str
+) -> None:
+    verdict = run_check(LESSON[exercise], view, evidence)
+    card = f"{verdict.seen} {verdict.explanation}"
+    assert (verdict.passed, expected in card, unexpected in card) == (False, True, False), card

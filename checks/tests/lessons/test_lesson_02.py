@@ -1,0 +1,70 @@
+"""Tests lesson 02's checks with answers other than its solutions and known wrong answers."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
+from aurora_lab.course.verdicts import run_check
+
+LESSON = load_lesson(find_places().checks_path("02"))
+NOW = datetime.now(UTC)
+NIGHT = range(301, 401)
+
+
+def fake_region(*, connections: int = 20, members: int = 2, replica: bool = True, copied: Any = ()) -> Any:
+    machine = {
+        "DBInstanceIdentifier": "rds-shop",
+        "DBInstanceStatus": "available",
+        "Endpoint": {"Address": "host"},
+        "AvailabilityZone": "us-west-2c",
+        "InstanceCreateTime": NOW,
+        "ReadReplicaSourceDBInstanceIdentifier": "rds-shop",
+    }
+    stored = {"rds-shop": NIGHT, "rds-copy": copied}
+    return SimpleNamespace(
+        cluster=lambda _name: {"Status": "available", "ReaderEndpoint": "readers"},
+        instance=lambda name: machine if replica or name == "rds-shop" else None,
+        instances=lambda _name: {f"aurora-{number + 1}": machine for number in range(members)},
+        connections=lambda _host: [SimpleNamespace(instance="one", at=NOW)] * connections,
+        sql=lambda name, _query, first, last, **_: [(n, 0.0) for n in stored[name] if first <= n <= last],
+    )
+
+
+@pytest.mark.parametrize(
+    ("view", "counted", "passes"),
+    [
+        (fake_region(connections=5), 2, True),
+        (fake_region(connections=0), 2, False),
+        (fake_region(members=3), 2, True),
+        (fake_region(members=3), 3, True),
+        (fake_region(members=3), 1, False),
+        (fake_region(), 3, False),
+    ],
+    ids=["few connections", "none", "before aurora-3", "with aurora-3", "the writer alone", "one too many"],
+)
+def test_machine_count_passes_only_if_plausible_and_reader_was_queried(
+    view: Any, counted: int, passes: bool
+) -> None:
+    assert run_check(LESSON["02.2"], view, {"rds_machines": 2, "aurora_machines": counted}).passed is passes
+
+
+@pytest.mark.parametrize(
+    ("exercise", "view", "expected", "unexpected"),
+    [
+        ("02.2", fake_region(replica=False), "create the read replica", "is right"),
+        ("02.5", fake_region(copied=[*range(301, 400), *range(401, 411)]), "order 400", "Nothing flows"),
+        ("02.5", fake_region(copied=NIGHT), "take_orders(COPY, 401, 410)", "Read the orders from rds-shop"),
+    ],
+)
+def test_failure_card_names_actual_cause_and_omits_misleading_advice(
+    exercise: str, view: Any, expected: str, unexpected: str
+) -> None:
+    verdict = run_check(LESSON[exercise], view, {"rds_machines": 2, "aurora_machines": 2})
+    card = f"{verdict.seen} {verdict.explanation}"
+    assert (verdict.passed, expected in card, unexpected in card) == (False, True, False), card

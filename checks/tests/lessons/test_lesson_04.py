@@ -1,0 +1,184 @@
+"""Tests lesson 04's checks, including event logs from second attempts and busy machines."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.exercises import Mistake, load_lesson
+from aurora_lab.course.places import find_places
+
+LESSON = load_lesson(find_places().checks_path("04"))
+NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)
+
+
+def at(seconds: float) -> datetime:
+    return NOON + timedelta(seconds=seconds)
+
+
+def fake_region(messages: dict[float, str], answers: dict[str, list[Any]], read_at: float = 0.0) -> Any:
+    """Return a fake region. `messages` has its events by second, and `answers` a query's rows by a word in it."""
+    members = [{"DBInstanceIdentifier": "weather-1", "IsClusterWriter": True}]
+    cluster = {
+        "Status": "available",
+        "DBClusterMembers": members,
+        "Endpoint": "writer",
+        "ReaderEndpoint": "reader",
+    }
+    events = {0.0: "DB cluster created.", **messages}
+    return SimpleNamespace(
+        cluster=lambda _name: cluster,
+        events=lambda _name: [
+            {"Date": at(second), "Message": text} for second, text in sorted(events.items())
+        ],
+        connections=lambda host: [SimpleNamespace(at=at(read_at), instance=host)],
+        sql=lambda _at, query, *_values, **_kwargs: next(
+            (rows for word, rows in answers.items() if word in query), []
+        ),
+    )
+
+
+def node_event(name: str, action: str) -> str:
+    return f"Storage node {name} has been {action}."
+
+
+def verdict(exercise: str, region: Any, **evidence: Any) -> str:
+    try:
+        LESSON[exercise].check(region, evidence)
+    except Mistake as mistake:
+        return f"{mistake.name}: {mistake.seen} {LESSON[exercise].explain_mistake(mistake)}"
+    return "passed"
+
+
+@pytest.mark.parametrize(
+    ("messages", "mistake"),
+    [
+        ({}, "no-fault"),
+        ({1.0: node_event("c1", "killed")}, "one-node"),
+        ({5.0: "AZ us-west-2c is out (killed)."}, "sent-before"),
+        ({1.0: node_event("c1", "killed"), 5.0: "AZ us-west-2c is out (killed)."}, "sent-before"),
+    ],
+)
+def test_az_outage_check_tells_missing_fault_from_early_write(
+    messages: dict[float, str], mistake: str
+) -> None:
+    assert verdict("04.1", fake_region(messages, {"from measurements": [(at(3).timestamp(),)]})).startswith(
+        mistake
+    )
+
+
+def test_card_advises_reading_before_undoing_fault() -> None:
+    card = verdict(
+        "04.2", fake_region({1.0: "AZ us-west-2c is out (killed).", 2.0: node_event("a2", "killed")}, {})
+    )
+    assert card.index("$READER") < card.index('"undo"')
+
+
+def test_off_by_one_lsn_gets_specific_mistake() -> None:
+    assert verdict("04.4", fake_region({}, {}), mine=1, others=[90, 20, 8]).startswith("the-fifth")
+    assert verdict("04.5", None, vcls=[102, 8, 1], vdls=[1000, 30, 0]).startswith("at-the-pgcl")
+
+
+@pytest.mark.parametrize(
+    ("zones", "mistake"), [("a", "passed"), ("aabc", "passed"), ("abc", "mended"), ("c", "the-whole-az")]
+)
+def test_quorum_check_judges_by_number_of_restored_nodes(zones: str, mistake: str) -> None:
+    messages = {1.0: "AZ us-west-2c is out (killed).", 2.0: node_event("a2", "killed")}
+    messages |= {5.0 + number: f"AZ us-west-2{zone} is back." for number, zone in enumerate(zones)}
+    card = verdict("04.2", fake_region(messages, {"from measurements": [(at(3).timestamp(),)]}, read_at=4))
+    assert card.startswith(mistake)
+    assert "us-west-2a" not in card, "it was never out"
+
+
+@pytest.mark.parametrize(
+    ("since", "until", "mistake"), [(22.1, 22.2, "passed"), (22.1, 25.1, "nothing-slow")]
+)
+def test_run_between_two_pauses_counts_as_slow_only_if_brief(
+    since: float, until: float, mistake: str
+) -> None:
+    messages = {10.0: node_event("b1", "paused"), 15.0: node_event("b1", "brought back")}
+    messages |= {
+        19.0: node_event("c1", "paused"),
+        20.0: node_event("c2", "paused"),
+        21.0: node_event("b1", "paused"),
+    }
+    messages |= {22.0: node_event("b1", "brought back"), until + 0.1: node_event("b1", "paused")}
+    messages |= {30.0 + number: f"AZ us-west-2{zone} is back." for number, zone in enumerate("abc")}
+    spans = {"well": (1.0, 4.0), "one_slow": (11.0, 14.0), "no_spare": (since, until)}
+    runs = [
+        (name, 2, at(first).timestamp(), at(last).timestamp(), 1.0, 1.0)
+        for name, (first, last) in spans.items()
+    ]
+    assert verdict("04.3", fake_region(messages, {"from pace": runs})).startswith(mistake)
+
+
+@pytest.mark.parametrize(
+    ("vdls", "expected"),
+    [([1000, 30, None], "For case 3, the function returned None"), ("1000", "not-numbers")],
+)
+def test_non_numeric_vdls_get_format_feedback(vdls: Any, expected: str) -> None:
+    assert expected in verdict("04.5", None, vcls=[104, 9, 1], vdls=vdls)
+
+
+@pytest.mark.parametrize(
+    ("selected", "expected"),
+    [
+        ([], "`return`"),
+        ([], "`>=`"),
+        ([[6, 4, 3], [6, 4, 4], [6, 5, 2]], "(6, 4, 4) breaks rule 4"),
+        ([[6, 4, 3]], "(9, 5, 5) follows all four rules"),
+    ],
+)
+def test_quorum_rule_card_names_misclassified_candidate(selected: list[Any], expected: str) -> None:
+    assert expected in verdict("04.6", None, kept=selected)
+
+
+def test_missing_repair_time_fails_as_no_time() -> None:
+    region = fake_region({1.0: node_event("b1", "destroyed"), 3.0: node_event("b1", "rebuilt from a1")}, {})
+    assert verdict("04.7", region, seconds=None, segment=10).startswith("no-time")
+
+
+@pytest.mark.parametrize(
+    ("seconds", "mistake"),
+    [(2.0, "passed"), (5.0, "passed"), (6.1, "passed"), (1.0, "other-time"), (10.0, "other-time")],
+)
+def test_duration_of_either_repair_passes_within_tolerance(seconds: float, mistake: str) -> None:
+    lost, back = node_event("b1", "destroyed"), node_event("b1", "rebuilt from a1")
+    region = fake_region({1.0: lost, 3.0: back, 20.0: lost, 25.0: back}, {})
+    assert verdict("04.7", region, seconds=seconds, segment=10).startswith(mistake)
+
+
+@pytest.mark.parametrize(
+    ("segment", "expected"),
+    [(100, "`risk(100)` is 2.6e-08"), (2.6e-9, "isn't one of the five"), (10, "passed")],
+)
+def test_wrong_segment_size_card_explains_error(segment: float, expected: str) -> None:
+    region = fake_region({1.0: node_event("b1", "destroyed"), 3.0: node_event("b1", "rebuilt from a1")}, {})
+    assert expected in verdict("04.7", region, seconds=2, segment=segment)
+
+
+def test_unsorted_result_card_suggests_sorting() -> None:
+    assert "Do you sort" in verdict("04.4", fake_region({}, {}), mine=1, others=[90, 60, 100])
+
+
+@pytest.mark.parametrize(
+    ("slip", "expected"),
+    [
+        ({"faster": 1 / 35.1}, "upside down"),
+        ({"faster": 3510}, "Aurora's transactions"),
+        ({"at_database": 8}, "one decimal"),
+        ({"most": 19}, "With 20 copies"),
+        ({"most": 46.7}, "whole numbers"),
+    ],
+)
+def test_ratio_card_addresses_wrong_value(slip: dict[str, float], expected: str) -> None:
+    right = {"faster": 35.1, "at_database": 7.8, "at_a_node": 46.7, "most": 46}
+    assert expected in verdict("04.8", None, **right | slip)
+
+
+def test_unchanged_metric_card_mentions_load_before_cloudwatch() -> None:
+    card = verdict("04.9", fake_region({}, {"history": [(20.0,)]}), before=72.9, after=72.9, dollars=10)
+    assert card.index("Did you run `$LOAD`") < card.index("CloudWatch")

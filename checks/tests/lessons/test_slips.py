@@ -1,0 +1,161 @@
+"""Tests how checks treat slips, which are small errors in a correct answer.
+
+A check must accept the answer or name the slip. `support/plugins/slips.py` tries each slip on every exercise.
+"""
+
+from __future__ import annotations
+
+import importlib
+import json
+from collections.abc import Callable
+from functools import cache
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.exercises import Mistake, load_lesson
+from aurora_lab.course.places import find_places
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.verdicts import CHECK_CRASHED
+from aurora_lab.grader import grade as grading
+from support import TESTS_FOLDER
+from support.course.lesson_sources import skip_without_mysql
+from support.live.region import start_local_region
+from support.plugins import slips
+
+PLACES = find_places()
+LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
+COMMON = importlib.import_module(f"{LESSONS['00']['00.2'].check.__module__.partition('.')[0]}.common")
+EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exercise in lesson.exercises]
+
+
+FORMAT_MISTAKES = {"not-a-number", "not-numbers", "not-text", "not-names", "not-a-dictionary"}
+"""Mistakes of the shared readers, whose cards show the value and the form that is expected."""
+EXERCISE_FORMAT_MISTAKES = {
+    "00.1": {"a-list"},
+    "00.5": {"something-else"},
+    "01.6": {"not-a-list"},
+    "03.3": {"a-string"},
+    "05.6": {"lists-in-a-list"},
+    "14.5": {"other-shape"},
+}
+"""Mistakes of single exercises that are about a value's form, too."""
+SECOND_RUN_MISTAKES = {
+    "01.8": {"too-cheap"},
+    "08.6": {"other-answer"},
+}
+"""Known wrong answers whose explanation is true, too, after the right answer has run twice."""
+
+SlipVerdicts = Callable[[str], list[dict[str, Any]]]
+
+
+@pytest.mark.parametrize(
+    ("reader", "value", "expected"),
+    [
+        *(
+            ("read_number", value, 12)
+            for value in (12, "12", " 12.0\n", [" 12"], [[12]], [{"count": 12}], '"12"')
+        ),
+        *(("read_number", value, 1234.5) for value in ("$1,234.50", "1234.5 $", "1_234.5", "1.2345e3")),
+        *(
+            ("read_string", value, "a-1")
+            for value in ("a-1", "a-1\n", ['"a-1"'], [["a-1"]], ["[", '  "a-1"', "]"])
+        ),
+        *(
+            ("read_names", value, ["a", "b"])
+            for value in ("a, b", ["a\tb"], [["a"], ["b"]], [{"n": "a"}, {"n": "b"}])
+        ),
+        *(
+            ("read_numbers", value, [1, 2.5])
+            for value in ("1, 2.5", "1,2.5", ["1", "2.5"], [[1], [2.5]], "[1, 2.5]")
+        ),
+        *(("read_dict", value, {"a": 1}) for value in ({"a": 1}, [["a", 1]], '{"a": 1}', ["{'a':", "1}"])),
+    ],
+)
+def test_readers_parse_values_in_common_formats(reader: str, value: object, expected: object) -> None:
+    assert getattr(COMMON, reader)({"answer": value}, "answer") == expected
+
+
+@pytest.mark.parametrize("value", [10, "10", "10 min", "10min", "10.0 Minutes", [["10 minutes"]]])
+def test_read_number_accepts_expected_unit(value: object) -> None:
+    assert COMMON.read_number({"answer": value}, "answer", COMMON.MINUTES_UNIT) == 10
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        ("10 min", "without a unit"),
+        ("about 3 %", "without a unit"),
+        ("12,5", "decimal point"),
+        ("0,125", "decimal point"),
+        ("...", "`...`"),
+        ("many", "That's text"),
+        ("nan", "That's text"),
+        ('ERROR:  relation "order1" does not exist', "Is it an error?"),
+        ([3, 4], "Which one"),
+    ],
+)
+def test_read_number_explains_why_value_is_not_number(value: object, expected: str) -> None:
+    with pytest.raises(Mistake) as raised:
+        COMMON.read_number({"answer": value}, "answer")
+    assert raised.value.name == "not-a-number"
+    assert expected in raised.value.explanation
+    assert repr(value) in raised.value.seen
+
+
+def test_require_cluster_detects_rename_and_suggests_working_fix() -> None:
+    with start_local_region() as region:
+        view, name = RegionView.from_home(region.home), region.create_cluster(0, prefix="tickets")
+        region.rds.modify_db_cluster(
+            DBClusterIdentifier=name, NewDBClusterIdentifier="office", ApplyImmediately=True
+        )
+        with pytest.raises(Mistake, match=f"`{name}` is called `office` now") as raised:
+            COMMON.require_cluster(view, name)
+        with pytest.raises(Mistake, match="no-cluster"):
+            COMMON.require_cluster(view, "never-made")
+        region.wait_available("office")
+        exec(raised.value.explanation.split("`")[1], {"rds": region.rds})
+        assert COMMON.require_cluster(view, name)["DBClusterIdentifier"] == name
+
+
+@pytest.fixture(scope="session")
+def slip_verdicts(tmp_path_factory: pytest.TempPathFactory) -> SlipVerdicts:
+    """The verdicts on all slips in a lesson."""
+
+    @cache
+    def run(number: str) -> list[dict[str, Any]]:
+        skip_without_mysql(number)
+        file = tmp_path_factory.mktemp("slips") / "verdicts"
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(grading, "PYTEST_PLUGINS", (*grading.PYTEST_PLUGINS, slips.__name__))
+            patch.setenv("PYTHONPATH", str(TESTS_FOLDER))
+            patch.setenv(slips.OUTPUT_VARIABLE, str(file))
+            options = grading.GradeOptions(runtime="embedded", scale=50.0, cell_timeout_seconds=90.0)
+            grading.grade_notebook(PLACES.source_path(number).with_suffix(".ipynb"), options)
+        return [json.loads(line) for line in file.read_text().splitlines()]
+
+    return run
+
+
+@pytest.mark.ci("slips in right answers")
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("lesson", "exercise"), EXERCISES)
+def test_slips_pass_or_get_accurate_mistake(slip_verdicts: SlipVerdicts, lesson: str, exercise: str) -> None:
+    verdicts = [verdict for verdict in slip_verdicts(lesson) if verdict["exercise"] == exercise]
+    assert {verdict["slip"] for verdict in verdicts} >= {slips.CLUSTER_RENAMED, slips.RUN_TWICE}
+    assert [verdict for verdict in verdicts if not is_accurate(verdict)] == []
+
+
+def is_accurate(verdict: dict[str, Any]) -> bool:
+    exercise, name = verdict["exercise"], verdict["name"]
+    if verdict["passed"]:
+        return True
+    if verdict["slip"] == slips.CLUSTER_RENAMED:
+        return bool(name == "renamed")
+    if verdict["slip"] == slips.RUN_TWICE:
+        blamed = {CHECK_CRASHED, *LESSONS[exercise[:2]][exercise].wrong}
+        return name not in blamed - SECOND_RUN_MISTAKES.get(exercise, set())
+    return (
+        name in FORMAT_MISTAKES | EXERCISE_FORMAT_MISTAKES.get(exercise, set())
+        and verdict["variable"] in verdict["seen"]
+    )
