@@ -71,7 +71,7 @@ def test_dask_workers_grade_class_and_command_prints_all_points(tmp_path: Path, 
     assert result.output.count(": 0 of 6 points") == 10
 
 
-@pytest.mark.parametrize("workers", [0])
+@pytest.mark.parametrize("worker_count", [0])
 def test_scheduler_without_workers_prints_hint_and_times_out(
     tmp_path: Path, scheduler: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

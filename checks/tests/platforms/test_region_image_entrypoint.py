@@ -33,7 +33,7 @@ def entrypoint() -> ModuleType:
     assert spec is not None and spec.loader is not None
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
-    module.TEMPLATES = template_folder()
+    module.TEMPLATES_FOLDER = template_folder()
     module.API_PORT, module.WRITER_PORT, module.READER_PORT = ports = free_ports(3)
     assert len(set(ports)) == 3
     return module

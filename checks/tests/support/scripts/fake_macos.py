@@ -1,4 +1,4 @@
-"""Makes Python on Linux behave as on macOS. Install it in an environment as `sitecustomize.py`.
+"""Makes Python on Linux behave as on macOS. Copy it to `site-packages`, and import it from a `.pth` file.
 
 Every Python process of that environment then runs it first. It simulates the differences that could break the lab:
 the system's names, Linux-only functions, /proc and /dev/shm, loopback addresses, the maximum length of a Unix
