@@ -64,7 +64,7 @@ BACKUP_MUTANTS: dict[str, Callable[[], None]] = {"gap-before-new-base": leave_ar
 """The mutants for RDS instances and DSQL clusters."""
 
 
-class MutantArena(TortureTarget):
+class MutantTarget(TortureTarget):
     """The torture test's region, with a planted bug."""
 
     def __init__(self, folder: Path, mutant: str) -> None:
@@ -92,11 +92,11 @@ class MutantArena(TortureTarget):
         assert ready, f"the mutant did not start; see {self.home.log}"
 
 
-def mutant_arena_factory(
-    name: str, arena_class: type[TortureTarget] = TortureTarget
+def mutant_target_factory(
+    name: str, target_class: type[TortureTarget] = TortureTarget
 ) -> Callable[[Path], TortureTarget]:
-    """Return a factory for an `arena_class` that runs the mutant `name`."""
-    return partial(type("Mutated", (MutantArena, arena_class), {}), mutant=name)
+    """Return a factory for a `target_class` that runs the mutant `name`."""
+    return partial(type("Mutated", (MutantTarget, target_class), {}), mutant=name)
 
 
 if __name__ == "__main__":

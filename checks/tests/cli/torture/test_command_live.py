@@ -1,0 +1,144 @@
+"""`aurora-lab torture` on a real region: random faults lose no acknowledged write, and planted bugs are detected."""
+
+from __future__ import annotations
+
+import os
+import random
+from collections.abc import Iterator
+from contextlib import nullcontext
+
+import pytest
+from click.testing import CliRunner
+
+from aurora_lab.cli.torture import command as torture
+from aurora_lab.cli.torture import upgrades
+from aurora_lab.cli.torture.clients import Workload
+from aurora_lab.cli.torture.command import TortureReport, TortureRun, read_final_rows
+from aurora_lab.cli.torture.target import TortureTarget, running_target
+from support.scripts.mutants import MUTANTS, mutant_target_factory
+
+FAULTS = int(os.environ.get("AURORA_LAB_FAULTS", "8"))
+"""The number of faults. For a long run, set AURORA_LAB_FAULTS=1000. To repeat a run, set AURORA_LAB_SEED."""
+ROUNDS = int(os.environ.get("AURORA_LAB_ROUNDS", "2"))
+"""How many times all processes are killed at once. For a long run, set AURORA_LAB_ROUNDS=10."""
+MAX_MUTANT_FAULTS = 100
+"""A mutant must be detected within this many faults."""
+
+MUTANT_SEEDS = {"quorum-of-one": 3, "no-hand-over": 18}
+"""These seeds detect each mutant early. Others take a little longer."""
+
+
+@pytest.fixture(scope="module")
+def target() -> Iterator[TortureTarget]:
+    """A region without planted bugs, which the tests share."""
+    with running_target() as shared_target:
+        yield shared_target
+
+
+@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.timeout(300 + 15 * FAULTS)
+def test_random_faults_lose_no_acknowledged_write(target: TortureTarget) -> None:
+    seed = int(os.environ.get("AURORA_LAB_SEED", random.randrange(1 << 30)))
+    report = TortureRun(
+        target, seed, lambda report: report.faults.total() >= FAULTS, faults_per_round=4, check_restores=True
+    ).run()
+    print(report.format_summary(seed))
+    assert not report.violations, report.format_summary(seed)
+    assert report.restores[1:2] == ["from a snapshot"]
+
+
+def test_apply_fault_returns_false_for_already_killed_node_or_instance(target: TortureTarget) -> None:
+    for kind, name in ("storage-node", "a1"), ("instance", target.writer_and_readers()[0]):
+        assert target.apply_fault(kind, name, "kill")
+        assert not target.apply_fault(kind, name, "kill")
+    target.inject_fault("storage-node", "a1", "undo")
+    target.wait_until_healthy()
+
+
+@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("kind", "failure_probability"), [("failed upgrade", 1.0), ("upgrade", 0.0)])
+def test_upgrade_during_random_faults_loses_no_write(
+    monkeypatch: pytest.MonkeyPatch, kind: str, failure_probability: float
+) -> None:
+    monkeypatch.setattr(upgrades, "UPGRADE_PROBABILITY", 1.0)
+    monkeypatch.setattr(upgrades, "FAILURE_PROBABILITY", failure_probability)
+    seed = int(os.environ.get("AURORA_LAB_SEED", random.randrange(1 << 30)))
+    with running_target() as target:
+        injector = upgrades.UpgradeInjector(target, seed)
+        # A fault may prevent an upgrade. The next round then tries another.
+        report = TortureRun(
+            target, seed, lambda report: bool(report.faults[kind]), faults_per_round=5, upgrades=injector
+        ).run()
+    assert not report.violations, report.format_summary(seed)
+    assert report.faults[kind], report.format_summary(seed)
+
+
+@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.timeout(300 + 60 * ROUNDS)
+def test_killing_all_processes_under_load_loses_no_acknowledged_write(target: TortureTarget) -> None:
+    for number in range(ROUNDS):
+        endpoint = target.status()["endpoint"]
+        target.create_table(f"everything_{number}")
+        clients = Workload(target, f"everything_{number}")
+        target.wait_for(lambda clients=clients: len(clients.history.acknowledged) > 100, "there is load")
+        killed = target.kill_all_processes()
+        assert killed > 30, "the region, three servers with their processes, six storage nodes, forwarders"
+        before = len(clients.history.acknowledged)
+        target.start_region()
+        target.wait_for(
+            lambda clients=clients, before=before: len(clients.history.acknowledged) > before + 20,
+            "clients are served again",
+        )
+        target.wait_until_healthy()
+        history = clients.stop()
+        rows = read_final_rows(target, endpoint, f"everything_{number}")
+        print(f"round {number + 1}: {killed} processes killed, {len(history.acknowledged)} acknowledged")
+        assert rows is not None
+        assert not history.find_violations(rows)
+
+
+@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("mutant", MUTANTS)
+def test_torture_detects_lost_writes_of_mutant(mutant: str) -> None:
+    seed = int(os.environ.get("AURORA_LAB_SEED", MUTANT_SEEDS[mutant]))
+    with running_target(mutant_target_factory(mutant)) as target:
+        report = TortureRun(
+            target, seed, lambda report: report.faults.total() >= MAX_MUTANT_FAULTS, faults_per_round=2
+        ).run()
+    print(report.format_summary(seed))
+    assert any("acknowledged writes are missing" in each for each in report.violations), (
+        report.format_summary(seed)
+    )
+
+
+@pytest.mark.parametrize(("violations", "exit_code"), [([], 0), (["1 acknowledged writes are missing"], 1)])
+def test_command_prints_summary_and_exits_1_on_violation(
+    target: TortureTarget, monkeypatch: pytest.MonkeyPatch, violations: list[str], exit_code: int
+) -> None:
+    def fake_running_target(kind: type[TortureTarget], *, memory: bool) -> nullcontext[TortureTarget]:
+        assert (kind, memory) == (TortureTarget, False)
+        return nullcontext(target)
+
+    class StubRun:
+        def __init__(self, _target: TortureTarget, seed: int, *_rest: object, **_options: object) -> None:
+            assert seed == 7
+
+        def run(self) -> TortureReport:
+            report = TortureReport(
+                writer_kills=2, sent=30, acknowledged=20, timelines=3, violations=violations
+            )
+            report.faults.update(["writer", "writer", "az"])
+            report.reads.update({"two": 5, "one": 4})
+            report.restores.append("to 12:30:01.250")
+            return report
+
+    monkeypatch.setattr(torture, "running_target", fake_running_target)
+    monkeypatch.setattr(torture, "TortureRun", StubRun)
+    result = CliRunner().invoke(torture.torture_command, ["--seed", "7", "--minutes", "1", "--disk"])
+    assert result.exit_code == exit_code
+    assert "seed 7: 3 faults, 2 of them took the writer (2 writer, 1 az)" in result.output
+    assert "20 of 30 writes were acknowledged, on 3 timelines" in result.output
+    assert "read: one 4 times, two 5 times\nrestored: to 12:30:01.250\n" in result.output
+    assert ("VIOLATION: 1 acknowledged writes are missing" if exit_code else "no violation") in result.output
