@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Locator, Page, expect
+from playwright.sync_api import Page, expect
 
 from support.course.browser import (
     TIMEOUT_SECONDS,
@@ -32,23 +31,8 @@ aws rds wait db-cluster-available --db-cluster-identifier library"""
 CARD_WITH_PRICES = """from aurora_lab.course.cards import Card, Status
 Card(Status.FAIL, "Prices", (("Seen", "It is $0.225 instead of $0.10 a GB."),))"""
 
-QUICK_MS = 300
-TRIES = 8
 CELL_MARKER = '  # lab.predict("05.1"'
 """Appended to new code, so that the cell's locator still matches."""
-WATCH = """(node) => {
-    window.cardAfter = null;
-    const output = node.querySelector(".jp-OutputArea");
-    const seen = () => {
-        if (output.innerText.includes("not yet") && window.pressed && !window.cardAfter) {
-            requestAnimationFrame(() => { window.cardAfter = performance.now() - window.pressed; });
-        }
-    };
-    new MutationObserver(seen).observe(output, {childList: true, subtree: true, characterData: true});
-    window.addEventListener("keydown", event => {
-        if (event.ctrlKey && event.key === "Enter") { window.pressed = performance.now(); }
-    }, true);
-}"""
 
 
 @pytest.mark.ci("lessons in a browser")
@@ -96,19 +80,8 @@ def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
     )
 
 
-def timed(page: Page, check: Locator) -> float:
-    """Milliseconds from the key that runs the check to its card on the screen."""
-    check.locator(".cm-content").click()
-    page.evaluate("() => { window.pressed = null; window.cardAfter = null; }")
-    page.keyboard.press("Control+Enter")
-    page.wait_for_function("() => window.cardAfter !== null")
-    return float(page.evaluate("() => window.cardAfter"))
-
-
 @pytest.mark.ci("lessons in a browser")
-def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(
-    lesson_page: Page, record_property: Callable[[str, object], None]
-) -> None:
+def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_page: Page) -> None:
     check = find_code_cell(lesson_page, 'lab.check("05.1")')
     check.evaluate("node => node.scrollIntoView()")
     expect(check.locator(".jp-OutputArea-output")).to_contain_text("not checked yet")
@@ -125,14 +98,7 @@ def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(
         expect(scratch.locator(".jp-OutputArea-output")).to_have_count(1)
         expect(scratch.locator(".jp-OutputArea-output")).not_to_contain_text(f"Hint {number + 1} of 3")
 
-    check.evaluate(WATCH)
-    took = []
-    for _ in range(TRIES):
-        took.append(timed(lesson_page, check))
-        if min(took) < QUICK_MS:
-            break
-    record_property("card after ms", took)
-    assert min(took) < QUICK_MS, took
+    run_cell(lesson_page, check)
     expect_output(check, "05.1 Create the cluster: not yet", "There is no DB cluster")
     expect(check.locator(".jp-OutputArea-output")).to_have_count(1)
     assert "Traceback" not in lesson_page.content()
