@@ -54,10 +54,12 @@ def test_load_lesson_sorts_exercises_numerically(tmp_path: Path) -> None:
 def test_load_lesson_reads_folder_of_exercises_and_reloads_shared_module(tmp_path: Path) -> None:
     """The check functions of different files may have the same name."""
     template = (
-        "from aurora_lab.course.exercises import Passed, exercise\nfrom ..looks import ALL\nfrom .looks import "
-        "SOME\n"
+        "from aurora_lab.course.exercises import Passed, exercise\n"
+        "from ..looks import ALL\n"
+        "from .looks import SOME\n"
+        "@exercise('99.{}', 'One', hints=[], wrong={{}})\n"
+        "def check(region, evidence): return Passed(ALL + SOME)\n"
     )
-    template += "@exercise('99.{}', 'One', hints=[], wrong={{}})\ndef check(region, evidence): return Passed(ALL + SOME)\n"
     folder = tmp_path / "lesson_99"
     folder.mkdir()
     (tmp_path / "looks.py").write_text("ALL = 'all, '")

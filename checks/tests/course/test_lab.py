@@ -306,12 +306,12 @@ def test_record_evidence_saves_plain_values_of_tracked_variables(
 ) -> None:
     record = LessonRecord(Home(tmp_path), "99")
     notebook.variables["x"] = 3
-    notebook.lab.notice()
+    notebook.lab.record_evidence()
     assert record.entries() == {}, "no variables are tracked yet"
-    notebook.lab.follow("99")
+    notebook.lab.track_evidence("99")
     for value, expected in ((4, 4), (object(), 4), (None, 4), ([1, {"a": 2}], [1, {"a": 2}])):
         notebook.variables["x"] = value
-        notebook.lab.notice()
+        notebook.lab.record_evidence()
         assert record.entry("99.1")["evidence"] == {"x": expected}
 
 

@@ -11,7 +11,8 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
-from aurora_lab.course.scenarios.drill import DrilledCluster, build_drill_magic
+from aurora_lab.course.scenarios.cluster import LabCluster
+from aurora_lab.course.scenarios.drill import build_drill_magic
 
 EXERCISE = load_lesson(find_places().checks_path("08"))["08.9"]
 START = datetime(2026, 1, 1, tzinfo=UTC)
@@ -114,6 +115,6 @@ def test_check_fails_if_program_ends_before_failover() -> None:
 def test_drill_magic_without_valid_incident_prints_usage(
     line: str, message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    magic = build_drill_magic(lambda name: DrilledCluster(name, None, lambda: 0.5))
+    magic = build_drill_magic(lambda name: LabCluster(name, None, lambda: 0.5))
     magic(line, "print('hello')")
     assert message in capsys.readouterr().out

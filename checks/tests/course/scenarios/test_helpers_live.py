@@ -47,7 +47,7 @@ def lab(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Lab:
 def host(region: LocalRegion, shop: str, lab: Lab) -> str:
     """The shop's writer endpoint, with a table of orders."""
     endpoint: str = region.describe_cluster(shop)["Endpoint"]
-    lab.ask(endpoint, CREATE_ORDERS)
+    lab.query(endpoint, CREATE_ORDERS)
     return endpoint
 
 
@@ -57,7 +57,7 @@ def test_take_orders_confirms_all_orders_through_writer_crash(
 ) -> None:
     longest = lab.take_orders(host, 1, 40, fault=f"instance {shop}-1")
     assert longest is not None
-    assert lab.ask(host, COUNT_ORDERS, 1, 40) == [(40,)]
+    assert lab.query(host, COUNT_ORDERS, 1, 40) == [(40,)]
     output = capsys.readouterr().out
     assert f"{shop}-1" in output
     assert f"{shop}: orders 1 to 40 are confirmed." in output
@@ -78,14 +78,14 @@ def test_take_orders_holds_back_last_orders_until_slow_action_ends(lab: Lab, hos
 
     def slow() -> None:
         eventually(
-            lambda: lab.ask(host, COUNT_ORDERS, 101, 109) >= [(6,)], "orders continue during the action"
+            lambda: lab.query(host, COUNT_ORDERS, 101, 109) >= [(6,)], "orders continue during the action"
         )
-        lab.ask(host, "SELECT pg_sleep(1)")  # longer than the other orders would take
-        counts.extend(lab.ask(host, COUNT_ORDERS, 101, 109))
+        lab.query(host, "SELECT pg_sleep(1)")  # longer than the other orders would take
+        counts.extend(lab.query(host, COUNT_ORDERS, 101, 109))
 
     lab.take_orders(host, 101, 109, slow)
     assert counts == [(6,)]
-    assert lab.ask(host, COUNT_ORDERS, 101, 109) == [(9,)]
+    assert lab.query(host, COUNT_ORDERS, 101, 109) == [(9,)]
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ def test_take_orders_with_invalid_fault_prints_error_and_writes_nothing(
 ) -> None:
     assert lab.take_orders(host, 71, 80, fault=fault) is None
     assert message in capsys.readouterr().out
-    assert lab.ask(host, COUNT_ORDERS, 71, 80) == [(0,)]
+    assert lab.query(host, COUNT_ORDERS, 71, 80) == [(0,)]
 
 
 def test_take_orders_gives_up_on_unreachable_host(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
@@ -110,18 +110,18 @@ def test_background_statement_waits_until_write_quorum_is_restored(
 ) -> None:
     for node in ("a1", "b1", "c1"):
         lab.fault("storage-node", node, cluster=shop)
-    statement = lab.later(host, "INSERT INTO orders VALUES (%s)", 1000)
-    statement.look(0.3)
+    statement = lab.run_in_background(host, "INSERT INTO orders VALUES (%s)", 1000)
+    statement.print_state(0.3)
     assert "INSERT INTO orders VALUES (1000): still waiting" in capsys.readouterr().out
-    lab.mend(host)
-    statement.look(30)
+    lab.restore_storage(host)
+    statement.print_state(30)
     assert "confirmed after" in capsys.readouterr().out
-    duplicate = lab.later(host, "INSERT INTO orders VALUES (%s)", 1000)
-    duplicate.look(30)
+    duplicate = lab.run_in_background(host, "INSERT INTO orders VALUES (%s)", 1000)
+    duplicate.print_state(30)
     assert "failed: duplicate key" in capsys.readouterr().out
 
 
-def test_later_returns_only_after_statement_has_connected(
+def test_run_in_background_returns_only_after_statement_has_connected(
     lab: Lab, host: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     connect = psycopg.connect
@@ -133,7 +133,7 @@ def test_later_returns_only_after_statement_has_connected(
     with connect(host=host, autocommit=True) as session:
         session.execute("SELECT pg_advisory_lock(4)")
         monkeypatch.setattr(psycopg, "connect", slow_connect)
-        statement = lab.later(host, "SELECT pg_advisory_lock(4)")
+        statement = lab.run_in_background(host, "SELECT pg_advisory_lock(4)")
         ((returned_at,),) = session.execute("SELECT clock_timestamp()")
         waiting_backends = "SELECT backend_start FROM pg_stat_activity WHERE wait_event = 'advisory'"
         eventually(lambda: session.execute(waiting_backends).fetchall(), "the statement waits")
@@ -142,24 +142,24 @@ def test_later_returns_only_after_statement_has_connected(
 
 
 @marks.experiments
-def test_slow_pauses_storage_node_repeatedly_until_block_ends(
+def test_slow_storage_node_pauses_node_repeatedly_until_block_ends(
     lab: Lab, region: LocalRegion, shop: str
 ) -> None:
     def pause_count() -> int:
         events = region.rds.describe_events(SourceType="db-cluster", SourceIdentifier=shop)["Events"]
         return sum("Storage node b1 has been paused" in event["Message"] for event in events)
 
-    with lab.slow("b1", shop):
+    with lab.slow_storage_node("b1", shop):
         eventually(lambda: pause_count() >= 2, "the node has hung twice")
     count_after_block = pause_count()
-    lab.mend(region.describe_cluster(shop)["Endpoint"])
+    lab.restore_storage(region.describe_cluster(shop)["Endpoint"])
     assert pause_count() == count_after_block
 
 
-def test_slow_prints_error_for_unknown_storage_node(
+def test_slow_storage_node_prints_error_for_unknown_node(
     lab: Lab, shop: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with lab.slow("b7", shop):
+    with lab.slow_storage_node("b7", shop):
         assert "There is no storage node 'b7'" in capsys.readouterr().out
 
 
@@ -167,20 +167,23 @@ def test_slow_prints_error_for_unknown_storage_node(
 def az_outage(lab: Lab) -> Iterator[None]:
     lab.fault("az", "us-west-2c")
     yield
-    lab.mend()
+    lab.restore_storage()
 
 
-def test_wait_for_timeout_mentions_no_az_without_outage(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_wait_timeout_mentions_no_az_without_outage(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     stuck = {"DBInstanceStatus": "modifying", "AvailabilityZone": "us-west-2c"}
     monkeypatch.setattr(helpers, "_describe_instance", lambda _rds, _name: stuck)
     monkeypatch.setattr(helpers, "CHANGE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError) as raised:
-        lab.wait_for("copy")
-    assert str(raised.value) == "copy is still modifying. To wait longer, call `lab.wait_for` with its name."
+        lab.wait_until_available("copy")
+    assert (
+        str(raised.value)
+        == "copy is still modifying. To wait longer, call `lab.wait_until_available` with its name."
+    )
 
 
 @pytest.mark.usefixtures("az_outage")
-def test_wait_for_prints_status_once_and_timeout_names_az_outage(
+def test_wait_prints_status_once_and_timeout_names_az_outage(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     stuck = {"DBInstanceStatus": "modifying", "AvailabilityZone": "us-west-2c"}
@@ -188,7 +191,7 @@ def test_wait_for_prints_status_once_and_timeout_names_az_outage(
     monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.1)
     monkeypatch.setattr(helpers, "CHANGE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError, match="copy is still modifying") as raised:
-        lab.wait_for("copy")
+        lab.wait_until_available("copy")
     assert 'lab.fault("az", "us-west-2c", "undo")' in str(raised.value)
     assert capsys.readouterr().out.count("Waiting: copy is still modifying.") == 1
     assert len(raised.value._render_traceback_()) == 1
@@ -205,12 +208,12 @@ def test_wait_for_new_instance_prints_hint_about_az_outage_once(
     monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.0)
     monkeypatch.setattr(helpers, "CREATE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError):
-        lab.wait_for("new")
+        lab.wait_until_available("new")
     assert capsys.readouterr().out.count('lab.fault("az", "us-west-2c", "undo")') == 1
 
 
 @marks.experiments
-def test_wait_for_and_remove_work_on_rds_instance(lab: Lab, region: LocalRegion) -> None:
+def test_rds_instance_can_be_awaited_and_deleted(lab: Lab, region: LocalRegion) -> None:
     params: dict[str, Any] = {"DBInstanceClass": "db.r6g.large", "AllocatedStorage": 20}
     region.rds.create_db_instance(
         DBInstanceIdentifier="single",
@@ -219,8 +222,8 @@ def test_wait_for_and_remove_work_on_rds_instance(lab: Lab, region: LocalRegion)
         MasterUserPassword="correct-horse-9",
         **params,
     )
-    lab.wait_for("single")
-    lab.remove("single")
+    lab.wait_until_available("single")
+    lab.delete_instances("single")
     names = [item["DBInstanceIdentifier"] for item in region.rds.describe_db_instances()["DBInstances"]]
     assert "single" not in names
 
@@ -230,7 +233,7 @@ def test_fail_over_promotes_named_instance_and_is_idempotent(
     region: LocalRegion, lab: Lab, shop: str
 ) -> None:
     cluster = lab.cluster(shop)
-    cluster.add(f"{shop}-2")
+    cluster.add_instance(f"{shop}-2")
     cluster.fail_over(f"{shop}-2")
     assert region.writer_id(shop) == f"{shop}-2"
     cluster.fail_over(f"{shop}-2")
@@ -238,7 +241,7 @@ def test_fail_over_promotes_named_instance_and_is_idempotent(
 
 
 @marks.experiments
-def test_load_plots_wait_events_and_prints_top_statements(
+def test_plot_load_draws_wait_events_and_prints_top_statements(
     lab: Lab,
     host: str,
     region: LocalRegion,
@@ -256,18 +259,18 @@ def test_load_plots_wait_events_and_prints_top_statements(
 
     monkeypatch.setattr(plt, "show", show)
     instance = region.writer_id(host.split(".", maxsplit=1)[0])  # Another test may have failed over.
-    lab.load(instance)
+    lab.plot_load(instance)
     assert "EnablePerformanceInsights=True" in capsys.readouterr().out
-    lab.load("nobody")
+    lab.plot_load("nobody")
     assert "There is no instance nobody." in capsys.readouterr().out
     region.rds.modify_db_instance(DBInstanceIdentifier=instance, EnablePerformanceInsights=True)
 
     def is_statement_listed() -> bool:
-        lab.ask(host, "select count(*), pg_sleep(1.5) from orders where id > %s", 7)
-        lab.load(instance)
+        lab.query(host, "select count(*), pg_sleep(1.5) from orders where id > %s", 7)
+        lab.plot_load(instance)
         return "select count(*), pg_sleep(?) from orders where id > $1" in capsys.readouterr().out
 
     eventually(is_statement_listed, "the statement is there")
     assert "Timeout: PgSleep" in legends[-1]
-    lab.load(instance, minutes=60)
+    lab.plot_load(instance, minutes=60)
     assert -60 < x_starts[-1] < 1, "the plot starts at the first sample, not an hour ago"

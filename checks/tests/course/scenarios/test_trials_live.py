@@ -87,8 +87,8 @@ def cluster(region: LocalRegion, cluster_name: str, monkeypatch: pytest.MonkeyPa
     monkeypatch.setitem(os.environ, "PGUSER", MASTER_USERNAME)
     monkeypatch.setitem(os.environ, "PGDATABASE", "postgres")
     lab_cluster = Lab(region.home, dict, None).cluster(cluster_name)  # type: ignore[arg-type]
-    lab_cluster.ask("drop table if exists ledger, report, trials")
-    lab_cluster.ask("create table report (number int primary key, bike int)")
+    lab_cluster.query("drop table if exists ledger, report, trials")
+    lab_cluster.query("create table report (number int primary key, bike int)")
     return lab_cluster
 
 
@@ -110,11 +110,11 @@ def namespace_after(lesson: str, answer: str, cluster: LabCluster) -> dict[str, 
     """
     given = [cell.source for cell in load_source(lesson).cells if "def sent(" in cell.source]
     namespace: dict[str, Any] = {
-        "WRITER": cluster.about()["Endpoint"],
+        "WRITER": cluster.describe()["Endpoint"],
         "DAY_LIST": [],
         "day": str,
         "psycopg": psycopg,
-        "settle": cluster.settle,
+        "settle": cluster.wait_until_available,
         "storm": str,
         "time": SimpleNamespace(sleep=lambda seconds: time.sleep(seconds / 10)),
         "uuid": uuid,
@@ -126,16 +126,20 @@ def namespace_after(lesson: str, answer: str, cluster: LabCluster) -> dict[str, 
 def run_payment_trials(cluster: LabCluster, answer: str, seeds: range) -> None:
     """Run trials of the `take` function of an answer to 08.7."""
     namespace = namespace_after("08", answer, cluster)
-    cluster.ask(
+    cluster.query(
         namespace.get("TABLE", "create table ledger (key uuid primary key, customer text, cents int)")
     )
-    cluster.trials(lambda number: namespace["take"](f"trial {number}", 250), COUNT_LEDGER_ROWS, seeds)
+    trials.ConnectionCutScenario(cluster).run_trials(
+        lambda number: namespace["take"](f"trial {number}", 250), COUNT_LEDGER_ROWS, seeds
+    )
 
 
 def run_report_trials(cluster: LabCluster, answer: str, seeds: range) -> None:
-    """Run trials of the `run_report_trials` function of an answer to 13.5."""
+    """Run trials of the `report` function of an answer to 13.5."""
     namespace = namespace_after("13", answer, cluster)
-    cluster.trials(lambda number: namespace["report"](-number), COUNT_REPORT_ROWS, seeds)
+    trials.ConnectionCutScenario(cluster).run_trials(
+        lambda number: namespace["report"](-number), COUNT_REPORT_ROWS, seeds
+    )
 
 
 @all_seeds
@@ -214,8 +218,8 @@ def run_drill_with_cuts(
     region: LocalRegion, cluster: LabCluster, program: str, seeds: range
 ) -> dict[int, bool]:
     """Run a program for 08.9 while its connections are cut, and return for each seed whether it passed."""
-    cluster.ask("drop database if exists drill with (force)")
-    cluster.ask("create database drill")
+    cluster.query("drop database if exists drill with (force)")
+    cluster.query("create database drill")
     fast_program = program.replace("sleep(0.1)", "sleep(0.01)").replace("sleep(0.02)", "sleep(0.002)")
     notebook_cluster = NotebookCluster(region.home, cluster.name, Login(MASTER_USERNAME, PASSWORD, "drill"))
     result = run_cell_drill(fast_program, notebook_cluster, (), seeds)

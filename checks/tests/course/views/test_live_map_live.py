@@ -92,7 +92,7 @@ class FakeFrontend:
 
 
 @pytest.fixture
-def frontend(region: LocalRegion, cluster: str) -> Iterator[FakeFrontend]:  # noqa: ARG001 - there is something to show
+def frontend(region: LocalRegion, cluster: str) -> Iterator[FakeFrontend]:  # noqa: ARG001 - the map needs a cluster
     frontend = FakeFrontend(region)
     yield frontend
     frontend.close()
