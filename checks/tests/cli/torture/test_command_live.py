@@ -24,7 +24,7 @@ ROUNDS = int(os.environ.get("AURORA_LAB_ROUNDS", "2"))
 MAX_MUTANT_FAULTS = 100
 """A mutant must be detected within this many faults."""
 
-MUTANT_SEEDS = {"quorum-of-one": 3, "no-hand-over": 18}
+MUTANT_SEEDS = {"quorum-of-one": 3, "no-catch-up": 18}
 """These seeds detect each mutant early. Others take a little longer."""
 
 

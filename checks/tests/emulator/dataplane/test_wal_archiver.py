@@ -308,7 +308,7 @@ def test_large_volume_rolls_its_single_base_backup_forward(
     try_connect = wal_replay.try_connect_as_admin
     with monkeypatch.context() as patch:
         patch.setattr(wal_replay, "try_connect_as_admin", kill_server)
-        with pytest.raises(ClusterError, match="has ended"):
+        with pytest.raises(ClusterError, match="has exited"):
             plane.backup.reconcile(0.0)
     plane.export_image(export_folder / "interrupted")
     cluster.new_plane().backup.reconcile(0.0)

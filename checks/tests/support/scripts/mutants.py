@@ -59,7 +59,7 @@ def leave_archive_gap() -> None:
     wal_replay.require_complete_replay = lambda *_arguments: None
 
 
-MUTANTS: dict[str, Callable[[], None]] = {"quorum-of-one": quorum_of_one, "no-hand-over": skip_wal_catch_up}
+MUTANTS: dict[str, Callable[[], None]] = {"quorum-of-one": quorum_of_one, "no-catch-up": skip_wal_catch_up}
 BACKUP_MUTANTS: dict[str, Callable[[], None]] = {"gap-before-new-base": leave_archive_gap}
 """The mutants for RDS instances and DSQL clusters."""
 

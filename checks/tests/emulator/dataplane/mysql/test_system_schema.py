@@ -28,7 +28,7 @@ VERSION_3 = next(iter(MYSQL_VERSIONS))
 pytestmark = [
     marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/"),
     pytest.mark.parametrize(
-        "new",
+        "default_cluster",
         [DEFAULT_VERSION, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],
         indirect=True,
         scope="module",
