@@ -62,6 +62,9 @@ PREPARE_STEP_KEY = "upgrade"
 UPGRADE_RETRY_LIMIT_SECONDS = 30.0
 """How long a failing step is retried while the writer is still running."""
 
+UPGRADE_CLASSES = {"aurora-mysql": "aurora_lab.emulator.controlplane.clusters.mysql_upgrade:MySqlUpgrade"}
+"""The subclasses of `EngineUpgrade` by engine, imported on first use."""
+
 
 class UpgradeAbortedError(Exception):
     """The upgrade was abandoned, and the cluster keeps its version. The message gives the reason."""
@@ -148,7 +151,7 @@ def _change_version(
 class EngineUpgrade:
     """The engine-specific part of an upgrade, implemented for PostgreSQL.
 
-    Other engines name a subclass in `Engine.upgrade_class`.
+    Other engines have a subclass in `UPGRADE_CLASSES`.
     """
 
     precheck_log_name = "pg_upgrade_precheck.log"
@@ -248,7 +251,10 @@ class EngineUpgrade:
 
 
 def _load_engine_upgrade(controller: ClusterController, record: Document) -> EngineUpgrade:
-    engine_upgrade: EngineUpgrade = resolve_name(get_engine(record["to"]).upgrade_class)(controller, record)
+    subclass = UPGRADE_CLASSES.get(get_engine(record["to"]).name)
+    engine_upgrade: EngineUpgrade = (resolve_name(subclass) if subclass else EngineUpgrade)(
+        controller, record
+    )
     return engine_upgrade
 
 

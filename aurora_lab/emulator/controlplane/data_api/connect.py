@@ -23,6 +23,12 @@ from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
+SESSION_CLASSES = {
+    "aurora-postgresql": "aurora_lab.emulator.controlplane.data_api.postgresql:PostgreSqlSession",
+    "aurora-mysql": "aurora_lab.emulator.controlplane.data_api.mysql:MySqlSession",
+}
+"""The subclass of `DataApiSession` for each engine. Each imports its driver, so it is loaded on first use."""
+
 
 def open_data_api_session(
     region: RegionState,
@@ -46,10 +52,9 @@ def open_data_api_session(
     elif cluster["Port"] in region.router.ports():
         port = cluster["Port"]
     database = database or cluster.get("DatabaseName") or engine.default_database
-    session: DataApiSession = resolve_name(engine.data_api_session_class)(
+    return load_session_class(engine.name)(
         ConnectionParams(cluster["Endpoint"], host, port, user, password, database), timeout_seconds
     )
-    return session
 
 
 def _require_usable_cluster(region: RegionState, cluster_arn: str) -> Cluster:
@@ -95,3 +100,8 @@ def _read_credentials(region: RegionState, secret_arn: str) -> tuple[str, str]:
         raise aws_error("SecretsErrorException", str(error), SERVICE) from error
     except InvalidSecretError as error:
         raise aws_error("InvalidSecretException", str(error), SERVICE) from error
+
+
+def load_session_class(engine: str) -> type[DataApiSession]:
+    session_class: type[DataApiSession] = resolve_name(SESSION_CLASSES[engine])
+    return session_class

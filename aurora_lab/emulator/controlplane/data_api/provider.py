@@ -7,12 +7,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from functools import partial
-from pkgutil import resolve_name
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.data_api.connect import open_data_api_session
+from aurora_lab.emulator.controlplane.data_api.connect import load_session_class, open_data_api_session
 from aurora_lab.emulator.controlplane.data_api.errors import (
     bad_request_error,
     statement_timeout_error,
@@ -22,7 +21,7 @@ from aurora_lab.emulator.controlplane.data_api.records import format_records_as_
 from aurora_lab.emulator.controlplane.data_api.session import STATEMENT_TIMEOUT_SECONDS, DataApiSession
 from aurora_lab.emulator.controlplane.data_api.statements import Statement
 from aurora_lab.emulator.controlplane.data_api.transactions import DataApiTransactions
-from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
@@ -154,9 +153,7 @@ class DataApiProvider(Actions):
             cluster = self.region.store.get(
                 CLUSTER, resolve_resource_name(self.region, "cluster", cluster_arn)
             )
-            session_class = resolve_name(
-                (get_engine(cluster) if cluster else ENGINES[AURORA_POSTGRESQL]).data_api_session_class
-            )
+            session_class = load_session_class(get_engine(cluster).name if cluster else AURORA_POSTGRESQL)
         return session_class.statement_class(sql)
 
     @contextmanager

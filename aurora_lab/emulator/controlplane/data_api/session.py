@@ -1,4 +1,4 @@
-"""The Data API's interface to a database connection. `Engine.data_api_session_class` names each subclass."""
+"""The Data API's interface to a database connection. `connect.py` lists the subclass of each engine."""
 
 from __future__ import annotations
 

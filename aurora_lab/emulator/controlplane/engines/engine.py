@@ -145,12 +145,6 @@ class Engine(ABC):
     """The data plane's class as `module:class`. It is imported lazily, since most programs don't need it."""
     archive_class: ClassVar[str] = "aurora_lab.emulator.dataplane.wal_archive:BackupArchive"
     """The class of its backup archives."""
-    upgrade_class: ClassVar[str] = "aurora_lab.emulator.controlplane.clusters.upgrade_steps:EngineUpgrade"
-    """The class that upgrades its volumes."""
-    data_api_session_class: ClassVar[str] = (
-        "aurora_lab.emulator.controlplane.data_api.postgresql:PostgreSqlSession"
-    )
-    """The class of the Data API's connections to its servers."""
 
     @abstractmethod
     def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> Any:

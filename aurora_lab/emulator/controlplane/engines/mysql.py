@@ -90,8 +90,6 @@ class AuroraMySql(Engine):
     }
     data_plane_class = "aurora_lab.emulator.dataplane.mysql.plane:MySqlPlane"
     archive_class = "aurora_lab.emulator.dataplane.mysql.backup:MySqlArchive"
-    upgrade_class = "aurora_lab.emulator.controlplane.clusters.mysql_upgrade:MySqlUpgrade"
-    data_api_session_class = "aurora_lab.emulator.controlplane.data_api.mysql:MySqlSession"
     log_types = ("audit", "error", "general", "instance", "slowquery", "iam-db-auth-error")
     log_entry_pattern = re.compile(rb"^(?:# Time: )?(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\.\d+Z", re.MULTILINE)
     # MySQL's Performance Schema is off by default, so the wait event is derived from the session's state.
