@@ -1,0 +1,66 @@
+"""The modules that a region has imported when it is ready. Imports take most of its start-up time."""
+
+from __future__ import annotations
+
+import ast
+import json
+import sys
+from pathlib import Path
+
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.package_cache import cache_folder
+from support.commands import run_command
+
+DEFERRED_MODULES = {
+    *("botocore.loaders", "botocore.model", "psycopg", "pymysql", "scramp", "cryptography", "moto"),
+    *("werkzeug", "cbor2", "difflib", "statistics", "tarfile", "urllib.request", "importlib.metadata"),
+    *("unittest", "docker"),
+    "aurora_lab.emulator.controlplane.blue_green.steps",
+    "aurora_lab.emulator.controlplane.clusters.actions",
+    "aurora_lab.emulator.controlplane.clusters.upgrade_steps",
+    "aurora_lab.emulator.controlplane.rds.provider",
+    "aurora_lab.emulator.controlplane.rds_instances.steps",
+    "aurora_lab.emulator.dataplane.mysql",
+    "aurora_lab.emulator.runtime.mysql.server",
+    "aurora_lab.models.billing",
+}
+MAX_STATEMENTS = 22_000
+"""The limit on the lab's own code that is imported at start-up. To add more, defer something else."""
+PRINT_MODULES = """
+import json, os, signal, sys
+from aurora_lab.emulator.controlplane import daemon
+
+def report(**message):
+    if message.get("ready"):
+        files = {name: vars(module).get("__file__") for name, module in list(sys.modules.items())}
+        print(json.dumps(files))
+        os.kill(os.getpid(), signal.SIGTERM)
+
+daemon.report_to_parent = report
+sys.exit(daemon.main(sys.argv[1:]))
+"""
+
+
+def modules_at_startup(home: Home) -> dict[str, str]:
+    """Start a region, and return the files of its modules by name."""
+    options = ["--home", home.folder, "--runtime", "embedded", "--templates", cache_folder() / "templates"]
+    result = run_command([sys.executable, "-c", PRINT_MODULES, *options], check=True, timeout=None)
+    return dict(json.loads(result.stdout))
+
+
+def count_statements(file: str) -> int:
+    """Count a file's statements other than imports, so that splitting a file doesn't change the sum."""
+    nodes = ast.walk(ast.parse(Path(file).read_text(encoding="utf-8")))
+    return sum(
+        isinstance(node, ast.stmt) and not isinstance(node, ast.Import | ast.ImportFrom) for node in nodes
+    )
+
+
+def test_startup_defers_heavy_imports_and_stays_within_code_limit(server_folder: Path) -> None:
+    home = Home(server_folder / "home")
+    modules_at_startup(home)  # the first start may have to create a template
+    modules = modules_at_startup(home)
+    assert "aurora_lab.emulator.controlplane.lab_api.api" in modules
+    assert not DEFERRED_MODULES & modules.keys()
+    lab_files = [file for name, file in modules.items() if name.startswith("aurora_lab")]
+    assert sum(map(count_statements, lab_files)) <= MAX_STATEMENTS
