@@ -10,9 +10,9 @@ from support.commands import run_command
 SETUP_CELL = """
 from botocore.exceptions import ClientError, ParamValidationError
 import psycopg
-from aurora_lab.course.short_errors import shorten
+from aurora_lab.course.short_errors import shorten_tracebacks
 
-shorten()
+shorten_tracebacks()
 
 def create(code):
     answer = {"Error": {"Code": code, "Message": "DB Cluster already exists"}}
@@ -79,7 +79,7 @@ def test_psycopg_and_parameter_errors_show_no_library_frames() -> None:
 
 def test_mysql_error_shows_message_and_error_number() -> None:
     imported, refused = run_cells(
-        "import pymysql\nshorten(pymysql.Error)",
+        "import pymysql\nshorten_tracebacks(pymysql.Error)",
         "raise pymysql.err.OperationalError(1045, \"Access denied for user 'teacher'\")",
     )
     assert imported == ""
