@@ -113,10 +113,10 @@ def test_alarms_keep_state_and_tags_after_region_restart(tmp_path: Path) -> None
     with start_served_region(tmp_path) as before:
         topic, _ = before.create_subscribed_topic("kept")
         tags = [{"Key": "team", "Value": "shop"}]
-        more = {"AlarmActions": [topic], "Dimensions": [{"Name": "Till", "Value": "1"}], "Tags": tags}
+        extra = {"AlarmActions": [topic], "Dimensions": [{"Name": "Till", "Value": "1"}], "Tags": tags}
         cloudwatch = before.boto_client("cloudwatch")
         for name, period in (("slow", 86_400), ("quick", 60)):
-            cloudwatch.put_metric_alarm(**{**ALARM, **more, "AlarmName": name, "Period": period})
+            cloudwatch.put_metric_alarm(**{**ALARM, **extra, "AlarmName": name, "Period": period})
             cloudwatch.set_alarm_state(AlarmName=name, StateValue="ALARM", StateReason="a drill")
         slow_alarm = describe_alarm(before, "slow")
         assert slow_alarm["StateValue"] == "ALARM"

@@ -22,7 +22,7 @@ def scalable_target(cluster: str) -> dict[str, str]:
     return {**TARGET_PARAMS, "ResourceId": f"cluster:{cluster}"}
 
 
-def tracking_policy(value: float, metric: str = "DatabaseConnections", **more: Any) -> dict[str, Any]:
+def tracking_policy(value: float, metric: str = "DatabaseConnections", **extra: Any) -> dict[str, Any]:
     """Return PutScalingPolicy's parameters for target tracking on a predefined metric."""
     predefined = {"PredefinedMetricType": f"RDSReaderAverage{metric}"}
     return {
@@ -30,7 +30,7 @@ def tracking_policy(value: float, metric: str = "DatabaseConnections", **more: A
         "TargetTrackingScalingPolicyConfiguration": {
             "TargetValue": value,
             "PredefinedMetricSpecification": predefined,
-            **more,
+            **extra,
         },
     }
 

@@ -60,7 +60,7 @@ class FakeEngines(VersionManager):
 
 
 class BareRegion:
-    """Implements `RegionLike`, and runs nothing."""
+    """The part of `RegionState` that metadata and parameter group actions use."""
 
     name = "us-west-2"
     account = "123456789012"
@@ -120,7 +120,7 @@ class BareRegionClient(ValidatingClient):
         return {item["ParameterName"]: item for item in output["Parameters"]}
 
 
-def store_cluster(region: BareRegion, name: str = "c1", **more: Any) -> Document:
+def store_cluster(region: BareRegion, name: str = "c1", **extra: Any) -> Document:
     document: Document = {
         "DBClusterIdentifier": name,
         "DBClusterArn": region.arn("cluster", name),
@@ -128,20 +128,22 @@ def store_cluster(region: BareRegion, name: str = "c1", **more: Any) -> Document
         "DBSubnetGroup": "default",
         "AllocatedStorage": 1,
         "Port": 5432,
-        **more,
+        **extra,
     }
     region.store.put("DBCluster", name, document)
     return document
 
 
-def store_instance(region: BareRegion, name: str = "i1", group: str = DEFAULT_GROUP, **more: Any) -> Document:
+def store_instance(
+    region: BareRegion, name: str = "i1", group: str = DEFAULT_GROUP, **extra: Any
+) -> Document:
     document: Document = {
         "DBInstanceIdentifier": name,
         "DBInstanceArn": region.arn("db", name),
         "DBInstanceClass": "db.r6g.large",
         "DBParameterGroups": [{"DBParameterGroupName": group, "ParameterApplyStatus": "in-sync"}],
         "_lab": {},
-        **more,
+        **extra,
     }
     region.store.put("DBInstance", name, document)
     return document

@@ -28,24 +28,24 @@ def region(tmp_path: Path) -> Iterator[FakeScalingRegion]:
 
 
 def register_target(
-    region: FakeScalingRegion, low: int = 0, high: int = 5, cluster: str = "shop", **more: Any
+    region: FakeScalingRegion, low: int = 0, high: int = 5, cluster: str = "shop", **extra: Any
 ) -> None:
     region.provider.register_scalable_target(
-        **scalable_target(cluster), MinCapacity=low, MaxCapacity=high, **more
+        **scalable_target(cluster), MinCapacity=low, MaxCapacity=high, **extra
     )
 
 
 def put_policy(
-    region: FakeScalingRegion, value: float = 10, name: str = "p", cluster: str = "shop", **more: Any
+    region: FakeScalingRegion, value: float = 10, name: str = "p", cluster: str = "shop", **extra: Any
 ) -> None:
     region.provider.put_scaling_policy(
-        PolicyName=name, **scalable_target(cluster), **tracking_policy(value, **more)
+        PolicyName=name, **scalable_target(cluster), **tracking_policy(value, **extra)
     )
 
 
-def activities(region: FakeScalingRegion, **more: Any) -> list[dict[str, Any]]:
+def activities(region: FakeScalingRegion, **extra: Any) -> list[dict[str, Any]]:
     """Return the scaling activities, newest first."""
-    response = region.provider.describe_scaling_activities(ServiceNamespace="rds", **more)
+    response = region.provider.describe_scaling_activities(ServiceNamespace="rds", **extra)
     items: list[dict[str, Any]] = response["ScalingActivities"]
     return items
 

@@ -84,7 +84,9 @@ def test_deleting_snapshot_during_its_copy_cancels_copy_and_removes_image(
         assert resume.wait(10)
         target.mkdir(parents=True)
 
-    monkeypatch.setattr("aurora_lab.emulator.controlplane.clusters.snapshots.copy_image", blocking_copy)
+    monkeypatch.setattr(
+        "aurora_lab.emulator.controlplane.clusters.snapshot_controller.copy_image", blocking_copy
+    )
     params = {"SourceDBClusterSnapshotIdentifier": "monday", "TargetDBClusterSnapshotIdentifier": "copy"}
     fake_region.rds("CopyDBClusterSnapshot", **params)
     assert started.wait(10)
@@ -156,7 +158,9 @@ def test_interrupted_cross_region_copy_resumes_when_source_region_opens(
         assert first_region.rds.expect_error("CopyDBClusterSnapshot", **params)[0] == "ServiceUnavailable"
         first_region.store.delete("Region", "down")
         with monkeypatch.context() as patch:
-            patch.setattr("aurora_lab.emulator.controlplane.clusters.snapshots.copy_image", interrupted)
+            patch.setattr(
+                "aurora_lab.emulator.controlplane.clusters.snapshot_controller.copy_image", interrupted
+            )
             first_region.rds("CopyDBClusterSnapshot", **params)
             first_region.component(ClusterSnapshotController).shut_down()
     with start_fake_region(tmp_path, first_region.planes) as restarted:

@@ -216,9 +216,9 @@ def test_invalid_request_returns_aws_error_and_changes_no_document(
 @pytest.mark.parametrize("operation", ["Describe", "Modify", "Delete", "Stop", "Start", "Failover"])
 def test_unknown_cluster_name_or_foreign_arn_returns_not_found(region: FakeRegion, operation: str) -> None:
     name = f"{operation}DBCluster{'s' if operation == 'Describe' else ''}"
-    more = {"SkipFinalSnapshot": True} if operation == "Delete" else {}
+    extra = {"SkipFinalSnapshot": True} if operation == "Delete" else {}
     for unknown in ("nosuch", ARN.replace(":cluster:", ":db:"), *FOREIGN_ARNS):
-        assert region.rds.expect_error(name, DBClusterIdentifier=unknown, **more)[0] == NO_CLUSTER[:-2], (
+        assert region.rds.expect_error(name, DBClusterIdentifier=unknown, **extra)[0] == NO_CLUSTER[:-2], (
             unknown
         )
     (cluster,) = region.rds("DescribeDBClusters", DBClusterIdentifier=ARN)["DBClusters"]

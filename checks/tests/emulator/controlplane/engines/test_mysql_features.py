@@ -36,8 +36,8 @@ def test_global_database_rejects_mysql_cluster(fake_region: FakeRegion) -> None:
 def test_blue_green_deployment_and_branch_reject_mysql_cluster(fake_region: FakeRegion) -> None:
     arn = create_mysql_with_writer(fake_region)["DBClusterArn"]
     params: dict[str, Any] = {"BlueGreenDeploymentName": "next", "Source": arn}
-    for more in ({}, {"TargetEngineVersion": "8.4.8"}):
-        code, message = fake_region.rds.expect_error("CreateBlueGreenDeployment", **params, **more)
+    for extra in ({}, {"TargetEngineVersion": "8.4.8"}):
+        code, message = fake_region.rds.expect_error("CreateBlueGreenDeployment", **params, **extra)
         assert code == "SourceClusterNotSupportedFault"
         assert "none of Aurora MySQL" in message
     params = {"SourceDBClusterIdentifier": "shop", "BranchName": "try"}

@@ -33,8 +33,8 @@ def test_aws_sdk_example_creates_and_deletes_group_cluster_instance_and_snapshot
     [created] = rds.describe_db_cluster_parameter_groups(**group)["DBClusterParameterGroups"]
     assert created["DBParameterGroupFamily"] == family
 
-    def parameters(**more: str) -> list[dict[str, Any]]:
-        pages = rds.get_paginator("describe_db_cluster_parameters").paginate(**group, **more)
+    def parameters(**extra: str) -> list[dict[str, Any]]:
+        pages = rds.get_paginator("describe_db_cluster_parameters").paginate(**group, **extra)
         return [item for page in pages for item in page["Parameters"]]
 
     changed = []

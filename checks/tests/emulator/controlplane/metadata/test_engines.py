@@ -200,8 +200,8 @@ def test_aurora_orderable_options_list_classes_and_honor_filters(call_rds: BareR
         Vpc=True,
     )
     assert {item["DBInstanceClass"] for item in only["OrderableDBInstanceOptions"]} == {"db.r6g.large"}
-    for more in ({"EngineVersion": "16.4"}, {"Vpc": False}, {"LicenseModel": "bring-your-own-license"}):
-        params = {"Engine": "aurora-postgresql", **more}
+    for extra in ({"EngineVersion": "16.4"}, {"Vpc": False}, {"LicenseModel": "bring-your-own-license"}):
+        params = {"Engine": "aurora-postgresql", **extra}
         assert call_rds("DescribeOrderableDBInstanceOptions", **params)["OrderableDBInstanceOptions"] == []
     assert call_rds("DescribeOrderableDBInstanceOptions", Engine="mysql")["OrderableDBInstanceOptions"] == []
 
@@ -220,8 +220,8 @@ def test_rds_orderable_options_list_storage_types_and_honor_filters(call_rds: Ba
     assert {"db.t3.micro", "db.t4g.micro", "db.t4g.medium", "db.r6g.large", "db.m6g.large"} <= {
         item["DBInstanceClass"] for item in listed
     }
-    for more in ({"DBInstanceClass": "db.serverless"}, {"EngineVersion": "16.4"}, {"Vpc": False}):
-        none = call_rds("DescribeOrderableDBInstanceOptions", **{**params, **more})
+    for extra in ({"DBInstanceClass": "db.serverless"}, {"EngineVersion": "16.4"}, {"Vpc": False}):
+        none = call_rds("DescribeOrderableDBInstanceOptions", **{**params, **extra})
         assert none["OrderableDBInstanceOptions"] == []
 
 

@@ -14,12 +14,12 @@ from support.fakes.bare_region import BareRegion, BareRegionClient, expect_error
 SUBNETS = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
 
 
-def create_subnet_group(call: BareRegionClient, name: str = "Mine", **more: Any) -> Any:
+def create_subnet_group(call: BareRegionClient, name: str = "Mine", **extra: Any) -> Any:
     params = {
         "DBSubnetGroupName": name,
         "DBSubnetGroupDescription": "of a test",
         "SubnetIds": SUBNETS,
-        **more,
+        **extra,
     }
     return call("CreateDBSubnetGroup", **params)["DBSubnetGroup"]
 
@@ -30,8 +30,8 @@ def test_default_subnet_group_covers_three_zones_and_is_immutable(call_rds: Bare
     zones = [item["SubnetAvailabilityZone"]["Name"] for item in group["Subnets"]]
     assert zones == ["us-west-2a", "us-west-2b", "us-west-2c"]
     for operation in ("DeleteDBSubnetGroup", "ModifyDBSubnetGroup"):
-        more = {"SubnetIds": SUBNETS} if operation.startswith("Modify") else {}
-        assert expect_error(call_rds, operation, DBSubnetGroupName="Default", **more)[:2] == (
+        extra = {"SubnetIds": SUBNETS} if operation.startswith("Modify") else {}
+        assert expect_error(call_rds, operation, DBSubnetGroupName="Default", **extra)[:2] == (
             "InvalidDBSubnetGroupStateFault",
             400,
         )
@@ -65,7 +65,7 @@ def test_subnet_group_is_created_modified_and_deleted_only_when_unused(
 
 
 @pytest.mark.parametrize(
-    ("more", "code"),
+    ("extra", "code"),
     [
         ({"SubnetIds": SUBNETS[:1]}, "DBSubnetGroupDoesNotCoverEnoughAZs"),
         ({"SubnetIds": [SUBNETS[0], SUBNETS[0]]}, "DBSubnetGroupDoesNotCoverEnoughAZs"),
@@ -78,10 +78,10 @@ def test_subnet_group_is_created_modified_and_deleted_only_when_unused(
     ],
 )
 def test_subnet_group_with_invalid_subnets_or_name_is_rejected(
-    call_rds: BareRegionClient, more: dict[str, Any], code: str
+    call_rds: BareRegionClient, extra: dict[str, Any], code: str
 ) -> None:
     with pytest.raises(AwsError) as caught:
-        create_subnet_group(call_rds, **more)
+        create_subnet_group(call_rds, **extra)
     assert (caught.value.code, caught.value.status) == (code, 400)
 
 

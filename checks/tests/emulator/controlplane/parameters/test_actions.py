@@ -24,8 +24,8 @@ def name_field(level: str) -> str:
     return f"DB{level}ParameterGroupName"
 
 
-def create_group(call: BareRegionClient, level: str, name: str = "Mine", **more: Any) -> Any:
-    params = {name_field(level): name, "DBParameterGroupFamily": FAMILY, "Description": "of a test", **more}
+def create_group(call: BareRegionClient, level: str, name: str = "Mine", **extra: Any) -> Any:
+    params = {name_field(level): name, "DBParameterGroupFamily": FAMILY, "Description": "of a test", **extra}
     return call(f"CreateDB{level}ParameterGroup", **params)[f"DB{level}ParameterGroup"]
 
 

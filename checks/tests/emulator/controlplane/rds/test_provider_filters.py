@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api_coverage import action_support
-from aurora_lab.emulator.controlplane.rds import provider
+from aurora_lab.emulator.controlplane.rds import empty_lists
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 from support.fakes.region import FakeRegion, start_fake_region
 
@@ -48,7 +48,7 @@ def documented_filters() -> dict[str, list[str]]:
         and shape is not None
         and "Filters" in shape.members
         # Skip actions that always return an empty list.
-        and getattr(RdsProvider, provider_method_name(name)).__module__ != provider.__name__
+        and getattr(RdsProvider, provider_method_name(name)).__module__ != empty_lists.__name__
     }
 
 

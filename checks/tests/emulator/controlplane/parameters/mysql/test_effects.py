@@ -44,9 +44,9 @@ def modify_params(group: str, level: str = "Cluster", **values: str) -> dict[str
     return {f"DB{level}ParameterGroupName": group, "Parameters": parameters}
 
 
-def server_settings(region: BareRegion, **more: Any) -> dict[str, str]:
+def server_settings(region: BareRegion, **extra: Any) -> dict[str, str]:
     """Return the effective parameters of an instance that uses the groups `mine` and `its`."""
-    cluster: Any = store_cluster(region, DBClusterParameterGroup="mine", Port=3306, **more)
+    cluster: Any = store_cluster(region, DBClusterParameterGroup="mine", Port=3306, **extra)
     instance: Any = store_instance(region, group="its", Engine="aurora-mysql")
     return effective_parameters(region.store, ParameterCatalogue(DEFAULT_VERSION, []), cluster, instance)
 
