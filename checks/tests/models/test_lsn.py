@@ -59,5 +59,5 @@ def test_vcl_is_highest_lsn_with_all_earlier_records_durable(
 
 
 def test_pgcl_of_more_than_six_segments_raises_value_error() -> None:
-    with pytest.raises(ValueError, match="more than"):
+    with pytest.raises(ValueError, match="7 segments are too many"):
         protection_group_complete_lsn(range(7), AURORA_QUORUM)

@@ -212,6 +212,9 @@ def test_no_scaling_when_unavailable_suspended_or_without_alarm() -> None:
     )
     assert decide_scaling(FLEET, [ON_TARGET], NO_HISTORY).not_scaled_reason is NotScaledReason.NO_ALARM
     assert decide_scaling(FLEET, [], NO_HISTORY).not_scaled_reason is NotScaledReason.NO_ALARM
+
+
+def test_policy_rejects_zero_target_and_negative_cooldown() -> None:
     with pytest.raises(ValueError, match="positive"):
         TrackingPolicy(0)
     with pytest.raises(ValueError, match="negative"):

@@ -173,7 +173,7 @@ def test_missing_or_corrupt_certificate_or_key_is_regenerated(tmp_path: Path, da
     ca_lost = authority.ca_file.read_bytes() != ca or not authority.ca_key.exists()
     assert authority.ensure_certificates()
     verify_handshake(authority, authority.tls_context(f"shop.{DOMAIN}"), f"shop.{DOMAIN}")
-    assert ca_lost or authority.ca_file.read_bytes() == ca, "clients that have the CA's file go on working"
+    assert ca_lost or authority.ca_file.read_bytes() == ca, "an intact CA isn't replaced"
     assert len(read_files(tmp_path)) == 5, "no temporary file is left"
 
 

@@ -48,7 +48,7 @@ def test_answer_is_cached_until_ttl_expires() -> None:
     assert dns.resolve() == "two"
     dns.time = 9.9
     dns.set_targets(THREE)
-    assert dns.resolve() == "two", "the TTL begins anew with each lookup"
+    assert dns.resolve() == "two", "a refreshed answer gets a full TTL"
 
 
 def test_cached_instance_resolves_to_its_new_port_immediately() -> None:
@@ -128,7 +128,7 @@ def test_unknown_name_error_suggests_similar_names_and_is_not_cached() -> None:
     assert caught.value.existing[0] == "shop.example"
     assert len(caught.value.existing) == MAX_SUGGESTIONS
     dns.zone.replace_records({"shops.example": Record("shops.example", (ONE,))})
-    assert dns.resolve("shops.example") == "one", "that it was unknown is not remembered"
+    assert dns.resolve("shops.example") == "one", "negative answers aren't cached"
     dns.zone.replace_records({})
     dns.resolver.flush_cache()
     with pytest.raises(UnknownNameError) as caught:

@@ -200,7 +200,7 @@ def test_connection_closed_by_server_is_no_longer_counted(pair: ForwardedPair) -
     assert read_all(pair.client) == b"terminated"
     pair.client.close()
     with forwarded_pair(pair.forwarder):
-        assert pair.forwarder.count_connections().total() == 1, "it was counted off once"
+        assert pair.forwarder.count_connections().total() == 1, "the count was decremented only once"
 
 
 def test_client_close_is_propagated_to_server(pair: ForwardedPair) -> None:
@@ -327,7 +327,7 @@ def test_killed_forwarder_process_is_restarted_for_next_connection(process: Forw
 
 def test_connection_over_file_limit_is_closed_and_others_continue(process: ForwarderProcess) -> None:
     with forwarded_pair(process) as first:
-        eventually(lambda: process.count_connections() == {"one": 1}, "it is taken over")
+        eventually(lambda: process.count_connections() == {"one": 1}, "the process has the connection")
         used = {int(file.name) for file in Path(f"/proc/{process.pid}/fd").iterdir()}
         free = next(number for number in itertools.count() if number not in used)
         resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (free + 1, free + 1))
@@ -365,7 +365,7 @@ def test_forwarder_process_starts_on_demand_and_exits_when_idle(
             eventually(lambda: len(queries) > 2, "the process has been asked whether it is idle")
             pair.client.sendall(b"x")
             assert pair.server.recv(1) == b"x" and process.pid == first
-        eventually(lambda: process.pid is None and not psutil.pid_exists(first), "it has ended")  # noqa: B023
+        eventually(lambda: process.pid is None and not psutil.pid_exists(first), "the process has exited")  # noqa: B023
 
 
 def test_blackhole_hangs_existing_connections_and_resets_them_at_end(pair: ForwardedPair) -> None:
@@ -378,7 +378,7 @@ def test_blackhole_hangs_existing_connections_and_resets_them_at_end(pair: Forwa
         pair.client.recv(1)
     with forwarded_pair(pair.forwarder) as later:
         later.client.sendall(b"x")
-        assert later.server.recv(1) == b"x", "only connections of that moment are abandoned"
+        assert later.server.recv(1) == b"x", "later connections aren't affected"
     pair.forwarder.end_blackhole("one")
     pair.client.settimeout(10)
     with pytest.raises(ConnectionError):

@@ -168,7 +168,7 @@ def test_buffer_overflow_is_protocol_violation_and_frees_buffer() -> None:
     assert MAX_BUFFERED_BYTES - 10 < peak_bytes <= MAX_BUFFERED_BYTES + 6
     assert parser.buffered_bytes == 0
     parser.receive(bytes(1000))
-    assert parser.buffered_bytes == 0, "once it is done, nothing is kept"
+    assert parser.buffered_bytes == 0, "a finished parser buffers nothing"
     assert parser.next_event() is None
 
 
@@ -199,11 +199,11 @@ def test_buffer_overflow_is_protocol_violation_and_frees_buffer() -> None:
         ([SSL_REQUEST, tls_record(b"\1\0\0\0")], "ends too early"),
         ([SSL_REQUEST, tls_record(b"\1\0\0\4") + tls_record(b"abcd", 23)], "handshake record"),
         ([SSL_REQUEST, tls_record(build_client_hello(tls_extension(0, b"\0\5\0\0")))], "ends too early"),
-        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"")))], "no host name"),
-        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a\0b")))], "no host name"),
-        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a b")))], "no host name"),
-        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"\xff\xfe")))], "no host name"),
-        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a" * 256)))], "no host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"")))], "not a valid host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a\0b")))], "not a valid host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a b")))], "not a valid host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"\xff\xfe")))], "not a valid host name"),
+        ([SSL_REQUEST, tls_record(build_client_hello(sni_extension(b"a" * 256)))], "not a valid host name"),
         ([SSL_REQUEST, tls_record(build_client_hello(tls_extension(16, b"\0\3\5ab")))], "ends too early"),
     ],
 )
@@ -280,7 +280,7 @@ def test_each_message_in_each_state_follows_transition_table_or_is_violation() -
                 HandshakeState.DIRECT_TLS,
             ):
                 assert (event is None) is (state is HandshakeState.SSL_ACCEPTED), (
-                    "a hello begins with it, and has it once"
+                    "a ClientHello starts with exactly one TLS byte"
                 )
             else:
                 assert isinstance(event, ProtocolViolation), (state, kind)

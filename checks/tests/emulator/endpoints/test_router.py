@@ -114,7 +114,7 @@ def test_stale_dns_answer_routes_to_stopped_instance_until_cache_is_flushed(
     assert "TTL" in message
     endpoint_router.set_record(WRITER_HOST, backend_servers.targets[0])
     assert 'instance "shop-old"' in endpoint_router.expect_connection_error(WRITER_HOST), (
-        "the answer is kept for its TTL"
+        "the answer is cached for its TTL"
     )
     endpoint_router.resolver.flush_cache()
     assert endpoint_router.connected_instance(WRITER_HOST) == "one"
@@ -203,7 +203,7 @@ def test_ctrl_c_in_psql_cancels_query_through_router(endpoint_router: RouterHarn
         endpoint_router.start_psql(psql, "-h", READER_HOST, "-c", "SELECT pg_sleep(60)") as shell,
     ):
         query = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-        eventually(lambda: watcher.execute(query).fetchone(), "it sleeps")
+        eventually(lambda: watcher.execute(query).fetchone(), "the query is running")
         shell.send_signal(signal.SIGINT)
         _, error = shell.communicate(timeout=20)
         assert "canceling statement due to user request" in error
@@ -229,7 +229,7 @@ def test_statistics_count_open_and_accepted_connections(endpoint_router: RouterH
     ):
         assert endpoint_router.router.statistics().open == {"one": 2, "two": 1}
     eventually(lambda: endpoint_router.router.statistics().open == {}, "all are closed")
-    eventually(lambda: endpoint_router.router.statistics().handshaking == 0, "none is being opened")
+    eventually(lambda: endpoint_router.router.statistics().handshaking == 0, "no handshake is pending")
     assert endpoint_router.router.statistics().accepted == before + 3
 
 

@@ -94,7 +94,7 @@ def test_client_disconnect_during_handshake_closes_backend_connection(empty_rout
             # Direct TLS is forwarded unchanged, unless the client disconnects first.
             connection.settimeout(10)
             assert read_all(connection) in (b"", openssl_client_hello(ONE_HOST))
-    eventually(lambda: not empty_router.router.statistics().handshaking, "nothing is left")
+    eventually(lambda: not empty_router.router.statistics().handshaking, "no handshake is pending")
     with socket.create_server(("127.0.0.1", 0)) as silent:
         silent.settimeout(10)
         empty_router.set_record(ONE_HOST, Target("one", "127.0.0.1", silent.getsockname()[1]))
@@ -213,8 +213,8 @@ def test_refused_client_that_stalls_in_tls_handshake_is_closed(empty_router: Rou
     with raw_client(empty_router, SSL_REQUEST) as connection:
         assert connection.recv(1) == b"S"
         connection.sendall(openssl_client_hello(EMPTY_HOST))
-        assert read_all(connection)[0] == 22, "the handshake, and then the end"
-    eventually(lambda: not empty_router.router.statistics().handshaking, "nothing is left")
+        assert read_all(connection)[0] == 22, "a TLS handshake record, then EOF"
+    eventually(lambda: not empty_router.router.statistics().handshaking, "no handshake is pending")
 
 
 def test_idle_clients_over_handshake_limit_do_not_block_new_client(empty_router: RouterHarness) -> None:
@@ -235,7 +235,7 @@ def test_listen_on_used_port_raises_port_taken_error(empty_router: RouterHarness
 
 def test_close_disconnects_pending_clients_and_stops_listening(authority: CertificateAuthority) -> None:
     with start_router(authority, ()) as harness, raw_client(harness, b"\0") as waiting:
-        eventually(lambda: harness.router.statistics().handshaking, "it is being opened")
+        eventually(lambda: harness.router.statistics().handshaking, "the handshake has started")
         harness.router.close()
         with contextlib.suppress(ConnectionError):
             assert waiting.recv(1) == b""
@@ -290,7 +290,7 @@ def test_fuzzed_handshakes_leak_no_connections_and_log_no_errors(
                     connection.shutdown(socket.SHUT_WR)
                 reply = read_all(connection)
                 assert reply[:1] in (b"", b"S", b"N", b"E", b"\x15", b"\x16"), reply
-    eventually(lambda: not empty_router.router.statistics().handshaking, "nothing is left")
+    eventually(lambda: not empty_router.router.statistics().handshaking, "no handshake is pending")
     eventually(lambda: not empty_router.router.statistics().open, "no connection is left")
     assert "no instance is behind" in empty_router.expect_connection_error(EMPTY_HOST)
-    assert not caplog.records, "no error of the router itself"
+    assert not caplog.records, "the router logged no error"

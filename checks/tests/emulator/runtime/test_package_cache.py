@@ -195,13 +195,13 @@ def test_install_of_earlier_release_is_used_until_download_succeeds(
     write_fake_postgres(earlier, "17.10")
 
     def fail_download(*_: object) -> None:
-        installs.append("in vain")
+        installs.append("failed")
         raise RuntimeUnavailableError("no route to host")
 
     with monkeypatch.context() as patch:
         patch.setattr(package_cache, "install_conda_packages", fail_download)
         assert package_cache.ensure_postgres("17.10") == package_cache.ensure_postgres("17.10") == earlier
-    assert installs == ["in vain"]
+    assert installs == ["failed"]
     (empty_cache / package_cache._FAILURE_MARKER).unlink()
     assert package_cache.ensure_postgres("17.10") not in (earlier, None)
 

@@ -105,7 +105,7 @@ def test_auto_selects_embedded_within_15_seconds_if_engine_hangs(
     started = time.monotonic()
     runtime, reason = select_runtime("auto", tmp_path)
     assert (runtime.name, reason) == ("embedded", "embedded: no container engine answers")
-    assert time.monotonic() - started < 15, "an engine that hangs holds everything up"
+    assert time.monotonic() - started < 15, "a hanging engine blocked the selection"
     assert engine_proxy.hangs.is_set()
     runtime.close()
 

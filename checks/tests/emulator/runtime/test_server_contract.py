@@ -186,7 +186,7 @@ def test_wait_blocks_until_server_exits(server_factory: ServerFactory) -> None:
     assert server.memory_bytes() == 0
 
 
-def test_server_restarts_after_postmaster_is_killed_externally(server_factory: ServerFactory) -> None:
+def test_server_can_be_started_after_postmaster_is_killed_externally(server_factory: ServerFactory) -> None:
     spec = server_factory.prepare_primary()
     server = server_factory.runtime.start(spec)
     postmasters = [main for main, _ in processes.find_postmasters(spec.data)]

@@ -72,7 +72,8 @@ def test_pg_rewind_turns_killed_primary_into_streaming_standby(server_factory: S
     rewound = server_factory.runtime.start(first)
     assert query_value(rewound, "SELECT to_regclass('lost')") is None
     eventually(
-        lambda: query_value(new, "SELECT count(*) FROM pg_stat_replication") == 1, "the old one streaming"
+        lambda: query_value(new, "SELECT count(*) FROM pg_stat_replication") == 1,
+        "the old primary is streaming",
     )
 
 
@@ -96,7 +97,7 @@ def test_tool_is_killed_at_timeout(shared_server: SharedServer) -> None:
         )
     assert time.monotonic() - started < 15
     sessions = "SELECT count(*) FROM pg_stat_replication"
-    eventually(lambda: query_value(shared_server.server, sessions) == 0, "the tool's session gone")
+    eventually(lambda: query_value(shared_server.server, sessions) == 0, "the tool's session has ended")
 
 
 def test_tool_uses_passed_environment_instead_of_inherited_one(
@@ -126,14 +127,14 @@ def test_find_orphans_kills_tool_only_after_its_parent_dies(server_factory: Serv
     ]
     with subprocess.Popen(command, start_new_session=True) as parent:
         streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
-        eventually(lambda: query_value(primary, streaming) == 1, "the tool at work", 30)
+        eventually(lambda: query_value(primary, streaming) == 1, "the tool is streaming", 30)
         assert server_factory.runtime.find_orphans(server_factory.root, {primary.spec.name}) == []
         assert query_value(primary, streaming) == 1, "the tool of a living process was ended"
         os.kill(parent.pid, signal.SIGKILL)
         parent.wait(10)
-        assert query_value(primary, streaming) == 1, "the tool died with its process: this test shows nothing"
+        assert query_value(primary, streaming) == 1, "the tool must outlive its parent for this test"
         server_factory.runtime.find_orphans(server_factory.root, {primary.spec.name})
-        eventually(lambda: query_value(primary, streaming) == 0, "the tool gone", 10)
+        eventually(lambda: query_value(primary, streaming) == 0, "the tool has exited", 10)
 
 
 def test_written_and_copied_files_are_private_to_server_user(server_factory: ServerFactory) -> None:
