@@ -139,7 +139,7 @@ def choose_router_address(preferred: tuple[str, int] | None = None) -> tuple[str
 
     With PostgreSQL's default port (FACTS 3.8), commands copied from AWS work unchanged. Linux listens on all of
     127.0.0.0/8, so a second region gets the next address. On other systems, or if a server listens on all addresses,
-    the router gets another port of 127.0.0.1. Raise NoPortError.
+    the router gets another port of 127.0.0.1. Raise NoFreePortError.
     """
     candidates = [preferred] if preferred else []
     last = MAX_ROUTER_ADDRESSES if sys.platform == "linux" else 1

@@ -255,5 +255,5 @@ def _backup_retention_days(params: dict[str, Any], source: Instance | None) -> i
 
 
 def allocate_server_id_and_port(region: RegionState) -> ServerRef:
-    """Return a resource id and a free port for a new server. Raises NoPortError."""
+    """Return a resource id and a free port for a new server. Raises NoFreePortError."""
     return {"resource": f"db-{random_id(26)}", "port": region.allocate_port()}

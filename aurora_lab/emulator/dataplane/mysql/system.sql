@@ -1,6 +1,6 @@
 -- What Aurora adds to the database `mysql`: the role of a master user, procedures, and their tables.
 --
--- The administrator runs this on a template, and on each volume that has an older edition (`system.py`): so every
+-- The administrator runs this on a template, and on each volume that has an older edition (`system_schema.py`): so every
 -- statement can be repeated. A statement ends at an empty line.
 
 -- Only somebody with this right can change such a user, take it as a role, or name it as a definer.

@@ -299,7 +299,7 @@ LANGUAGE sql STABLE
 SET search_path = pg_catalog, pg_temp
 AS $$ SELECT 6, 6 $$;
 
--- The other faults are the region's work (region/clusters/injections.py). A request is a file in the cluster's own
+-- The other faults are the region's work (controlplane/clusters/injections.py). A request is a file in the cluster's own
 -- folder, which the region removes once the fault has begun. The two helpers have their caller's rights, so only
 -- the functions below them get that far.
 CREATE OR REPLACE FUNCTION pg_catalog.aurora_lab_inject(

@@ -219,7 +219,7 @@ shows_read_only(struct output *to, const char *at, const char *end)
 
 /*
  * Does ALTER SYSTEM CRASH. Returns the statement that refuses it or Aurora's other statements about faults, or NULL.
- * The file in the data directory tells the region that no failover follows (`region/engines/mysql.py`).
+ * The file in the data directory tells the region that no failover follows (`controlplane/engines/mysql.py`).
  */
 static const char *
 fault(void *session, struct text query)

@@ -95,7 +95,7 @@ check_flush(void *session, struct word what)
 		return 0;
 	user = name_of(session, "priv_user");
 	host = name_of(session, "priv_host");
-	if (equals(user, "aurora_lab_drill")) /* It holds up a program's writes, to cut one off (`programs/drill/binlog.py`). */
+	if (equals(user, "aurora_lab_drill")) /* It holds up a program's writes, to cut one off (`testing/drill/binlog.py`). */
 		return 0;
 	fail(USER_DENIED, "Access denied for user '%.*s'@'%.*s' (using password: YES). Aurora MySQL allows no global read "
 		 "lock: name the tables, or run mysqldump with --set-gtid-purged=OFF and without --source-data", 0,

@@ -1,6 +1,6 @@
 /*
  * AWSAuthenticationPlugin: the client sends a token as its password, in clear text, and the region says whether it is
- * good (`region/iam_authentication/judge.py`). Without an answer, nobody gets in.
+ * good (`iam_authentication/mysql_token_server.py`). Without an answer, nobody gets in.
  */
 
 #define LONGEST_TOKEN (16 * 1024)

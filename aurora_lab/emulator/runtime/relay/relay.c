@@ -1,4 +1,4 @@
-/* The common case of the router's pump (endpoints/pump.py): a socket is readable, and its peer takes all bytes.
+/* The common case of the router's forwarder (endpoints/forwarder.py): a socket is readable, and its peer takes all bytes.
  *
  * Everything else goes back to Python, which owns the sockets and all state.
  */
