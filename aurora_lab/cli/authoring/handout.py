@@ -24,6 +24,7 @@ INCLUDED_PATHS = (
     "lessons",
     "checks",
     "docker",
+    "docs",
     ".devcontainer",
     "pyproject.toml",
     "README.md",
