@@ -13,7 +13,8 @@ from aurora_lab.emulator.endpoints.router import PortTakenError
 def test_start_router_tries_next_address_if_port_was_just_taken(monkeypatch: pytest.MonkeyPatch) -> None:
     addresses = iter([("127.0.0.1", 5432), ("127.0.0.2", 5432)])
     monkeypatch.setattr(
-        "aurora_lab.emulator.controlplane.state.frontend.router_address", lambda _preferred: next(addresses)
+        "aurora_lab.emulator.controlplane.state.frontend.choose_router_address",
+        lambda _preferred: next(addresses),
     )
     shared = frontend.Frontend.__new__(frontend.Frontend)
     shared.published = None
