@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from support.plugins.ci_only import deselect_ci_tests
-from support.plugins.shares import InvalidShareError, parse_share, select_share
+from support.plugins.shares import NOTEBOOK_RUN_FIXTURES, InvalidShareError, parse_share, select_share
 
 LESSONS = "checks/tests/lessons/test_lessons.py"
 
@@ -19,10 +19,11 @@ def stub_item(nodeid: str, fixture: str, scope: str = "session") -> Any:
     return SimpleNamespace(nodeid=nodeid, fixturenames=[fixture], _fixtureinfo=fixture_info)
 
 
+SOLVED_RUN, *_, CONTAINER_RUN = NOTEBOOK_RUN_FIXTURES
 ITEMS = [
-    *(stub_item(f"{LESSONS}::test_the_solution_passes[{n:02}-{n:02}.1]", "proof") for n in range(14)),
-    *(stub_item(f"{LESSONS}::test_a_wrong_answer_fails[{n:02}-{n:02}.1]", "proof") for n in range(14)),
-    *(stub_item(f"{LESSONS}::test_on_containers[{n:02}]", "on_containers") for n in range(14)),
+    *(stub_item(f"{LESSONS}::test_the_solution_passes[{n:02}-{n:02}.1]", SOLVED_RUN) for n in range(14)),
+    *(stub_item(f"{LESSONS}::test_a_wrong_answer_fails[{n:02}-{n:02}.1]", SOLVED_RUN) for n in range(14)),
+    *(stub_item(f"{LESSONS}::test_on_containers[{n:02}]", CONTAINER_RUN) for n in range(14)),
     *(stub_item(f"region/test_{name}.py::test_{n}", "shop", "module") for name in "abcdef" for n in range(3)),
     *(stub_item(f"programs/test_long.py::test_{n}", "tmp_path", "function") for n in range(8)),
 ]

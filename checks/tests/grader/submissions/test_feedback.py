@@ -1,4 +1,4 @@
-"""Tests of the feedback pages for learners."""
+"""Tests of the feedback pages for learners, and of their zip archives for learning platforms."""
 
 from __future__ import annotations
 
@@ -6,6 +6,9 @@ import re
 from dataclasses import replace
 from html.parser import HTMLParser
 from pathlib import Path
+from zipfile import ZipFile
+
+import pytest
 
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
@@ -14,6 +17,18 @@ from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, compute_final_gr
 from support.grader.graded_class import GradedClass, make_results
 
 HOSTILE = '</pre></details><script>alert(1)</script><img src=x onerror=alert(1)> `code` $x$ & "quotes"'
+
+UPLOADS = {
+    "moodle": (
+        "Bo_de Lee_4711_assignsubmission_file/00_start_here.ipynb",
+        "Bo de Lee_4711_assignsubmission_file/feedback.html",
+    ),
+    "canvas": ("submissions/leebo_LATE_4711_98765_00_start_here.ipynb", "leebo_4711_98765_feedback.html"),
+    "ilias": (
+        "Abgaben/Lee_Bo_blee_4711/00_start_here.ipynb",
+        "multi_feedback/Lee_Bo_blee_4711/feedback.html",
+    ),
+}
 
 
 class ParsedPage(HTMLParser):
@@ -65,3 +80,31 @@ def test_page_under_former_learner_name_is_deleted(tmp_path: Path) -> None:
     assert {path.name for path in feedback.iterdir()} == {"smithann.html", "mine.html"}
     graded_class.grade_with_roster("Name\nAnn Smith\n")
     assert {path.name for path in feedback.iterdir()} == {"Ann_Smith.html", "mine.html"}
+
+
+@pytest.mark.parametrize("platform", UPLOADS)
+def test_feedback_zip_has_one_page_per_learner_in_platform_layout(tmp_path: Path, platform: str) -> None:
+    submitted_path, expected = UPLOADS[platform]
+    graded_class = GradedClass(tmp_path)
+    graded_class.submit(submitted_path, 2)
+    graded_class.submit(submitted_path.replace("4711", "4712").replace("Bo", "Ann"), 4)
+    assert graded_class.grade().exit_code == 0
+    with ZipFile(tmp_path / "grades" / f"feedback-{platform}.zip") as archive:
+        pages = {name: archive.read(name).decode() for name in archive.namelist()}
+    assert set(pages) == {expected, expected.replace("4711", "4712").replace("Bo", "Ann")}
+    assert "2 of 6 points" in pages[expected]
+    assert "4 of 6 points" not in pages[expected]
+
+
+def test_two_files_of_one_moodle_upload_share_one_feedback_page(tmp_path: Path) -> None:
+    graded_class = GradedClass(tmp_path)
+    graded_class.submit("Ann_4711_assignsubmission_file/00_start_here.ipynb", 2)
+    graded_class.submit("Ann_4711_assignsubmission_file/05_hands_on_psql.ipynb", 2, "05")
+    graded_class.submit("Ann_5822_assignsubmission_file/01_what_aurora_is.ipynb", 2, "01")
+    graded_class.grade()
+    with ZipFile(tmp_path / "grades" / "feedback-moodle.zip") as archive:
+        lessons = [
+            re.findall(r"Lesson (\d\d):", archive.read(name).decode()) for name in sorted(archive.namelist())
+        ]
+    assert lessons == [["00", "05"], ["01"]]
+    assert [path.name for path in (tmp_path / "grades" / "feedback").iterdir()] == ["Ann.html"]

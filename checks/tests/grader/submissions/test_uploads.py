@@ -1,8 +1,7 @@
-"""Tests of the zip archives for learning platforms, with feedback or a course for each learner."""
+"""Tests of the zip archive from which a learning platform gives each learner their course."""
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -12,50 +11,9 @@ from click.testing import CliRunner
 from aurora_lab.cli.main import main
 from aurora_lab.grader.submissions.roster import Roster, RosterError
 from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip
-from support.grader.graded_class import GradedClass
-
-UPLOADS = {
-    "moodle": (
-        "Bo_de Lee_4711_assignsubmission_file/00_start_here.ipynb",
-        "Bo de Lee_4711_assignsubmission_file/feedback.html",
-    ),
-    "canvas": ("submissions/leebo_LATE_4711_98765_00_start_here.ipynb", "leebo_4711_98765_feedback.html"),
-    "ilias": (
-        "Abgaben/Lee_Bo_blee_4711/00_start_here.ipynb",
-        "multi_feedback/Lee_Bo_blee_4711/feedback.html",
-    ),
-}
 
 ROSTER = Roster(["Name", "ID"], [["Ann Smith", "a1"], ["Lee, Bo", "b2"], ["Cy Fox", "c3"]])
 WORKSHEET = 'Identifier,"Full name",Grade\n"Participant 4711","Ann Smith",\n"Participant 4712","Bo Lee",\n'
-
-
-@pytest.mark.parametrize("platform", UPLOADS)
-def test_feedback_zip_has_one_page_per_learner_in_platform_layout(tmp_path: Path, platform: str) -> None:
-    submitted_path, expected = UPLOADS[platform]
-    graded_class = GradedClass(tmp_path)
-    graded_class.submit(submitted_path, 2)
-    graded_class.submit(submitted_path.replace("4711", "4712").replace("Bo", "Ann"), 4)
-    assert graded_class.grade().exit_code == 0
-    with ZipFile(tmp_path / "grades" / f"feedback-{platform}.zip") as archive:
-        pages = {name: archive.read(name).decode() for name in archive.namelist()}
-    assert set(pages) == {expected, expected.replace("4711", "4712").replace("Bo", "Ann")}
-    assert "2 of 6 points" in pages[expected]
-    assert "4 of 6 points" not in pages[expected]
-
-
-def test_two_files_of_one_moodle_upload_share_one_feedback_page(tmp_path: Path) -> None:
-    graded_class = GradedClass(tmp_path)
-    graded_class.submit("Ann_4711_assignsubmission_file/00_start_here.ipynb", 2)
-    graded_class.submit("Ann_4711_assignsubmission_file/05_hands_on_psql.ipynb", 2, "05")
-    graded_class.submit("Ann_5822_assignsubmission_file/01_what_aurora_is.ipynb", 2, "01")
-    graded_class.grade()
-    with ZipFile(tmp_path / "grades" / "feedback-moodle.zip") as archive:
-        lessons = [
-            re.findall(r"Lesson (\d\d):", archive.read(name).decode()) for name in sorted(archive.namelist())
-        ]
-    assert lessons == [["00", "05"], ["01"]]
-    assert [path.name for path in (tmp_path / "grades" / "feedback").iterdir()] == ["Ann.html"]
 
 
 @pytest.mark.parametrize(
