@@ -1,0 +1,1 @@
+"""Tests of the project's own rules: style, layers, docs, workflows and the layout of the tests."""

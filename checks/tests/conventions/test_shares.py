@@ -21,7 +21,10 @@ def stub_item(nodeid: str, fixture: str, scope: str = "session") -> Any:
 
 SOLVED_RUN, *_, CONTAINER_RUN = NOTEBOOK_RUN_FIXTURES
 ITEMS = [
-    *(stub_item(f"{LESSONS}::test_the_solution_passes[{n:02}-{n:02}.1]", SOLVED_RUN) for n in range(14)),
+    *(
+        stub_item(f"{LESSONS}::test_solution_passes_with_full_points[{n:02}-{n:02}.1]", SOLVED_RUN)
+        for n in range(14)
+    ),
     *(stub_item(f"{LESSONS}::test_a_wrong_answer_fails[{n:02}-{n:02}.1]", SOLVED_RUN) for n in range(14)),
     *(stub_item(f"{LESSONS}::test_on_containers[{n:02}]", CONTAINER_RUN) for n in range(14)),
     *(stub_item(f"region/test_{name}.py::test_{n}", "shop", "module") for name in "abcdef" for n in range(3)),

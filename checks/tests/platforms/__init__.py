@@ -1,0 +1,1 @@
+"""Tests on other systems, images and ways to install."""

@@ -1,0 +1,1 @@
+"""Tests that what earlier releases offered still works, and that what they stored still opens."""

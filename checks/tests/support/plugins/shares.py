@@ -13,7 +13,7 @@ import pytest
 
 from support.plugins.scheduling import work_unit
 
-NOTEBOOK_RUN_FIXTURES = ("proof", "slipped", "untouched", "on_containers")
+NOTEBOOK_RUN_FIXTURES = ("grade_solved", "slip_verdicts", "grade_untouched", "grade_on_containers")
 """Fixtures that run a lesson's notebook. All tests that use the same one share that run."""
 
 

@@ -1,0 +1,11 @@
+"""Tests of `aurora_lab.emulator.controlplane.lab_api`.
+
+These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+
+api.py        test_api_requests_live.py
+faults.py     test_api_requests_live.py emulator/controlplane/clusters/test_failover_az_outage_live.py
+              emulator/controlplane/clusters/test_volume_quorum_live.py
+live_view.py  course/views/test_live_map_live.py
+status.py     emulator/controlplane/engines/test_mysql_features.py
+              emulator/controlplane/clusters/test_auto_pause_and_capacity_live.py
+"""

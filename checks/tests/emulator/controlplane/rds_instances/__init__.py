@@ -1,0 +1,18 @@
+"""Tests of `aurora_lab.emulator.controlplane.rds_instances`.
+
+These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+
+backup_steps.py      test_restores_data_live.py test_automated_backups_window_live.py test_automated_backups_live.py
+controller.py        test_az_outage_live.py test_multi_az_live.py test_actions_live.py
+documents.py         test_actions_live.py test_validation_and_defaults.py
+                     emulator/controlplane/rds/test_provider_read_back.py
+modifications.py     test_multi_az_live.py test_automated_backups_and_windows.py test_validation_and_defaults.py
+request_rules.py     emulator/controlplane/api/test_request_rules.py test_validation_and_defaults.py
+restores.py          test_restores_data_live.py test_automated_backups_window_live.py test_automated_backups_live.py
+servers.py           test_multi_az_live.py test_actions_live.py test_crash_recovery_live.py
+snapshot_actions.py  test_automated_backups_and_windows.py test_snapshots_and_restores.py
+snapshots.py         test_snapshots_and_restores.py test_restores_data_live.py test_automated_backups_live.py
+steps.py             test_az_outage_live.py test_multi_az_live.py test_crash_recovery_live.py
+storage.py           test_validation_and_defaults.py emulator/controlplane/rds/test_provider_read_back.py
+validation.py        test_validation_and_defaults.py
+"""
