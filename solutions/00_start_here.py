@@ -351,13 +351,13 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | boto3, the AWS CLI, psql | the RDS API: a program on this machine | machines in three buildings |
-# <!-- held by test_the_aws_cli_makes_a_cluster_and_fails_it_over, test_psql_connects_by_name | test_the_aws_cli_makes_a_cluster_and_fails_it_over, test_unknown_clusters_are_not_found -->
+# <!-- held by test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target, test_psql_connects_by_endpoint_name_with_tls | test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target, test_unknown_cluster_name_or_foreign_arn_returns_not_found -->
 # | PostgreSQL, its transactions, its errors | instance classes: here, every server is as fast as your machine | an instance of exactly that size |
-# <!-- held by test_writer_and_reader_endpoint | test_an_instance_class_gives_and_takes_no_processor -->
+# <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 # | the endpoint's name, and TLS to it | some error messages end in friendly advice | AWS's exact wording |
-# <!-- held by test_names_are_auroras, test_psql_with_full_verification | test_operations_and_parameters_that_are_not_implemented -->
+# <!-- held by test_endpoint_names_have_aurora_format, test_psql_connects_with_verify_full_and_channel_binding | test_unimplemented_operation_or_parameter_gets_501 -->
 # | what psql shows | a new cluster takes seconds, not minutes | bills |
-# <!-- held by test_psql_connects_by_name | test_waiters_return_at_once -->
+# <!-- held by test_psql_connects_by_endpoint_name_with_tls | test_boto3_waiters_succeed_on_first_attempt -->
 
 # %% [markdown]
 # ## One more question

@@ -575,17 +575,17 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | servers that are killed | the machine around them | a machine |
-# <!-- held by test_a_plain_client_that_tries_again_is_back_within_a_second | test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on -->
+# <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->
 # | a commit waits for 4 of 6 log copies | an AZ: two storage nodes and some servers | buildings |
-# <!-- held by test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on | test_an_az_with_the_writer_goes_and_comes_back -->
+# <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_writer_az_outage_fails_over_and_third_lost_node_blocks_commits -->
 # | a promoted reader has every confirmed order | it has its own pages, and has to copy them first | a reader needs no copy [4.7] |
-# <!-- held by test_a_reader_that_lags_is_promoted_without_losing_a_commit | test_half_a_copy_is_redone -->
+# <!-- held by test_replica_promotion_of_lagging_reader_loses_no_commit | test_start_reader_discards_incomplete_copy -->
 # | which instance writes, and what a reader refuses | the gap: a second or two | often under 30 s [4.8] |
-# <!-- held by test_writer_and_reader_endpoint | test_a_plain_client_that_tries_again_is_back_within_a_second -->
+# <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | the backup, taken from the storage nodes | it's kept in a folder | S3 [11.1], bills |
-# <!-- held by test_log_is_kept_by_the_nodes_until_it_is_backed_up | test_newer_bases_take_the_place_of_old_log -->
+# <!-- held by test_storage_nodes_retain_segments_until_wal_archiving_has_copied_them | test_retention_prunes_old_base_backup_its_wal_and_stale_files -->
 # | the settings in 01.3 and 01.9 | encryption, ACUs: recorded only | KMS, capacity that moves |
-# <!-- held by test_a_cluster_made_by_the_api_has_no_instance | test_encryption_changes_nothing_on_the_disk, test_an_instance_class_gives_and_takes_no_processor -->
+# <!-- held by test_new_cluster_has_endpoints_and_defaults_but_no_instance | test_storage_encrypted_is_reported_but_data_files_stay_plaintext, test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 
 # %% [markdown]
 # ## One more question

@@ -664,15 +664,15 @@ lab.aws.remove_everything()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | a standby that every commit waits for, and nobody can connect to | machines, disks and AZs | EBS disks [4.6] |
-# <!-- held by test_a_commit_waits_for_the_standby_and_not_for_a_replica, test_a_standby_has_everything_and_serves_nobody | test_an_az_is_lost_under_aurora_multi_az_and_single_az -->
+# <!-- held by test_commit_waits_for_standby_but_not_for_read_replica, test_standby_is_synchronous_in_other_az_and_has_no_endpoint | test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not -->
 # | a replica that falls behind, and what's lost when it's promoted | an AZ that fails: its servers are killed | how often that happens |
-# <!-- held by test_a_promoted_replica_is_an_instance_of_its_own, test_a_commit_waits_for_the_standby_and_not_for_a_replica | test_an_az_is_lost_under_aurora_multi_az_and_single_az -->
+# <!-- held by test_replica_promotion_creates_independent_writable_instance, test_commit_waits_for_standby_but_not_for_read_replica | test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not -->
 # | every commit in Aurora waits for 4 of 6 log copies | a reader has its own pages, and has to copy them first | a reader needs no copy [4.7] |
-# <!-- held by test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on | test_half_a_copy_is_redone -->
+# <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_start_reader_discards_incomplete_copy -->
 # | which call fails over what, and the events | the gaps: don't compare them | 60 to 120 s [4.2]; often under 30 s [4.8] |
-# <!-- held by test_a_forced_failover_moves_the_name_to_the_standby, test_failover_to_a_named_target | test_a_plain_client_that_tries_again_is_back_within_a_second -->
+# <!-- held by test_forced_failover_keeps_endpoint_and_swaps_primary_and_standby, test_failover_promotes_named_target_and_old_writer_becomes_reader | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | | the storage size: recorded only | the bill |
-# <!-- held by | test_a_larger_disk_is_a_larger_number -->
+# <!-- held by | test_larger_allocated_storage_needs_no_restart_or_disk_space -->
 
 # %% [markdown]
 # ## One more question

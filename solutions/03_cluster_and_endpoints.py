@@ -603,13 +603,13 @@ lab.aws.remove_everything()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | which instance each name leads to, and what it refuses | DNS: the lab answers the queries, with the same answer for every client on this machine | resolvers along the way, with caches of their own |
-# <!-- held by test_writer_and_reader_endpoint, test_without_a_reader_the_reader_endpoint_leads_to_the_writer | test_connections_within_a_ttl_reach_one_instance -->
+# <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers, test_reader_endpoint_resolves_to_writer_without_readers | test_connections_within_ttl_reach_same_instance -->
 # | an old DNS answer that's still in use after a change | its 5 seconds [3.16] pass faster | a failover that changes DNS in under 30 s [3.18] |
-# <!-- held by test_an_answer_is_kept_for_one_ttl | test_the_lab_clock_scales_durations -->
+# <!-- held by test_answer_is_cached_until_ttl_expires | test_to_real_seconds_divides_by_scale -->
 # | custom endpoints, their types and lists | they're available immediately | more than 5 per cluster, if you ask for them [3.15] |
-# <!-- held by test_custom_endpoints | test_custom_endpoints -->
+# <!-- held by test_custom_endpoints_follow_member_lists_failover_and_deletion | test_custom_endpoints_follow_member_lists_failover_and_deletion -->
 # | TLS to each of these names | the certificate authority | AWS's own [3.23] |
-# <!-- held by test_the_server_certificate_covers_every_endpoint | test_the_ca_can_sign_for_aws_and_this_machine_only -->
+# <!-- held by test_server_certificate_matches_every_endpoint_kind_but_no_other_domain | test_ca_name_constraints_permit_only_aws_and_loopback -->
 
 # %% [markdown]
 # ## One more question

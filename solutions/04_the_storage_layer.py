@@ -720,17 +720,17 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | a commit waits for 4 of 6 nodes | a node: a process and its log files | disks |
-# <!-- held by test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on | test_the_log_of_the_nodes_is_trimmed, test_the_six_nodes_take_little_memory -->
+# <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_node_wal_is_trimmed_to_minimum_retained_segments, test_six_nodes_stay_within_memory_limit -->
 # | a node dies or hangs; another repairs it | the loss is noticed after 10 s, sped up | 10 GB in 10 s [2.3] |
-# <!-- held by test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on, test_a_destroyed_node_is_rebuilt_from_its_peers_by_itself | test_the_loss_of_a_copy_is_noticed_after_ten_seconds_of_the_labs_clock -->
+# <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails, test_destroyed_node_is_rebuilt_from_peers_after_repair_delay | test_destroyed_storage_node_is_rebuilt_after_ten_lab_seconds -->
 # | SCL and PGCL | one protection group: VCL = PGCL | a group for each 10 GB [1.6] |
-# <!-- held by test_what_the_positions_say | test_sql_shows_the_nodes_and_the_positions -->
+# <!-- held by test_volume_lsns_advance_with_quorum_while_failed_nodes_lag | test_sql_functions_report_node_states_quorums_and_lsns -->
 # | a reader does not count | it may show a row whose commit is still waiting | never beyond the VDL [2.38] |
-# <!-- held by test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on | test_a_reader_may_show_a_row_whose_commit_still_waits -->
+# <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_reader_shows_row_whose_quorum_commit_still_waits -->
 # | the rules in 04.4 to 04.7 | the paper's table: a model | the measurement [2.1] |
-# <!-- held by test_pgcl_is_the_highest_that_four_have_reached, test_figure_3_of_the_2018_paper, test_an_az_lost_leaves_writes_an_az_and_one_more_leaves_reads, test_simulation_and_theory_agree_on_the_time_to_loss | test_the_model_comes_to_the_papers_figures -->
+# <!-- held by test_pgcl_is_highest_lsn_reached_by_four_segments, test_pgcl_and_vcl_match_figure_3_of_2018_aurora_paper, test_writes_survive_az_loss_and_reads_survive_az_plus_one_node, test_simulated_time_to_loss_matches_formula | test_model_reproduces_io_counts_of_2017_aurora_paper -->
 # | the metric grows by what you load | one set of pages | three [2.57] |
-# <!-- held by test_cloudwatch_shows_how_large_the_volume_is | test_cloudwatch_shows_how_large_the_volume_is -->
+# <!-- held by test_volume_bytes_used_metric_grows_with_data_and_counts_one_copy | test_volume_bytes_used_metric_grows_with_data_and_counts_one_copy -->
 
 # %% [markdown]
 # ## One more question

@@ -574,15 +574,15 @@ lab.aws.remove_everything()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | AWS CLI, boto3, psql, PostgreSQL, TLS with `verify-full` | the RDS API | machines, networks, bills |
-# <!-- held by test_the_aws_cli_makes_a_cluster_and_fails_it_over, test_psql_with_full_verification | test_unknown_clusters_are_not_found -->
+# <!-- held by test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target, test_psql_connects_with_verify_full_and_channel_binding | test_unknown_cluster_name_or_foreign_arn_returns_not_found -->
 # | readers follow the writer and refuse writes | a new reader first copies the data; on AWS it does not [4.7] | one volume, shared by all instances |
-# <!-- held by test_two_readers_have_what_the_writer_wrote_and_take_no_writes | test_half_a_copy_is_redone -->
+# <!-- held by test_readers_stream_writer_rows_and_reject_writes | test_start_reader_discards_incomplete_copy -->
 # | a reader is promoted, no committed row is lost | it takes a second; on AWS often under 30 s [4.8] | a failover from one building to another |
-# <!-- held by test_a_plain_client_that_tries_again_is_back_within_a_second | test_a_plain_client_that_tries_again_is_back_within_a_second -->
+# <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | who is behind each name | DNS: one answer for all clients, and its 5 s are sped up | real resolvers along the way |
-# <!-- held by test_names_lead_to_their_instances | test_connections_within_a_ttl_reach_one_instance, test_the_lab_clock_scales_durations -->
+# <!-- held by test_endpoint_name_routes_to_its_instance | test_connections_within_ttl_reach_same_instance, test_to_real_seconds_divides_by_scale -->
 # | `sslmode=disable` is refused | by the lab's router; on AWS by `rds.force_ssl` [3.27] | AWS's certificate authorities [3.23] |
-# <!-- held by test_without_tls | test_without_tls, test_force_ssl_can_be_turned_off -->
+# <!-- held by test_sslmode_disable_is_refused_but_allow_and_prefer_connect | test_sslmode_disable_is_refused_but_allow_and_prefer_connect, test_force_ssl_off_allows_unencrypted_connections -->
 
 # %% [markdown]
 # ## One more question

@@ -662,21 +662,21 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | the ranges that are refused | the wording of some errors | AWS's exact wording |
-# <!-- held by test_a_range_that_is_refused | test_a_range_that_is_refused -->
+# <!-- held by test_invalid_serverless_capacity_range_is_rejected | test_invalid_serverless_capacity_range_is_rejected -->
 # | CPU, memory, connections: measured | the sizes of the steps | steps that AWS doesn't publish |
-# <!-- held by test_capacity_follows_the_load_and_low_tiers_the_writer, test_what_a_load_needs | test_how_fast_it_grows, test_it_shrinks_gradually_and_to_the_floor -->
+# <!-- held by test_capacity_follows_load_and_tier_1_reader_follows_writer, test_required_acus_is_maximum_of_cpu_memory_and_connection_demand | test_scale_up_step_depends_on_platform_version, test_idle_instance_scales_down_in_half_acu_steps_to_minimum -->
 # | limits on the containers | without them, an ACU is only a number | `shared_buffers` moves too [5.13] |
-# <!-- held by test_a_container_can_be_limited_and_a_process_cannot | test_a_container_can_be_limited_and_a_process_cannot -->
+# <!-- held by test_resource_limits_apply_only_to_running_containers | test_resource_limits_apply_only_to_running_containers -->
 # | `max_connections`, and its reboot | | |
-# <!-- held by test_what_is_shown_and_what_changes_of_a_range | -->
+# <!-- held by test_new_capacity_range_applies_at_once_but_max_connections_needs_reboot | -->
 # | a paused server is stopped; a client waits | the 5-minute wait and the 15-second resume, sped up | the deeper sleep after a day [5.15] |
-# <!-- held by test_it_pauses_when_idle_and_a_connection_wakes_it | test_it_pauses_when_idle_and_a_connection_wakes_it, test_the_lab_clock_scales_durations -->
+# <!-- held by test_idle_instances_pause_and_resume_on_connection | test_idle_instances_pause_and_resume_on_connection, test_to_real_seconds_divides_by_scale -->
 # | an open connection keeps it awake | | RDS Proxy, zero-ETL [5.18] |
-# <!-- held by test_it_pauses_when_idle_and_a_connection_wakes_it | -->
+# <!-- held by test_idle_instances_pause_and_resume_on_connection | -->
 # | CloudWatch's metrics | a point each lab minute | real minutes |
-# <!-- held by test_capacity_follows_the_load_and_low_tiers_the_writer | test_cloudwatch_is_told_what_the_curve_amounts_to -->
+# <!-- held by test_capacity_follows_load_and_tier_1_reader_follows_writer | test_cloudwatch_statistics_sum_to_billed_acu_seconds -->
 # | ACU-hours, from the curve | one day's prices | the invoice |
-# <!-- held by test_what_is_billed_adds_up_over_time, test_the_command_prices_a_cluster | test_eight_pinned_acus_cost_3_7_times_the_instance_of_the_same_memory -->
+# <!-- held by test_acu_seconds_are_additive_over_adjacent_periods, test_bill_command_prints_cluster_bill_as_text_and_json | test_eight_acus_cost_3_7_times_provisioned_instance_with_same_memory -->
 
 # %% [markdown]
 # ## One more question

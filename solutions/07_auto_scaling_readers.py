@@ -618,15 +618,15 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | connections, counted by the readers' servers | a minute passes in a second | minutes until a new reader is ready [6.11] |
-# <!-- held by test_instances_and_the_volume_are_measured, test_a_fleet_grows_and_shrinks_under_a_real_load | test_the_lab_clock_scales_durations -->
+# <!-- held by test_cpu_connections_and_replica_lag_are_published_per_instance, test_readers_scale_out_under_load_and_scale_in_after_region_restart | test_to_real_seconds_divides_by_scale -->
 # | no reader, no metric, no readers | the alarms: the lab evaluates them | the alarms' numbers aren't guaranteed [6.10] |
-# <!-- held by test_a_fleet_grows_and_shrinks_under_a_real_load, test_without_a_reader_nothing_happens | test_cloudwatch_shows_the_alarms_as_they_are, test_three_of_three_minutes_above_the_target_are_high, test_fifteen_of_fifteen_minutes_below_nine_tenths_are_low -->
+# <!-- held by test_readers_scale_out_under_load_and_scale_in_after_region_restart, test_cluster_without_readers_is_not_scaled | test_cloudwatch_describes_policy_alarms_until_policy_is_deleted, test_high_alarm_fires_after_three_data_points_above_target, test_low_alarm_fires_after_15_data_points_below_90_percent_of_target -->
 # | readers that are added and removed, their class, tier and tag | how many readers: the lab's own formula | we didn't find a formula |
-# <!-- held by test_a_fleet_grows_and_shrinks_under_a_real_load, test_only_its_own_readers_are_removed | test_capacity_follows_the_metric_in_proportion, test_a_reader_that_has_not_reported_yet_is_not_counted_as_load -->
+# <!-- held by test_readers_scale_out_under_load_and_scale_in_after_region_restart, test_scale_in_removes_only_readers_added_by_auto_scaling | test_desired_reader_count_is_proportional_to_metric, test_new_reader_without_metrics_does_not_cause_further_scale_out -->
 # | old connections stay, new ones find new readers | instance classes: all are as fast as your machine | a larger reader can do more |
-# <!-- held by test_a_fleet_grows_and_shrinks_under_a_real_load | test_an_instance_class_gives_and_takes_no_processor -->
+# <!-- held by test_readers_scale_out_under_load_and_scale_in_after_region_restart | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 # | the API, its errors, its reasons for doing nothing | the wording of activities: modeled on other services | Aurora's own wording |
-# <!-- held by test_what_is_wrong_with_a_target, test_what_is_wrong_with_a_policy, test_why_it_does_not_scale_is_kept_once | test_the_fleet_grows_and_shrinks_with_the_load -->
+# <!-- held by test_invalid_or_unsupported_target_request_is_rejected, test_invalid_or_unsupported_policy_is_rejected, test_reason_for_not_scaling_is_recorded_once | test_readers_scale_out_with_load_and_scale_in_without_it -->
 
 # %% [markdown]
 # ## One more question

@@ -947,17 +947,17 @@ lab.aws.remove_everything()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | who is promoted | machines and AZs: servers are killed or stopped | usually under 60 s [4.8] |
-# <!-- held by test_without_a_target_the_lowest_tier_and_then_the_largest_goes_first, test_tier_then_size_decide | test_an_az_is_lost_under_aurora_multi_az_and_single_az, test_a_hung_writer_is_fenced_and_replaced -->
+# <!-- held by test_replica_promotion_prefers_lowest_tier_then_largest_class, test_promotion_order_is_lowest_tier_then_largest_memory | test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not, test_hung_writer_is_fenced_and_replica_is_promoted -->
 # | connections that break, and their errors | the gaps: a second or two | a machine that vanishes [7.10] |
-# <!-- held by test_an_open_connection_never_moves_and_is_cut_with_its_writer | test_a_plain_client_that_tries_again_is_back_within_a_second -->
+# <!-- held by test_failover_closes_writer_connections_and_keeps_promoted_readers_open | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | the AWS driver, and what it raises | DNS: the lab answers; the driver is given an address | single-digit seconds [7.13] |
-# <!-- held by test_the_aws_driver_survives_a_failover | test_an_answer_is_kept_for_one_ttl, test_the_aws_driver_sees_through_a_stale_name -->
+# <!-- held by test_failover_plugin_reconnects_to_new_writer | test_answer_is_cached_until_ttl_expires, test_only_stale_dns_plugin_reaches_new_writer_during_dns_ttl -->
 # | a commit without an answer, and its row | three storage nodes | storage nodes that nobody can stop |
-# <!-- held by test_a_failover_takes_the_log_from_three_nodes_and_from_nobody_else | test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on -->
+# <!-- held by test_failover_recovers_all_commits_from_three_storage_nodes_alone | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->
 # | with one instance, an AZ outage waits for you | a client that remembers DNS | typically under 10 minutes [4.12] |
-# <!-- held by test_an_instance_that_is_made_by_hand_in_another_az_takes_the_volume | test_a_wrong_answer_fails_with_its_own_mistake -->
+# <!-- held by test_instance_added_during_writer_az_outage_becomes_writer | test_wrong_answer_fails_with_its_own_mistake -->
 # | the text of the events | | a page cache that survives a restart [7.20] |
-# <!-- held by test_events_are_in_auroras_own_words, test_the_events_of_rds_multi_az_are_not_aurora_s | -->
+# <!-- held by test_aurora_event_texts_match_aws_wording, test_multi_az_events_match_aws_wording_and_are_separate_from_aurora_events | -->
 
 # %% [markdown]
 # ## One more question

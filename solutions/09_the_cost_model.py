@@ -811,17 +811,17 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | pages that aren't cached; log in units of 4 KB | read from PostgreSQL's statistics | counted for the whole volume [8.33] |
-# <!-- held by test_io_is_counted_as_it_is_billed | test_io_is_counted_as_it_is_billed, test_an_index_that_nobody_needs_is_read_and_written -->
+# <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart, test_unused_index_adds_page_reads_and_wal_writes_to_inserts -->
 # | a table that doesn't fit in the cache | 16 MB, whatever the class | gigabytes, depending on the class |
-# <!-- held by test_io_is_counted_as_it_is_billed | test_the_cache_has_16_mb_whatever_the_class -->
+# <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_shared_buffers_is_16_mb_for_every_instance_class -->
 # | when each instance existed | the lab's clock | your hours |
-# <!-- held by test_instances_are_billed_while_they_are_there | test_instances_are_billed_for_their_lab_hours, test_lab_time_stands_still_while_the_region_is_stopped -->
+# <!-- held by test_instance_hours_stop_accruing_after_deletion_or_class_change | test_instances_are_billed_in_lab_hours_with_ten_minute_minimum, test_lab_time_does_not_advance_while_region_is_stopped -->
 # | `DROP` frees space, `DELETE` doesn't | the space is free immediately | about 10 TB a day [8.35] |
-# <!-- held by test_storage_shrinks_by_drop_and_not_by_delete | test_storage_shrinks_by_drop_and_not_by_delete -->
+# <!-- held by test_volume_shrinks_after_drop_but_not_after_delete | test_volume_shrinks_after_drop_but_not_after_delete -->
 # | the arithmetic of every bill | prices come from the fact table | today's prices, discounts, tax |
-# <!-- held by test_a_bill_is_the_sum_of_the_bills_of_its_parts, test_two_r6g_2xlarge_and_150_gb_break_even_at_2_36_billion, test_the_errors_of_two_cost_tools, test_bills_that_people_reported | test_each_row_stands_in_the_fact_table -->
+# <!-- held by test_bill_equals_sum_of_bills_of_its_subperiods, test_two_r6g_2xlarge_with_150_gb_break_even_at_2_36_billion_ios, test_io_optimized_has_higher_instance_rate_and_no_io_charge, test_io_and_snapshot_costs_match_publicly_reported_bills | test_every_price_and_its_date_appear_in_cited_fact -->
 # | an unused index is read, too | the log sometimes has whole pages | a page is never sent [2.32] |
-# <!-- held by test_an_index_that_nobody_needs_is_read_and_written | test_after_a_checkpoint_the_log_has_a_whole_page -->
+# <!-- held by test_unused_index_adds_page_reads_and_wal_writes_to_inserts | test_first_update_after_checkpoint_writes_full_page_to_wal -->
 
 # %% [markdown]
 # ## One more question

@@ -598,15 +598,15 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | a copy that follows, and refuses writes | the ocean is a delay, which `aurora-lab lag --global` sets | typically under a second [9.2] |
-# <!-- held by test_a_secondary_follows_and_refuses_writes | test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it -->
+# <!-- held by test_secondary_replicates_reports_lag_and_rejects_writes | test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot -->
 # | a switchover loses no sale | both Regions are on this machine | up to 10 other Regions [9.1] |
-# <!-- held by test_switchovers_lose_nothing_whenever_the_region_is_killed | test_a_secondary_follows_and_refuses_writes -->
+# <!-- held by test_region_killed_during_switchover_loses_no_acknowledged_write | test_secondary_replicates_reports_lag_and_rejects_writes -->
 # | a failover loses what was on its way | a lost Region: its link is cut, and its servers are killed | minutes until you sell again [9.5] |
-# <!-- held by test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it | test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it -->
+# <!-- held by test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot | test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot -->
 # | the old volume, in a snapshot | it's there in a second | a rebuild that takes minutes to hours [9.10] |
-# <!-- held by test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it | test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it -->
+# <!-- held by test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot | test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot -->
 # | a headless copy follows, but can't take over | a new instance takes a second | write forwarding [9.13] |
-# <!-- held by test_a_secondary_follows_and_refuses_writes, test_what_a_global_database_refuses | test_waiters_return_at_once -->
+# <!-- held by test_secondary_replicates_reports_lag_and_rejects_writes, test_invalid_create_join_and_switchover_requests_return_aws_error_codes | test_boto3_waiters_succeed_on_first_attempt -->
 
 # %% [markdown]
 # ## One more question

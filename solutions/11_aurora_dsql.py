@@ -813,15 +813,15 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | nobody waits, and `OC000` comes at `commit` | one PostgreSQL server keeps the rows | three AZs [10.3] |
-# <!-- held by test_the_first_commit_wins_and_nobody_waits | test_a_killed_region_and_a_killed_server_lose_nothing -->
+# <!-- held by test_conflicting_updates_do_not_block_and_second_commit_fails | test_killed_region_keeps_commits_and_discards_open_transaction -->
 # | write skew, and `for update` to prevent it | copies of the tables, compared at `commit` | only the changed keys are compared [10.5] |
-# <!-- held by test_write_skew_needs_for_update | test_a_transaction_sees_what_was_there_at_begin, test_random_transfers_lose_no_money -->
+# <!-- held by test_write_skew_is_prevented_only_by_select_for_update | test_transaction_reads_snapshot_from_begin_and_concurrent_insert_conflicts, test_concurrent_random_transfers_match_serial_execution -->
 # | a token for one cluster, which expires | the key that signs it is a dummy | IAM decides who may connect [10.30] |
-# <!-- held by test_a_token_is_for_one_cluster_one_action_and_its_time | test_a_token_is_for_one_cluster_one_action_and_its_time -->
+# <!-- held by test_sigv4_verification_rejects_wrong_action_cluster_expiry_or_signature | test_sigv4_verification_rejects_wrong_action_cluster_expiry_or_signature -->
 # | one database in two Regions | both endpoints lead to one server | at `commit`, a trip between Regions [10.5] |
-# <!-- held by test_two_regions_are_one_database | test_one_region_fails_and_the_other_goes_on -->
+# <!-- held by test_linked_clusters_share_data_and_detect_cross_region_conflicts | test_peer_keeps_committing_while_one_region_is_down -->
 # | 3,000 rows, one schema change | | a bill in DPUs [10.34] |
-# <!-- held by test_limits | -->
+# <!-- held by test_transaction_is_limited_to_3000_rows_and_one_ddl_statement | -->
 
 # %% [markdown]
 # ## One more question

@@ -606,15 +606,15 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | a restore to a point in time, from the storage nodes' log | the backup is in a folder | S3 [11.1] |
-# <!-- held by test_a_table_that_was_dropped_by_mistake_is_back | test_newer_bases_take_the_place_of_old_log -->
+# <!-- held by test_point_in_time_restore_recovers_dropped_table | test_retention_prunes_old_base_backup_its_wal_and_stale_files -->
 # | a snapshot that outlives its cluster | days pass faster, on the lab's clock | a bill for it [8.36] |
-# <!-- held by test_a_snapshot_outlives_its_cluster | test_the_days_of_the_retention_period_are_the_lab_clocks -->
+# <!-- held by test_copied_and_final_snapshots_restore_after_cluster_is_deleted | test_retention_period_is_measured_on_lab_clock -->
 # | a clone that goes its own way | its files are copied; only pages that differ are counted | shared pages [11.8] |
-# <!-- held by test_a_clone_diverges_and_costs_only_its_changes | test_a_clone_diverges_and_costs_only_its_changes -->
+# <!-- held by test_clone_is_independent_and_volume_size_counts_only_its_changes | test_clone_is_independent_and_volume_size_counts_only_its_changes -->
 # | a branch that pauses, and deletes itself | its days pass faster, too | the preview, in three Regions [17.1] |
-# <!-- held by test_it_pauses_and_a_connection_wakes_it | test_it_is_a_writable_copy_that_goes_by_itself -->
+# <!-- held by test_idle_branch_pauses_and_connection_resumes_it | test_branch_is_writable_copy_and_is_deleted_after_ttl -->
 # | a cluster without its key is down | encryption is only recorded: the disk is readable | AES-256 [11.15] |
-# <!-- held by test_a_cluster_without_its_key_comes_back_with_it | test_encryption_changes_nothing_on_the_disk -->
+# <!-- held by test_cluster_with_disabled_key_is_inaccessible_until_key_is_enabled | test_storage_encrypted_is_reported_but_data_files_stay_plaintext -->
 
 # %% [markdown]
 # ## One more question

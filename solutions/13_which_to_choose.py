@@ -659,15 +659,15 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | an AZ that fails, and a client that retries | the gap is a second or two | often under 30 s [4.8] |
-# <!-- held by test_an_az_is_lost_under_aurora_multi_az_and_single_az, test_a_plain_client_that_tries_again_is_back_within_a_second | test_a_plain_client_that_tries_again_is_back_within_a_second -->
+# <!-- held by test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not, test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | a restore while the original stays in use | the backup is in a folder | S3 [11.1] |
-# <!-- held by test_a_table_that_was_dropped_by_mistake_is_back | test_newer_bases_take_the_place_of_old_log -->
+# <!-- held by test_point_in_time_restore_recovers_dropped_table | test_retention_prunes_old_base_backup_its_wal_and_stale_files -->
 # | the log writes of your reports | 4 KB units, counted over the whole log | counted per write [8.31] |
-# <!-- held by test_io_is_counted_as_it_is_billed | test_never_less_than_the_writes_nor_than_the_bytes_nor_more_than_both -->
+# <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_billed_write_ios_are_between_lower_bound_and_exact_count -->
 # | | an instance class is just a name and a price | machines of that size |
-# <!-- held by | test_an_instance_class_gives_and_takes_no_processor -->
+# <!-- held by | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 # | the arithmetic of plans and bills | prices come from the fact table | your Region's prices, today [8.25] |
-# <!-- held by test_a_bill_is_the_sum_of_the_bills_of_its_parts | test_each_row_stands_in_the_fact_table -->
+# <!-- held by test_bill_equals_sum_of_bills_of_its_subperiods | test_every_price_and_its_date_appear_in_cited_fact -->
 
 # %% [markdown]
 # ## One more question

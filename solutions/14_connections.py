@@ -703,13 +703,13 @@ lab.aws.remove_everything()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | psycopg's and SQLAlchemy's pools, and their errors | a DNS cache that ignores the TTL | networks that are slow, or drop packets |
-# <!-- held by test_a_pool_keeps_connections_that_cannot_write_until_it_is_told_not_to | test_a_cache_that_ignores_the_ttl -->
+# <!-- held by test_pool_loses_orders_after_failover_without_target_session_attrs | test_pinned_answer_ignores_ttl_until_unpinned -->
 # | a proxy that shares connections, pins clients, and survives a failover | it runs on this machine | it scales with your load [7.40] |
-# <!-- held by test_clients_share_connections_until_one_is_pinned, test_an_idle_client_survives_a_failover | test_clients_share_what_a_proxy_has -->
+# <!-- held by test_proxy_rejects_bad_logins_and_shares_connections_until_pinned, test_idle_client_connection_survives_failover | test_proxy_shares_unpinned_connections_and_keeps_them_across_failover -->
 # | tokens that AWS's SDK signs, and that expire | any dummy key may sign | IAM policies that say who may connect |
-# <!-- held by test_a_token_lets_its_user_in_as_nobody_else, test_a_token_is_good_for_fifteen_minutes_on_the_lab_clock | test_a_token_lets_its_user_in_as_nobody_else -->
+# <!-- held by test_token_login_has_only_its_users_identity, test_sigv4_token_expires_after_15_minutes_on_lab_clock | test_token_login_has_only_its_users_identity -->
 # | a password that RDS changes, and its secret | Secrets Manager | the secret is encrypted, and costs money [7.45] |
-# <!-- held by test_the_password_is_in_secrets_manager_and_rotates | test_the_password_is_in_secrets_manager_and_rotates -->
+# <!-- held by test_managed_password_rotates_on_request_and_cannot_be_changed_directly | test_managed_password_rotates_on_request_and_cannot_be_changed_directly -->
 
 # %% [markdown]
 # ## One more question

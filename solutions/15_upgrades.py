@@ -530,13 +530,13 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | two versions of PostgreSQL, and `pg_upgrade` between them | the depot is tiny, and so are the gaps | 20 to 30 seconds for a minor upgrade [16.18] |
-# <!-- held by test_a_cluster_is_upgraded_to_the_next_major_version | test_a_belt_stands_still_while_its_cluster_is_upgraded -->
+# <!-- held by test_major_upgrade_keeps_data_and_takes_restorable_snapshot | test_scans_record_downtime_of_minor_and_major_upgrades -->
 # | what stops an upgrade, and its log | a maintenance window that opens when you like | minor upgrades that nobody asked for [16.1] |
-# <!-- held by test_what_cannot_be_upgraded_stays_as_it_is_and_says_why | test_a_belt_stands_still_while_its_cluster_is_upgraded -->
+# <!-- held by test_failed_precheck_keeps_version_and_reports_reasons_until_fixed | test_scans_record_downtime_of_minor_and_major_upgrades -->
 # | a plan without statistics | statistics are left behind on purpose | zero-downtime patching [16.2] |
-# <!-- held by test_a_belt_stands_still_while_its_cluster_is_upgraded | test_a_belt_stands_still_while_its_cluster_is_upgraded -->
+# <!-- held by test_scans_record_downtime_of_minor_and_major_upgrades | test_scans_record_downtime_of_minor_and_major_upgrades -->
 # | logical replication, and DDL that it doesn't copy | a green cluster that's there in seconds | under a minute for a switchover [16.19] |
-# <!-- held by test_the_next_major_version_takes_the_place_of_a_shop_that_goes_on, test_ddl_in_the_blue_cluster_spoils_a_deployment | test_a_deployment_is_waited_for_and_nothing_is_left_behind -->
+# <!-- held by test_switchover_to_next_major_version_under_load_keeps_writes_and_names, test_ddl_on_blue_cluster_invalidates_deployment_and_blocks_switchover | test_deployment_is_awaited_switched_over_and_removed_by_tear_down -->
 
 # %% [markdown]
 # ## One more question

@@ -465,13 +465,13 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | sessions that wait for locks, and who blocks them | the pizzeria's programs | your own |
-# <!-- held by test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended, test_a_report_lets_in_who_gives_up_and_keeps_waiting_who_does_not | test_new_software_takes_over_while_the_program_runs, test_programs_end_with_the_pizzeria -->
+# <!-- held by test_idle_transaction_blocks_tills_until_terminated_or_timed_out, test_ddl_behind_report_stalls_tills_unless_it_has_lock_timeout | test_deploy_replaces_running_till_and_rejects_broken_versions, test_tear_down_stops_programs_even_after_cluster_was_deleted -->
 # | the load, from a look at the sessions every second | Performance Insights, behind the same API | its console, which is CloudWatch Database Insights now [13.16] |
-# <!-- held by test_a_lock_is_what_the_load_consists_of | test_a_lock_is_what_the_load_consists_of -->
+# <!-- held by test_lock_wait_appears_in_db_load_by_statement_and_wait_event | test_lock_wait_appears_in_db_load_by_statement_and_wait_event -->
 # | an index that's built while others write | all instances share your machine's CPU | an instance class has its own |
-# <!-- held by test_an_index_is_built_while_the_tills_sell | test_an_instance_class_gives_and_takes_no_processor -->
+# <!-- held by test_concurrent_index_fixes_seq_scan_without_stopping_tills | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 # | a commit that waits for four of six log copies | the copies are on this machine, and PostgreSQL calls this wait `SyncRep` | three AZs, and the time it takes to reach them |
-# <!-- held by test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on | test_an_az_may_go_with_an_az_and_one_more_commits_wait_and_reads_go_on -->
+# <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->
 
 # %% [markdown]
 # ## One more question

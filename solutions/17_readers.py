@@ -499,11 +499,11 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | a reader that's a moment behind, and knows how far it is | how far: 20 ms, unless you change it with `aurora-lab lag` | what your load makes of it [1.15] |
-# <!-- held by test_a_page_that_waits_for_the_reader_shows_each_bid | test_readers_show_a_commit_after_their_lag_and_lose_none_of_it_at_a_failover -->
+# <!-- held by test_only_page_that_waits_for_lsn_shows_every_bid | test_replica_lag_setting_delays_commits_on_readers_but_not_promotion -->
 # | dead rows that a session on a reader keeps | | the metric that shows it [7.54] |
-# <!-- held by test_a_screen_on_a_reader_keeps_dead_rows | -->
+# <!-- held by test_idle_transaction_on_reader_keeps_vacuum_from_removing_rows | -->
 # | a report that's canceled for a change, and visitors who wait for it | | conflicts that restart the reader [7.54] |
-# <!-- held by test_visitors_wait_for_a_report_unless_they_are_led_elsewhere | -->
+# <!-- held by test_report_delays_only_its_reader_and_finishes_with_longer_delay | -->
 
 # %% [markdown]
 # ## One more question

@@ -482,15 +482,15 @@ lab.progress()
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | MySQL, `mysql`, PyMySQL, TLS | the master user's rights and Aurora's defaults, set on ordinary MySQL | Aurora's own engine [2.11] |
-# <!-- held by test_programs_of_all_kinds_connect_unchanged | test_grants, test_values_are_not_checked_strictly -->
+# <!-- held by test_mysql_connector_sqlalchemy_and_mysql_cli_connect_by_endpoint_name | test_rds_superuser_role_grants_match_aws_guide, test_default_sql_mode_is_not_strict_and_truncates_long_values -->
 # | a reader refuses writes | it has a copy of the data, and a relay log | one volume, shared by all instances [12.23] |
-# <!-- held by test_a_reader_refuses_a_write_with_the_words_that_drivers_look_for | test_a_reader_shows_commits_and_refuses_writes -->
+# <!-- held by test_write_on_reader_fails_with_read_only_error_1290 | test_reader_replicates_commits_and_rejects_writes -->
 # | a failover loses no commit | it takes seconds, and the exam delays the DNS update on purpose | often under 30 s [4.8] |
-# <!-- held by test_no_acknowledged_commit_is_lost_in_failovers | test_the_lesson_shows_what_it_says -->
+# <!-- held by test_replica_promotion_under_load_loses_no_acknowledged_commit | test_alternative_answers_pass_and_print_expected_mysql_output -->
 # | the data goes back and forth | Backtrack is a restore in place | a fee for the changes it keeps [8.7] |
-# <!-- held by test_a_cluster_is_backtracked | test_a_volume_is_set_back_in_place_and_forward_again -->
+# <!-- held by test_backtrack_restores_deleted_rows_on_writer_and_reader | test_backtrack_moves_volume_back_and_forward_within_backup_window -->
 # | the binlog's events, and their sizes | it's on, whatever `binlog_format` says | slower commits once it's on [12.3] |
-# <!-- held by test_the_lesson_shows_what_it_says | test_the_lesson_shows_what_it_says -->
+# <!-- held by test_alternative_answers_pass_and_print_expected_mysql_output | test_alternative_answers_pass_and_print_expected_mysql_output -->
 
 # %% [markdown]
 # ## One more question

@@ -48,16 +48,7 @@ from aurora_lab.emulator.dataplane import logical_replication as logical_copy
 from aurora_lab.emulator.dataplane.types import ClusterError
 
 BUSY_POLL_SECONDS = 0.3
-"""The reconcile interval during provisioning, switchover and deletion.
-
-status                    action                                                    → new status
-PROVISIONING              run the next task (see `provisioning.py`)                 → AVAILABLE
-AVAILABLE                 keep the green cluster replicating from the blue writer;
-                          after an unreplicated change, or if replication has ended → INVALID_CONFIGURATION
-SWITCHOVER_IN_PROGRESS    see `switchover.py`                                       → SWITCHOVER_COMPLETED
-                          if it is canceled                                         → SWITCHOVER_FAILED
-DELETING                  end replication and, on request, delete the green cluster → deleted
-"""
+"""The reconcile interval during provisioning, switchover and deletion."""
 STEADY_POLL_SECONDS = 2.0
 """The reconcile interval while a deployment only replicates."""
 

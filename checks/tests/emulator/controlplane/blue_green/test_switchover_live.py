@@ -374,7 +374,7 @@ def test_switchover_is_canceled_on_timeout_and_can_be_retried(region: LocalRegio
 
 
 @pytest.mark.ci("servers and regions killed at random moments")
-def test_region_killed_during_switchover_loses_no_acknowledged_write() -> None:
+def test_region_killed_during_blue_green_switchover_loses_no_acknowledged_write() -> None:
     rng = seeded_random()
     with start_local_region() as region:
         for _ in range(KILL_COUNT):
