@@ -145,9 +145,9 @@ def test_rds_instance_flushes_new_data_dirs_and_runs_with_fsync(
     flushed: list[tuple[Path, bool]] = []
     flush = cluster.runtime.flush
 
-    def record_flush(folder: Path, *, below: bool = True) -> None:
-        flushed.append((folder.parent if below else folder, below))
-        flush(folder, below=below)
+    def record_flush(folder: Path, *, recursive: bool = True) -> None:
+        flushed.append((folder.parent if recursive else folder, recursive))
+        flush(folder, recursive=recursive)
 
     monkeypatch.setattr(cluster.runtime, "flush", record_flush)
     plane = RdsInstancePlane(
