@@ -34,7 +34,7 @@ def unsupported_platform_message(platform: str) -> str:
     if platform != "win32":
         return ""
     return (
-        "aurora-lab does not run in Windows itself but in WSL2, its Linux: type `wsl --install` in PowerShell, "
+        "aurora-lab needs Linux, so on Windows it runs in WSL2. Type `wsl --install` in PowerShell, "
         "restart, open Ubuntu from the Start menu, and install and start aurora-lab there."
     )
 

@@ -21,7 +21,7 @@ _PREFIX = "aurora_lab."
 
 
 def current_path(name: str) -> str | None:
-    """Where a module of an earlier release is now: "" for a package that is gone, None if it hasn't moved."""
+    """Return an old module's current path: "" if the package is gone, None if it hasn't moved."""
     if not name.startswith(_PREFIX):
         return None
     old = name.removeprefix(_PREFIX)
@@ -32,7 +32,11 @@ def current_path(name: str) -> str | None:
 
 
 class MovedModuleFinder:
-    """Comes first in `sys.meta_path`: Python would take an old folder with only `__pycache__` for a package."""
+    """Resolves old module paths to the current modules.
+
+    It must come first in `sys.meta_path`, or Python would treat a leftover folder with only `__pycache__` as a
+    package.
+    """
 
     @staticmethod
     def find_spec(
@@ -62,19 +66,19 @@ class _AliasLoader:
     def exec_module(self, placeholder: ModuleType) -> None:
         name, module = placeholder.__name__, import_module(self._target.name)
         if hasattr(module, "__path__"):
-            # A package needs an object of its own: `from old import module` looks for `old.module`.
+            # A package needs a separate module object, because `from old import module` looks up `old.module`.
             vars(placeholder).update({key: value for key, value in vars(module).items() if key[0] != "_"})
         else:
             sys.modules[name] = module
 
     def get_code(self, _name: str) -> CodeType:
-        """For `python -m` with the old path."""
+        """Return the target's code, so that `python -m` works with the old path."""
         code: CodeType = self._target.loader.get_code(self._target.name)  # type: ignore[union-attr]
         return code
 
 
 def keep_old_names(module: str, **names: str) -> None:
-    """Let `module` go on offering names that were renamed or moved: `old="new"`, or `old="other.module:new"`."""
+    """Keep renamed or moved names importable from `module`: `old="new"`, or `old="other.module:new"`."""
 
     def resolve(name: str) -> object:
         if name not in names:

@@ -24,7 +24,10 @@ from aurora_lab.course.region_view import Document, RegionView, SqlError
 DRILL_DATABASE = "drill"
 """The database of the latest `%%drill`."""
 IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
-"""Gaps are ignored for this long before the last write: a concurrent program may be stopped with writes in flight."""
+"""Missing numbers are ignored for this long before the last write.
+
+A concurrent program may have been stopped while some of its writes were still in flight.
+"""
 
 NUMBER_PATTERN = re.compile(r"[-+]?(\d{1,3}(,\d{3})+|[\d_]+|(?=\.\d))(\.\d*)?(e[-+]?\d+)?", re.IGNORECASE)
 SECONDS_UNIT, MINUTES_UNIT = "s|secs?|seconds?", "mins?|minutes?"
@@ -60,7 +63,7 @@ def require_available(cluster: Document) -> Document:
         raise Mistake(
             "not-available",
             f"`{cluster['DBClusterIdentifier']}` is {cluster['Status']}.",
-            "It is available.",
+            "The cluster is available.",
             "Wait until `lab.map()` shows it as available, then check again.",
         )
     return cluster
@@ -90,8 +93,8 @@ def require_available_writer(region: RegionView, cluster: Document) -> str:
         raise Mistake(
             "not-available",
             f"The writer, `{writer}`, is {status}.",
-            "It is available.",
-            "Is an AZ still down? `lab.map()` shows it, and `lab.fault` brings it back. If none is, "
+            "The writer is available.",
+            "Is an AZ still down? `lab.map()` shows it, and `lab.fault` brings it back. If no AZ is down, "
             "wait a moment, then check again.",
         )
     return writer
@@ -174,7 +177,7 @@ def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query
         if not ended or row_count != 1:
             raise Mistake(
                 "not-each-time",
-                f"Connections broke at random moments, and {passed} of {attempted} trials held. "
+                f"Connections broke at random moments, and {passed} of {attempted} trials passed. "
                 f"Seed {seed} {f'left {row_count} rows' if ended else 'never ended'}: see `lab.replay({seed})`.",
                 "One row each time, wherever the connection breaks.",
                 (
@@ -182,7 +185,11 @@ def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query
                     "way that never stores the row twice."
                 ),
             )
-    return f"It held {passed} of {passed} times when a connection broke at a random moment." if passed else ""
+    return (
+        f"Your code passed {passed} of {passed} trials in which a connection broke at a random moment."
+        if passed
+        else ""
+    )
 
 
 def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
@@ -204,7 +211,7 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
             "stopped",
             f"The program wrote to `{table}` {len(writes)} times, and nothing after the "
             f"{'failover' if failover_times else 'first incident'}.",
-            "It goes on.",
+            "The program keeps writing.",
         )
     row_counts: Counter[int] = Counter()
     for _, operation, number in writes:
@@ -220,9 +227,9 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
     if failed_seed := _find_failed_seed(region, cluster_name):
         raise Mistake(
             "not-each-time",
-            f"{seen} Then connections broke at random moments, and seed {failed_seed} was too much for it: see "
+            f"{seen} Then connections broke at random moments, and the program failed with seed {failed_seed}: see "
             f"`lab.replay({failed_seed})`.",
-            "It goes on, wherever a connection breaks.",
+            "The program keeps writing, wherever a connection breaks.",
             "After an error, the next try can fail, too. Keep trying until you get an answer.",
         )
     return Passed(f"{seen} Each number is there once.")
@@ -266,7 +273,7 @@ def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[
         raise Mistake(
             "never-wrote",
             f"The program stored nothing in a table `{table}`.",
-            f"It keeps writing to `{table}`.",
+            f"The program keeps writing to `{table}`.",
             "Read what your answer cell printed: the drill shows the program's last lines.",
         )
     try:
@@ -313,7 +320,7 @@ def parse_number(value: Any, name: str) -> float:
         explanation = (
             "Is there still a `...` in the answer cell?"
             if "..." in scalar
-            else "That's text. Is it an error?"
+            else "That's text, not a number. Is it an error?"
         )
     raise Mistake("not-a-number", describe_variable(name, value), "One number.", explanation)
 

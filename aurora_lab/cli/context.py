@@ -48,7 +48,7 @@ def get_home(region: str | None = None) -> Home:
         return home
     except RuntimeError as error:
         raise CommandError(
-            "This user has no home folder. Name a folder for the region with --home."
+            "This user has no home folder. Specify a folder for the region with --home."
         ) from error
 
 
@@ -92,7 +92,7 @@ def start_region(
         click.echo(client.LATER_RELEASE_MESSAGE, err=True)
     if runtime not in ("auto", info.runtime):
         print_message(
-            f"It runs with the {info.runtime} runtime. To change that, run `aurora-lab stop` first.",
+            f"It uses the {info.runtime} runtime. To change that, run `aurora-lab stop` first.",
             error=True,
         )
     if scale is not None:
@@ -123,7 +123,7 @@ def confirm(question: str, consequence: str, yes: bool, details: Iterable[str] =
     if yes:
         return
     if not sys.stdin.isatty():
-        raise CommandError(f"{consequence} Run it with --yes if you mean it.")
+        raise CommandError(f"{consequence} Run it with --yes to confirm.")
     for line in details:
         click.echo(line, err=True)
     click.confirm(question, abort=True, err=True)
@@ -168,7 +168,7 @@ def require_free_space(folder: Path, get_free_bytes: Callable[[Path], int] | Non
     free_bytes = get_free_bytes(directory) if get_free_bytes else shutil.disk_usage(directory).free
     if free_bytes < MIN_FREE_BYTES:
         raise CommandError(
-            f"The disk that holds {folder} is full: {free_bytes // 2**20} MB are left, and a small cluster needs "
+            f"The disk that holds {folder} is full: {free_bytes // 2**20} MB are free, and a small cluster needs "
             f"{MIN_FREE_BYTES // 2**20} MB. Free some space, or choose another folder with --home."
         )
 

@@ -39,7 +39,7 @@ from aurora_lab.testing.name_resolution import resolvable_endpoints
 INCIDENT_NAMES = tuple(incident.name for incident in INCIDENTS)
 READER_COUNT, DATABASE = 2, "app"
 DEFAULT_REPEATS = 5
-NOT_REACHED_REASON = "the drill ended before it got that far"
+NOT_REACHED_REASON = "the drill ended before this incident"
 CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.logical_replication": "1"}, MYSQL: {"performance_schema": "1"}}
 """Blue/green deployments need logical replication. MySQL's performance schema counts statements and errors."""
 VARIABLES_TABLE = "\n".join(f"{name:<24}{what}" for name, what in VARIABLE_HELP)
@@ -56,8 +56,8 @@ two readers, and the same environment variables that it would have on AWS:
 Then the writer fails over, crashes, or vanishes; DNS returns stale answers; and so on (--list). After each incident,
 the drill checks what the database has stored, and whether the program still writes to each table and reads from each
 table that it used continuously before. A program that exits or hangs is restarted. The effect of a single fault is a
-matter of luck, so an incident that the program survives is repeated (--strikes). Unless that's 1, it is repeated up to
-20 more times while the number of writing connections keeps falling, because other workers can mask one that died.
+matter of luck, so an incident that the program survives is repeated (--strikes). Unless --strikes is 1, there are up
+to 20 more repeats while the number of writing connections keeps falling, because other workers can mask one that died.
 
 If the program prints a line with the table and key of each row that it believes is committed, the drill also finds
 lost rows:
@@ -67,7 +67,7 @@ confirmed orders 4711
 
 If a check isn't possible, for example because a table has no key, the report says "not checked".
 
-The exit code is 0 if all went well, and 1 if an incident shows a mistake, or the drill couldn't finish one. For CI, see
+The exit code is 0 if all went well, and 1 if an incident exposes a problem or couldn't be completed. For CI, see
 --gap, --lost, --json and --junit.
 """
 
@@ -172,7 +172,7 @@ def drill_command(
             "The lab's Aurora MySQL doesn't accept auth tokens. Use --sign-in password or secret."
         )
     if shutil.which(command[0]) is None:
-        raise CommandError(f"There is no program {command[0]!r} here.")
+        raise CommandError(f"The program {command[0]!r} was not found.")
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
     limits = Limits(gap, lost, twice)
     incidents = [incident for incident in INCIDENTS if not only or incident.name in only]
@@ -259,9 +259,11 @@ def _existing_cluster(name: str, environ: Mapping[str, str]) -> Iterator[Program
 
 def _incidents_to_skip(cluster: ProgramCluster, only: Sequence[str]) -> dict[str, str]:
     """Return the incidents that would harm the user's own region, each with the reason."""
-    permanent_reason = "it would change your cluster for good: name it with --only"
+    permanent_reason = "it would change your cluster permanently; select it with --only to run it"
     reasons = {incident.name: permanent_reason for incident in INCIDENTS if incident.is_permanent}
     if len(client.region_status(cluster.home)["clusters"]) > 1:
-        region_wide_reason = "it would hit the other clusters of your region, too: name it with --only"
+        region_wide_reason = (
+            "it would also affect the other clusters in your region; select it with --only to run it"
+        )
         reasons |= {incident.name: region_wide_reason for incident in INCIDENTS if incident.is_region_wide}
     return {name: reason for name, reason in reasons.items() if name not in only}

@@ -29,11 +29,14 @@ def explain_os_error(error: OSError) -> str | None:
         return f"{disk} is full. Free some space, or choose another folder with --home or --workspace."
     if error.errno in PERMISSION_ERRNOS and path:
         return (
-            f"You have no permission for {path}. Choose another folder with --home (the region's files) "
+            f"You don't have permission to access {path}. Choose another folder with --home (the region's files) "
             "or --workspace (your notebooks), or change its owner."
         )
     if error.errno in {errno.ENOTDIR, errno.EEXIST} and path:
-        return f"{path} is in the way: a folder is needed there. Move it, or choose another folder."
+        return (
+            f"{path} is in the way, because a folder is needed at that path. Move the file, or choose another "
+            "folder."
+        )
     return None
 
 

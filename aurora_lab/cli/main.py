@@ -29,7 +29,7 @@ COMPLETION_VARIABLE = "_AURORA_LAB_COMPLETE"
 class AuroraLabGroup(click.Group):
     """The command group. Without a subcommand, it runs `open`."""
 
-    def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - as click calls it
+    def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - `ctx` is required by click's signature
         return [name for name in COMMANDS if not self._is_unavailable(name)]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # noqa: ARG002
@@ -136,8 +136,8 @@ def _format_error(error: Exception) -> str:
     log_path = log_traceback(error)
     detail = " ".join(str(error).split()) or "no message"
     return (
-        f"Something went wrong that aurora-lab did not expect ({type(error).__name__}: {detail}). "
-        f"The details are in {log_path}. Please report it, with that file."
+        f"Unexpected error ({type(error).__name__}: {detail}). The details are in {log_path}. Please report it, "
+        "and attach that file."
     )
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 MAX_ANSWER_CHARS, MAX_OUTPUT_CHARS = 10_000, 4_000
-"""A longer answer keeps its start. A longer output also keeps its end, where errors appear."""
+"""A longer answer is cut off at the end. A longer output is cut in the middle, because errors come last."""
 
 
 @dataclass(slots=True)

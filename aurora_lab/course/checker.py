@@ -127,7 +127,9 @@ def serve(requests: IO[str], responses: IO[str], home: Home) -> None:
             response = {"error": str(error)}
         except Exception as error:
             logging.getLogger(__name__).exception("a request failed")
-            response = {"error": f"The checker could not answer ({type(error).__name__}: {error})."}
+            response = {
+                "error": f"The checker could not handle the request ({type(error).__name__}: {error})."
+            }
         responses.write(json.dumps(response) + "\n")
         responses.flush()
 
@@ -186,7 +188,7 @@ class CheckerClient:
             if attempt == 2:
                 break
         raise CheckerUnavailableError(
-            "The checker's process ended twice. Restart the kernel and run the check again."
+            "The checker process exited unexpectedly, twice. Restart the kernel and run the check again."
         )
 
     def _ensure_process(self) -> subprocess.Popen[str]:
@@ -257,7 +259,9 @@ def respond_while_graded(home: Home, request: Mapping[str, Any]) -> dict[str, An
     """Return the exercises for an "about" request. For any other, raise CourseError with a note for the learner."""
     if request.get("op") == "about":
         return dict(json.loads(grading_info_path(home).read_text()))
-    raise CourseError("Noted. This notebook is being graded: the grader decides, outside of it.")
+    raise CourseError(
+        "Noted. This notebook is being graded, and the grader runs the checks outside the notebook."
+    )
 
 
 if __name__ == "__main__":

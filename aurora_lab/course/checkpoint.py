@@ -84,8 +84,8 @@ def delete_clusters(rds: Any, report: Reporter) -> None:
             _delete_cluster(rds, name)
         except (BotoCoreError, ClientError) as error:
             raise CourseError(
-                f"The cluster {name} could not be removed ({error}). Look at `aurora-lab status`, and run the "
-                "command again; or begin with a new region: `aurora-lab reset`."
+                f"The cluster {name} could not be removed ({error}). Check `aurora-lab status` and run the "
+                "command again, or start over with an empty region: `aurora-lab reset`."
             ) from error
 
 

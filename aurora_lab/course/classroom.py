@@ -29,7 +29,7 @@ TEACHER_USER = "teacher"
 STUCK_SECONDS = 600
 """A learner who has tried nothing for this long may need help."""
 STUCK_FAILURES = 5
-"""A learner who has failed an exercise this often may need help."""
+"""A learner who has failed an exercise this many times may need help."""
 MAX_SHIFT_AGE_SECONDS = 12 * 3600
 """How long a shift is shown after its last update."""
 
@@ -75,7 +75,7 @@ class LearnerStatus:
 
     @property
     def is_stuck(self) -> bool:
-        """Whether the learner has tried nothing for long, or has failed too often."""
+        """Whether the learner has been inactive for a long time, or has failed too often."""
         if self.is_done or self.idle_seconds is None:
             return False
         last = self.attempts.get(self.current_exercise)
@@ -88,7 +88,7 @@ def learner_homes(folder: Path) -> dict[str, Home]:
     by_name = {name: home for name, home in _all_homes(folder).items() if name != TEACHER_USER}
     if not by_name:
         raise NoClassError(
-            f"There is no learner's region in {folder}: none is called {folder / '*' / HOME_FOLDER_NAME}."
+            f"There is no learner's region in {folder}: no folder matches {folder / '*' / HOME_FOLDER_NAME}."
         )
     return by_name
 
@@ -124,7 +124,7 @@ def select_lesson(requested: str, learners: Iterable[Home], entries: Sequence[Ca
         if entry.number == number:
             return entry
     raise NoClassError(
-        f"There is no lesson {requested.strip()}. There are {entries[0].number} to {entries[-1].number}."
+        f"There is no lesson {requested.strip()}. The lessons are {entries[0].number} to {entries[-1].number}."
     )
 
 

@@ -45,7 +45,7 @@ This lets them import each other.
 """
 
 Copied = Callable[[Any], "int | datetime"]
-"""Looks up in a region the value that learners copy into an answer: a session's pid, or a time."""
+"""A function that looks up the value that learners copy into an answer: a session's pid, or a time."""
 
 
 class CheckLoadError(CourseError):
@@ -82,7 +82,7 @@ class Wrong:
     source: str
     """The answer cell as such a learner would write it. Tests run it instead of the solution."""
     explanation: str
-    """Why it is wrong and how to put it right, in one or two sentences."""
+    """Why it is wrong and how to fix it, in one or two sentences."""
     undo: str = ""
     """A cell that reverts the answer's changes to the region, for tests."""
 
@@ -135,7 +135,7 @@ class Exercise:
     cell_seconds: float = 0.0
     """The minimum time limit for its cells during grading, if the exercise makes learners wait."""
     copied: Copied | None = None
-    """Finds the pid or time that learners may copy from their region, which differs in the grader's region."""
+    """Finds the pid or time that learners may copy from their region. It is different in the grader's region."""
 
     @property
     def lesson(self) -> str:
@@ -189,10 +189,13 @@ def need(evidence: Evidence, name: str) -> Any:
         raise Mistake(
             "no-answer",
             seen=f"There is nothing in the variable `{name}` yet.",
-            expected=f"Your answer cell leaves its result in a variable named `{name}`.",
-            explanation="Run your answer cell before the check. If it ends with an error, fix that first: on a second "
-            "run, leave out what creates something that already exists. If it doesn't, look at what you stored: is it "
-            "still `...`, or is it `None`, because a function has no `return`?",
+            expected=f"Your answer cell stores its result in a variable named `{name}`.",
+            explanation=(
+                "Run your answer cell before the check. If the cell ends with an error, fix that first, and when you "
+                "run it again, leave out any call that creates something that already exists. If there is no error, "
+                "look at the value that you stored: is it still `...`, or is it `None` because a function has no "
+                "`return`?"
+            ),
         )
     return evidence[name]
 
@@ -206,7 +209,7 @@ def need_lines(evidence: Evidence, name: str) -> list[str]:
             "not-text",
             seen=f"`{name}` is a {type(value).__name__}: {str(value)[:80]}",
             expected=f"`{name}` holds the lines that the command printed.",
-            explanation="Take the output as it came: a string, or a list of strings.",
+            explanation="Store the output unchanged: a string, or a list of strings.",
         )
     return [line.strip() for line in lines if line.strip()]
 

@@ -107,13 +107,13 @@ def render_home_page(
 def _format_last_shift(shift: ShiftRecord) -> str:
     successes = sum(not outcome.is_missed for outcome in shift.outcomes)
     next_step = (
-        "`aurora-lab shift --missed` plays what you missed again"
+        "`aurora-lab shift --missed` replays the incidents that you missed"
         if shift.missed_incidents()
-        else "`aurora-lab shift` plays another one"
+        else "`aurora-lab shift` starts a new night"
     )
     return (
         f"**Your last night on call:** {successes} of {shift.planned} went well. In a terminal, {next_step}, and "
-        "`aurora-lab shift --last` prints its page."
+        "`aurora-lab shift --last` prints your last report."
     )
 
 

@@ -19,8 +19,8 @@ from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.testing.resolver import install_resolver
 
 OUTDATED_REGION_WARNING = (
-    "The region still runs with an earlier aurora-lab, since clients are connected to it: new lessons may fail. "
-    "When nothing is at work, run `aurora-lab start` in a terminal."
+    "The region runs an older aurora-lab and wasn't restarted, because clients are connected. New lessons may "
+    "fail. Once nothing is using the region, run `aurora-lab start` in a terminal."
 )
 
 

@@ -17,7 +17,10 @@ from aurora_lab.emulator.runtime.environment import replace_environment
 
 
 def disconnect_from_account(environ: MutableMapping[str, str]) -> None:
-    """Keep clients away from the user's AWS account. They reach the lab if `environ` points to it, or else nothing."""
+    """Keep clients away from the user's AWS account.
+
+    If `environ` points to the lab, they reach the lab. Otherwise they can't connect anywhere.
+    """
     apply_environment_change(
         notebook_change(environ) if is_connected_to_region(environ) else offline_change(environ), environ
     )

@@ -97,7 +97,7 @@ class KernelRunner:
                 message = self._client.get_iopub_msg(timeout=POLL_SECONDS)
             except Empty:
                 if not self._kernel.is_alive():
-                    self._write("The kernel has ended. The next cell starts a new one.\n")
+                    self._write("The kernel has exited. The next cell starts a new one.\n")
                     return False
                 continue
             if message["parent_header"].get("msg_id") != request_id:

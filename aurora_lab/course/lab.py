@@ -52,7 +52,7 @@ CHECK_MODE_ENV_VAR = "AURORA_LAB_CHECKS"
 LabMethod = Callable[..., Any]
 
 MISTAKES_WITHOUT_HINT = ("no-cluster", "not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
-"""Mistakes that aren't about the exercise, so that a hint would be wasted."""
+"""Mistakes that aren't about the exercise itself, so no hint is offered for them."""
 
 
 class CheckFailedError(Exception):
@@ -79,7 +79,7 @@ def _card_instead_of_error(method: LabMethod) -> LabMethod:
         ) as error:
             card = Card(Status.FAIL, str(error))
         except OSError as error:
-            card = Card(Status.FAIL, f"The lab's own files cannot be used: {error}")
+            card = Card(Status.FAIL, f"The lab can't read or write its files: {error}")
         if getattr(card, "status", None) is Status.FAIL and os.environ.get(CHECK_MODE_ENV_VAR) == "raise":
             raise CheckFailedError(f"\n{card!r}")
         return card
@@ -96,7 +96,9 @@ class Lab(LabHelpers, MySqlHelpers):
         home: Home,
         namespace: Callable[[], Mapping[str, Any]],
         checker: CheckerClient,
-        for_hints: Callable[[str], str] = lambda exercise: f'Stuck? `lab.hint("{exercise}")` helps.',
+        for_hints: Callable[[str], str] = lambda exercise: (
+            f'Stuck? `lab.hint("{exercise}")` gives you a hint.'
+        ),
     ) -> None:
         self._home = home
         self._format_hint_offer = for_hints
@@ -105,13 +107,13 @@ class Lab(LabHelpers, MySqlHelpers):
         self._metadata: dict[str, dict[str, Any]] = {}
         self._maps = LiveMapManager(lambda: client.fetch_live_state(self._map_home))
         self._map_home = home
-        """The home, set to the Region that maps show."""
+        """A copy of the home, whose `region` is the AWS Region that maps show."""
         self.real_aws = RealAwsMagic(run=_run_cell, print_line=print_line)
 
     def __repr__(self) -> str:
         return (
             "The lab. lab.check('05.1') checks an exercise, lab.hint('05.1') gives a hint, "
-            "lab.predict('05.1', 'a') notes a prediction, lab.map() shows the region, "
+            "lab.predict('05.1', 'a') records a prediction, lab.map() shows the region, "
             "lab.progress() shows what is done, lab.fact('3.11') shows where a fact comes from."
         )
 
@@ -152,9 +154,14 @@ class Lab(LabHelpers, MySqlHelpers):
                 Status.INFO, f"Choose one of {', '.join(metadata['letters'])} and run the cell again."
             )
         if "passed" in (entry := record.entry(exercise)) and "prediction" not in entry:
-            return Card(Status.INFO, "You have seen the experiment already. Predict the next one.")
+            return Card(
+                Status.INFO, "You've already run this experiment. Make a prediction for the next one."
+            )
         if (recorded := record.record_prediction(exercise, choice)) != choice:
-            return Card(Status.INFO, f"Your first prediction, {recorded}, stands. Now do the experiment.")
+            return Card(
+                Status.INFO,
+                f"Your first prediction, {recorded}, is the one that counts. Now do the experiment.",
+            )
         return Card(Status.INFO, f"Noted: {choice}. Now do the experiment.")
 
     @_card_instead_of_error
@@ -181,7 +188,9 @@ class Lab(LabHelpers, MySqlHelpers):
     def fact(self, number: str | float, *more: str | float) -> Card:
         """Show a row of the fact table with its source. `lab.fact("3.11")` shows the fact cited as [3.11]."""
         if more:
-            return Card(Status.INFO, f'One row at a time, each in a cell of its own: lab.fact("{number}")')
+            return Card(
+                Status.INFO, f'Look up one fact at a time, each in its own cell: lab.fact("{number}")'
+            )
         table = load_facts()
         try:
             return table.get(str(number)).to_card(table.abbreviations)
@@ -231,7 +240,7 @@ class Lab(LabHelpers, MySqlHelpers):
 
     @_card_instead_of_error
     def clock(self, scale: float) -> Card:
-        """Make the durations that AWS documents pass `scale` times as fast. Like `aurora-lab start --scale`.
+        """Run the lab clock `scale` times as fast as real time. Like `aurora-lab start --scale`.
 
         A submission can't change a grader's clock.
         """
@@ -278,7 +287,7 @@ class Lab(LabHelpers, MySqlHelpers):
     ) -> Card:
         """Run this kernel's `%%real_aws` cells on the account of `profile` from now on. They cost money.
 
-        `budget` is the most that a lesson may cost, in dollars, before it expires `hours` after its start.
+        A lesson's resources expire `hours` after it starts. `budget` is the most they may cost until then, in dollars.
         """
         account = RealAws(open_aws_session(profile, region), hours=hours, budget=budget)
         caller = account.get_caller_identity()
@@ -383,18 +392,23 @@ class Lab(LabHelpers, MySqlHelpers):
         rows = [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
         passed = [name for name, entry in record.entries().items() if "passed" in entry]
         if metadata["id"] in sorted(passed, key=lambda name: (len(name), name))[:-1]:
-            later = "Has a later exercise changed this since you solved it? Then there's nothing to fix."
+            later = "Has a later exercise changed the region since you solved this one? Then there's nothing to fix."
             rows.append(("Why", f"{later} If not: {verdict['explanation']}".removesuffix(" If not: ")))
         elif verdict["explanation"]:
             rows.append(("Why", verdict["explanation"]))
         if (
             self._namespace() and "boto3" not in self._namespace()
         ):  # every lesson imports boto3 in its first cell
-            rows.append(("Restarted?", "`lab.resume()` restores what this kernel has forgotten."))
+            rows.append(
+                (
+                    "Restarted?",
+                    "`lab.resume()` restores the definitions that were lost when the kernel restarted.",
+                )
+            )
         # Offer the hint without showing it, so that learners can think first.
         if verdict["name"] not in MISTAKES_WITHOUT_HINT:
             all_seen = record.entry(metadata["id"]).get("hints", 0) >= metadata["hints"]
-            no_more_hints = f"You've seen them all. {self._solution_instructions(metadata['id'])}"
+            no_more_hints = f"You've seen all the hints. {self._solution_instructions(metadata['id'])}"
             rows.append(("Hint", no_more_hints if all_seen else self._format_hint_offer(metadata["id"])))
         outcome = "solved before, but not anymore" if "passed" in record.entry(metadata["id"]) else "not yet"
         return Card(Status.FAIL, f"{metadata['id']} {metadata['title']}: {outcome}", tuple(rows))

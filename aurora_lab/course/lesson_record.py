@@ -53,7 +53,7 @@ def _to_json_value(value: Any, name: str, depth: int = 0) -> Any:
             f"`{name}` holds a call that hasn't run yet. Write `await` in front of it."
         )
     raise InvalidEvidenceError(
-        f"`{name}` holds a {type(value).__name__}. Give text (in quotes), numbers, lists or dictionaries of these."
+        f"`{name}` holds a {type(value).__name__}. Use text (in quotes), numbers, or lists or dictionaries of these."
     )
 
 
@@ -147,6 +147,6 @@ class LessonRecord:
         try:
             entries = json.loads(self.path.read_bytes())
         except (FileNotFoundError, ValueError):
-            # Start over if the record is unreadable. It holds nothing that can't be checked again in the region.
+            # Start over if the record is unreadable. Its exercises can be checked again against the region.
             return {}
         return entries if isinstance(entries, dict) else {}

@@ -114,7 +114,7 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
         location = f"{path}, cell {number + 1}"
         markers = {name: str(cell.metadata[name]) for name in ROLE_BY_MARKER if name in cell.metadata}
         if len(markers) > 1:
-            raise SourceError(f"{location}: a cell is one of {', '.join(markers)}.")
+            raise SourceError(f"{location}: a cell can have only one of the markers {', '.join(markers)}.")
         tags = tuple(cell.metadata.get("tags", ()))
         marker, exercise = next(iter(markers.items()), ("", ""))
         role = ROLE_BY_MARKER.get(marker) or next(
@@ -123,9 +123,9 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
         if exercise and not re.fullmatch(rf"{re.escape(front_matter.lesson)}\.\d+", exercise):
             raise SourceError(f"{location}: {exercise!r} is not an exercise of lesson {front_matter.lesson}.")
         if role == INSTRUCTOR and cell.cell_type != "markdown":
-            raise SourceError(f"{location}: notes for instructors are prose.")
+            raise SourceError(f"{location}: notes for instructors must be in a Markdown cell.")
         if role in LEARNER_ROLES and not has_solution(cell.source):
-            raise SourceError(f"{location}: the {role} of {exercise} has no solution between its marks.")
+            raise SourceError(f"{location}: the {role} of {exercise} has no solution between its markers.")
         text = HELD_BY.sub("", cell.source)
         name = f"{role}-{exercise.replace('.', '-')}" if exercise else _cell_id_from_hash(text)
         id_counts[name] += 1

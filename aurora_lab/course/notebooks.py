@@ -40,9 +40,11 @@ def read(path: Path) -> Notebook:
             )
         notebook = loads(decode_text(path.read_bytes()))
         if not _is_notebook(notebook):
-            raise ValueError("it has no list of cells with a source each")
+            raise ValueError("it has no list of cells, or a cell has no source")
         if len(notebook.cells) > MAX_CELLS:
-            raise NotebookError(f"{path.name} has more than {MAX_CELLS:,} cells. Remove what is not needed.")
+            raise NotebookError(
+                f"{path.name} has more than {MAX_CELLS:,} cells. Remove the cells that you don't need."
+            )
         for cell in notebook.cells:
             cell.source = _normalize_newlines(cell.source)
         return notebook

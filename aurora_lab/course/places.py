@@ -86,7 +86,7 @@ def find_places() -> CoursePaths:
         if (root / "checks").is_dir() and (root / "lessons").is_dir():
             return CoursePaths(root)
     raise CourseError(
-        f"The lessons are missing next to {package}. Install aurora-lab again, or name their folder "
+        f"The lessons are missing next to {package}. Reinstall aurora-lab, or point to their folder "
         f"with {COURSE_ENV_VAR}."
     )
 

@@ -16,7 +16,7 @@ from aurora_lab.course.notebooks import Notebook
 
 MARKER_BY_ROLE = {role: marker for marker, role in ROLE_BY_MARKER.items()}
 FILE_HEADER = """\
-# Lesson {lesson} as text, for `aurora-lab watch {lesson} --text`: it runs and checks what you changed when you save.
+# Lesson {lesson} as text, for `aurora-lab watch {lesson} --text`: each time you save, your changes are run and checked.
 # Write your answers where it says so. Leave the lines that separate the cells as they are.
 """
 

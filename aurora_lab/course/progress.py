@@ -23,7 +23,10 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 PROGRESS = "progress.txt"
-FILE_HEADER = "# What you have solved in aurora-lab. Lines are added; delete one to have it open again.\n"
+FILE_HEADER = (
+    "# What you have solved in aurora-lab. Lines are only appended. Delete a line to mark its exercise as "
+    "unsolved.\n"
+)
 PASSED, RESET = "passed", "begun anew"
 REMEMBERED, FORGOTTEN = "known", "slipped"
 TORN_PREFIX = r"[\s\0\ufeff]*(?:\d[\d.]*\s?[a-z ]*[\d:T.-]*?)?"

@@ -111,7 +111,7 @@ class RegionView:
         """Return a view of the region that runs in this home. Raise RegionGoneError if none does."""
         info = home.info()
         if info is None:
-            raise RegionGoneError("No region runs. Start it with `aurora-lab start` in a terminal.")
+            raise RegionGoneError("No region is running. Start it with `aurora-lab start` in a terminal.")
         return cls(info, home.ca_file)
 
     def in_region(self, region: str) -> RegionView:

@@ -1,7 +1,7 @@
 """Implements `lab.resume()`, which restores a lesson's definitions after a kernel restart.
 
-Cells that create clusters, inject faults or measure aren't run again. Only those statements of given cells run that
-define something and at most read from the region. The region itself keeps the remaining state.
+Cells that create clusters, inject faults or measure aren't run again. From the given cells, only statements that define
+something without changing the region are run. The region itself keeps the remaining state.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
     """Restore the lesson's definitions and evidence up to the learner's latest exercise. Raises CourseError."""
     lesson = lesson.zfill(2) if lesson else _current_notebook_lesson() or _most_recent_lesson(home)
     if shell is None:
-        raise CourseError("This works in a notebook: run it in a cell.")
+        raise CourseError("`lab.resume()` only works in a notebook: run it in a cell.")
     entries = LessonRecord(home, lesson).entries()
     notebook_path = find_places().notebook_path(lesson)
     namespace = shell.user_ns
@@ -58,7 +58,7 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
         rows.append(
             ("Missing", f"{_format_names(missing)}. If you need one of them, run the cell that sets it.")
         )
-    return Card(Status.INFO, f"Lesson {lesson}: this kernel has your definitions back.", tuple(rows))
+    return Card(Status.INFO, f"Lesson {lesson}: your definitions are restored in this kernel.", tuple(rows))
 
 
 def _restore_int_keys(value: Any) -> Any:

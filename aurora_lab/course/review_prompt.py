@@ -47,7 +47,7 @@ def ask_due_questions(
             Card(
                 Status.INFO,
                 f"That's enough for now. Still due: {remaining}",
-                (("", "To go on, run this again."),),
+                (("", "To continue, run this again."),),
             )
         )
 
@@ -55,9 +55,9 @@ def ask_due_questions(
 def _nothing_due_card(schedule: ReviewSchedule) -> Card:
     dates = list(schedule.due_dates().values())
     when = (
-        f"The next one comes back on {dates[0].astimezone():%B} {dates[0].astimezone().day}."
+        f"The next one is due on {dates[0].astimezone():%B} {dates[0].astimezone().day}."
         if dates
-        else "Questions come from the exercises that you've solved, some days later."
+        else "An exercise's question becomes due a few days after you solve it."
     )
     return Card(Status.INFO, "No question is due.", (("", when),))
 

@@ -15,8 +15,8 @@ from botocore.exceptions import BotoCoreError, ClientError
 NOTEBOOK_MODULE = "__main__"
 """The module in which a notebook's cells run."""
 ALREADY_EXISTS_HINT = (
-    "It is there already: perhaps this cell was run before. What comes after this line was not run now. After a "
-    "restart of the kernel, `lab.resume()` does the rest."
+    "The resource already exists, perhaps because this cell was run before. The rest of the cell was not run. If "
+    "you restarted the kernel, `lab.resume()` restores the cell's definitions."
 )
 
 

@@ -20,8 +20,8 @@ from aurora_lab.course.prerequisites import ParsedCell, PrerequisiteFinder, Sect
 
 TITLE_TEMPLATE = """# {exercise}, alone
 
-This is a part of [lesson {lesson}]({name}). Your region, and this notebook's kernel, are as they'd be there by now. Run
-the cells from the top."""
+This is a part of [lesson {lesson}]({name}). Your region and this notebook's kernel are set up as they would be at this
+point in the lesson. Run the cells from the top."""
 Transform = Callable[[str], str]
 """Converts a cell to plain Python: IPython syntax (`!psql …`) becomes calls."""
 

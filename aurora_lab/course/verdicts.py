@@ -66,7 +66,7 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
             False,
             "database-refused",
             f"The database refused the check's query: {error}",
-            "Instances that are available and answer.",
+            "Instances that are available and respond to queries.",
             _read_diagnostics(region, "problems")
             or "Look at `lab.map()`. An instance may be starting or failing over: try again in a moment.",
         )
@@ -77,7 +77,7 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
             False,
             CHECK_CRASHED,
             f"{CHECK_CRASHED_PREFIX} ({type(error).__name__}: {error}).",
-            "A check that can answer.",
+            "A check that runs without crashing.",
             "This is not your mistake. Run the check again; if it fails again, report this message.",
         )
     return Verdict(exercise.id, True, "", passed.seen)

@@ -89,7 +89,7 @@ def query_with_retry(
                 rows = cursor.fetchall() if cursor.description else None
         except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
             errors.append(error)
-            return f"Nobody is answering at {params['host']} yet."
+            return f"No server is answering at {params['host']} yet."
         return ""
 
     if poll_while_pending(try_query, seconds, progress):

@@ -59,7 +59,7 @@ class TerminalLab(Lab):
         return evidence
 
     def _solution_instructions(self, _exercise: str, /) -> str:
-        return f"[s] shows a solution, once it was tried {MIN_TRIES_FOR_SOLUTION} times."
+        return f"[s] shows a solution, once you've tried the exercise {MIN_TRIES_FOR_SOLUTION} times."
 
 
 class CellRunner(Protocol):
@@ -131,7 +131,7 @@ class WatchLoop:
             if key == "y":
                 self._reset_exercise()
             else:
-                self.context.print_line("Nothing is changed.")
+                self.context.print_line("Nothing was changed.")
             return True
         if key == "q":
             return False
@@ -162,7 +162,7 @@ class WatchLoop:
         if card.passed and not self._unsolved():
             self.context.print_line(f"Lesson {self.lesson} is done.")
         elif card.passed:
-            self.context.print_line("[n] goes on to the next exercise.")
+            self.context.print_line("[n] moves to the next exercise.")
         return bool(card.passed)
 
     def _show_hint(self) -> None:
@@ -182,7 +182,7 @@ class WatchLoop:
 
     def _rerun_answer(self) -> None:
         if self.context.runner is None:
-            self.context.print_line("Run the cell in your notebook; [c] checks.")
+            self.context.print_line("Run the cell in your notebook, then press [c] to check it.")
             return
         answer = [
             cell
@@ -214,7 +214,7 @@ class WatchLoop:
     def _confirm_reset(self) -> None:
         self._confirming_reset = True
         self.context.print_line(
-            f"Put the answer of {self.current} back as it was handed out? [y] yes, any other key no."
+            f"Reset your answer to {self.current} to the original cell? [y] yes, any other key no."
         )
 
     def _reset_exercise(self) -> None:
@@ -225,9 +225,11 @@ class WatchLoop:
             self.context.print_line(f"The answer was not reset: {error}")
             return
         self.context.record.reset_exercise(self.current)
-        self.context.print_line(f"{self.current} is as new. Your file is kept as {backup}.")
+        self.context.print_line(f"{self.current} has been reset. Your previous file is saved as {backup}.")
         if not self.context.watcher.is_text:
-            self.context.print_line("An open notebook shows it after File > Reload Notebook from Disk.")
+            self.context.print_line(
+                "If the notebook is open, choose File > Reload Notebook from Disk to see the change."
+            )
 
     def _list_exercises(self) -> None:
         solved = self.context.progress.solved_exercises()

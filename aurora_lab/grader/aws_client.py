@@ -1,6 +1,6 @@
 """The `aws` command in a graded lesson. It forwards each call to `aws_server.py`, which has the AWS CLI loaded.
 
-It is installed as a script: this file, followed by a line that calls `main`. It imports only a few standard
+The installed script is this file, followed by a line that calls `main`. It imports only a few standard
 modules, because it has to start in a hundredth of a second.
 """
 
@@ -11,7 +11,7 @@ import sys
 
 
 def main(socket_path: str, aws_path: str) -> None:
-    """Forward the call to the server. If it is unreachable or can't handle the call, exec the real AWS CLI."""
+    """Forward the call to the server. Exec the real AWS CLI if the server can't handle the call."""
     connection = None if "help" in sys.argv or _has_startup_settings() else _send_request(socket_path)
     if connection is None:
         os.execv(aws_path, [aws_path, *sys.argv[1:]])

@@ -1,8 +1,9 @@
 """A server that loads the AWS CLI once and forks it for each call, which cuts `aws` from 0.5 s to 0.1 s.
 
 Each call runs the AWS CLI's own code in a new process, with the caller's arguments, environment, working directory,
-standard streams and signals. `aws_client.py` replaces the `aws` command. It runs the CLI itself if this server is
-unreachable or can't handle a call. The server is for one user: the permissions of the socket's folder control access.
+standard streams and signals. `aws_client.py` replaces the `aws` command. That client runs the CLI directly if this
+server is unreachable or can't handle a call. The server is for one user: the permissions of the socket's folder control
+access.
 """
 
 from __future__ import annotations

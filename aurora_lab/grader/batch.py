@@ -27,19 +27,24 @@ from aurora_lab.grader.grade import (
 from aurora_lab.grader.report import Submission
 
 MAX_BATCH_SIZE = 10
-"""Notebooks per process without a fork server, where a process takes a second to start.
+"""The most notebooks per process without a fork server. Batching saves a second of startup per notebook.
 
 Forked processes grade one notebook each, so that all CPUs stay busy until the end.
 """
 RETRY_TIMEOUT_FACTOR = 2.0
-TOO_BUSY_MESSAGE = "This machine was too busy to tell. Run the command again when it has less to do."
+TOO_BUSY_MESSAGE = (
+    "This machine was too busy to grade it reliably. Run the command again when the load is lower."
+)
 MEMORY_PER_JOB_BYTES = 700 << 20
 """The memory for grading one notebook: its kernel, its region, and the databases of lesson 05."""
 
 
 def default_job_count() -> int:
-    """Return how many notebooks to grade in parallel: two per CPU, since each often waits, if memory allows."""
-    # Count only the CPUs that this process may use. A worker may have just a few of a large machine's.
+    """Return how many notebooks to grade in parallel.
+
+    Grading spends much of its time waiting, so this is two per CPU, if memory allows.
+    """
+    # Count only the CPUs that this process may use. A Dask worker may get just a few of a large machine's CPUs.
     cpu_count = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
     return max(1, min(2 * cpu_count, psutil.virtual_memory().available // MEMORY_PER_JOB_BYTES))
 
@@ -53,8 +58,9 @@ def grade_notebooks(
 ) -> list[Submission]:
     """Grade notebooks in `jobs` parallel processes, and return the submissions in input order.
 
-    Call `on_graded` for each as soon as it is graded. If a notebook can't be graded, set its submission's `trouble`
-    instead of raising. After Ctrl-C, `on_graded` still receives the completed ones, and all others stop at once.
+    Call `on_graded` for each submission as soon as it is graded. If a notebook can't be graded, set its submission's
+    `trouble` instead of raising. After Ctrl-C, `on_graded` still receives the completed ones, and all others stop at
+    once.
 
     Notebooks that timed out are passed to `on_retry`, then retried one at a time with longer timeouts. All runs use
     `options.shared`, or new shared resources if that is empty.
@@ -98,7 +104,7 @@ def grade_notebooks(
             if retry_indexes:
                 on_retry([notebooks[index] for index in retry_indexes])
             for index in retry_indexes:
-                # Use a thread, so that Ctrl-C stops it like the others.
+                # Run the retry in the pool, so that Ctrl-C stops it like the first attempts.
                 (submissions[index],) = pool.submit(retry_alone, notebooks[index]).result()
             return submissions
         except KeyboardInterrupt:
@@ -111,7 +117,7 @@ def grade_notebooks(
 def _grade_or_split_batch(
     batch: Sequence[Path], options: GradeOptions, interrupted: threading.Event
 ) -> list[Submission]:
-    """Grade a batch in one process. Regrade each notebook that didn't finish in a process of its own."""
+    """Grade a batch in one process. Then regrade each unfinished notebook in a separate process."""
     try:
         graded = grade_batch(batch, replace(options, timeout_seconds=options.timeout_seconds * len(batch)))
     except GradeError as error:
@@ -136,7 +142,7 @@ def _grade_or_split_batch(
         elif interrupted.is_set():
             continue
         elif len(batch) == 1:
-            message = f"It was not graded to its end. {_summarize_output(graded.output)}"
+            message = f"Grading stopped unexpectedly. {_summarize_output(graded.output)}"
             submissions.append(Submission(str(notebook), trouble=message))
         else:
             submissions += _grade_or_split_batch([notebook], options, interrupted)
@@ -165,7 +171,10 @@ def _discard_unreliable_grades(submission: Submission) -> Submission:
 
 
 def _summarize_output(text: str) -> str:
-    """Return the first and last line of pytest's output. An error of the grader replaces the last line."""
+    """Return the first and last line of pytest's output.
+
+    If pytest reported an exception, its message replaces the last line.
+    """
     lines = [line for line in text.splitlines() if line.strip()]
     lines += re.findall(r"(?m)^E +[\w.]+Error: (.+)", text)
     return " ".join([*lines[:1], *lines[-1:]] if len(lines) > 1 else lines)

@@ -1,7 +1,7 @@
 """Precompiles the packages that kernels import.
 
-Graded kernels may not write bytecode. Without it, each `aws` call would compile the AWS CLI again, which takes longer
-than the call itself.
+Graded kernels aren't allowed to write bytecode. Without precompiled bytecode, each `aws` call would compile the AWS CLI
+again, which takes longer than the call itself.
 """
 
 from __future__ import annotations

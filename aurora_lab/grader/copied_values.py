@@ -7,7 +7,7 @@ All of these differ in the grader's region, so they are replaced before the answ
     a value that a cell of the lesson printed    the value in the most similar line of that cell's output here
     a pid or time that no saved output has       the result of the exercise's `copied` function
 
-If the notebook has its outputs, a pid or time that was wrong in the learner's region stays wrong here.
+If the notebook was saved with its outputs, a pid or time that was wrong in the learner's region stays wrong here.
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ DATETIME_CALL_PATTERN = re.compile(
 MAX_CELL_CHARACTERS = 10_000
 """Longer answers aren't translated, and longer outputs are truncated. No lesson needs that much."""
 MEAN_TRUNCATION_ERROR = timedelta(seconds=0.5)
-"""How much earlier a time is, on average, if only its whole seconds are copied."""
+"""The average error of a time that was copied without its fractional seconds."""
 MAX_TIME_ZONE_OFFSET = timedelta(days=1)
-"""A copied time may be written in any time zone."""
+"""The largest accepted distance between a copied time and a printed one, which may be in another time zone."""
 MAX_SUBMISSION_AGE = timedelta(days=366)
 
 

@@ -29,7 +29,9 @@ POLL_SECONDS = 10.0
 NOTIFY_AFTER_SECONDS = 3.0
 """How long to wait before reporting that there are no workers."""
 ROUNDS_PER_BATCH = 3
-"""The batch size, as a multiple of a worker's parallel jobs. Some CPUs are idle during the last round."""
+"""The batch size, as a multiple of a worker's parallel jobs. Several rounds amortize the last one, in which some CPUs
+are idle.
+"""
 
 
 class DistributedGradingError(Exception):
@@ -56,7 +58,7 @@ def grade_on_dask(
     try:
         client = distributed.Client(address, timeout=CONNECT_TIMEOUT_SECONDS)
     except (OSError, ValueError) as error:
-        raise DistributedGradingError(f"No Dask scheduler answers at {address}: {error}") from error
+        raise DistributedGradingError(f"Can't connect to a Dask scheduler at {address}: {error}") from error
     with client:
         workers = _WorkerMonitor(distributed, client, address, notify)
         workers.require_worker()
@@ -104,7 +106,7 @@ class _WorkerMonitor:
         if not self._wait_for_worker(WORKER_TIMEOUT_SECONDS):
             raise DistributedGradingError(
                 f"The scheduler at {self._address} has had no workers for {WORKER_TIMEOUT_SECONDS / 60:g} "
-                f"minutes. Start some, and run this again: {command}"
+                f"minutes. Start a worker with this command, then grade again: {command}"
             )
 
     def as_completed(self, futures: Iterable[Any]) -> Iterator[Any]:

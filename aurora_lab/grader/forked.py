@@ -42,7 +42,7 @@ MIN_FREE_MEMORY_BYTES = 4 * REGION_TMPFS_BYTES
 TEMPLATES_FOLDER = "templates"
 START_TIMEOUT_SECONDS = 60.0
 LOAD_POLL_SECONDS = 1.0
-"""How often a wait samples the machine's load."""
+"""How often to sample the machine's load while waiting."""
 STOP_TIMEOUT_SECONDS = 10.0
 Request = dict[str, Any]
 """A request to the fork server. `forkserver.py` describes the format."""
@@ -130,7 +130,7 @@ class ForkedRegion:
 
 @dataclass(frozen=True, slots=True)
 class SharedResources:
-    """The resources that grading runs share. If one is None, each run works without it or creates its own."""
+    """The resources that grading runs share. If a resource is None, each run does without it or creates its own."""
 
     templates: Path | None = None
     """The folder with the cluster template."""
@@ -197,7 +197,7 @@ def _forking_launcher(
 
 
 def _graded_region_request(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
-    # A container engine can't see a private mount.
+    # Only embedded servers can keep their data in memory, because a container engine can't see a private mount.
     in_memory = "embedded" in arguments and psutil.virtual_memory().available > MIN_FREE_MEMORY_BYTES
     return {
         "region": [*arguments, "--short-lived"],
@@ -282,7 +282,8 @@ def run_fork_server(
             stdout=subprocess.DEVNULL,
             stderr=log,
             cwd="/",
-            # Only what Python or glibc reads at startup, and nothing that must be hidden from a submission.
+            # Pass only the variables that Python or glibc reads at startup, and none that must be hidden from a
+            # submission.
             env={
                 "MALLOC_ARENA_MAX": "2",
                 "HOME": str(folder),

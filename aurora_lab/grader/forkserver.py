@@ -2,7 +2,7 @@
 
 Run it as `python -m aurora_lab.grader.forkserver SOCKET [MODULE …]` with a minimal environment. It also preloads the
 named modules, which is how a class's hub forks each learner's JupyterLab. The server runs no learner code and never
-reads a request. The forked child does, so that no child finds an earlier request in its memory.
+reads a request. The forked child reads it, so that no child finds an earlier request in its memory.
 
 A request is one line of JSON, sent with file descriptors:
 
@@ -80,7 +80,9 @@ Request = dict[str, Any]
 
 HUGE_PAGE_BYTES = 2 << 20
 MADV_COLLAPSE = 25
-"""Available since Linux 6.1. It is called through ctypes, because `mmap.madvise` works only on its own mappings."""
+"""Available since Linux 6.1. We call madvise through ctypes, because Python's `mmap.madvise` works only on `mmap`
+objects.
+"""
 
 
 class NotSingleThreadedError(Exception):
@@ -110,7 +112,7 @@ def preload_modules(extra_modules: Sequence[str] = ()) -> None:
             hook()
     if len(list(Path("/proc/self/task").iterdir())) != 1:
         raise NotSingleThreadedError("a module that the fork server preloads has started a thread")
-    gc.freeze()  # a collection in a child must not copy all this memory
+    gc.freeze()  # otherwise, garbage collection in a child would trigger copy-on-write of all this memory
     gc.set_threshold(GC_THRESHOLD)
     gc.enable()
     use_huge_pages()
@@ -176,7 +178,7 @@ def _handle_request(connection: socket.socket, server_pid: int) -> int:
         else:
             code = _run_region(request, server_pid)
     except Exception:
-        traceback.print_exc()  # before the exit code, since the client reads stderr as soon as it has that
+        traceback.print_exc()  # print first: the client reads stderr as soon as it has the exit code
         sys.stderr.flush()
     finally:
         with contextlib.suppress(OSError):
@@ -212,7 +214,8 @@ def _run_region(request: Request, server_pid: int) -> int:
     try:
         return daemon.main(request["region"])
     finally:
-        # A region stops only its instances' servers. The grader would clean up the rest, but it may be dead.
+        # A region stops only its instances' servers. The grader normally kills the other servers, but it may have
+        # died.
         kill_orphans(Home(Path(request["folder"])).data)
 
 
@@ -231,7 +234,7 @@ def _run_program(request: Request, server_pid: int) -> int:
 
 
 def _exit_with_server(server_pid: int) -> None:
-    """Request SIGTERM when the fork server dies, so that this process stops cleanly even after a kill."""
+    """Request SIGTERM when the fork server dies, so that this process stops even if the server is killed."""
     supervisor.prctl(supervisor.PR_SET_PDEATHSIG, signal.SIGTERM)
     if os.getppid() != server_pid:
         sys.exit(1)
@@ -302,7 +305,7 @@ def use_huge_pages() -> None:
     """Collapse this process's anonymous memory into huge pages, if the system supports that.
 
     Children then fork and exit in a third of the time. A fork copies the parent's page table, and an exiting child
-    releases each page: 150 MB are 40,000 pages of 4 KB. A child that writes to a huge page still copies only 4 KB.
+    releases each page: 150 MB is 40,000 pages of 4 KB. A child that writes to a huge page still copies only 4 KB.
     """
     madvise = ctypes.CDLL(None).madvise
     madvise.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]

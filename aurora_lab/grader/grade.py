@@ -131,7 +131,7 @@ def grade_notebook(notebook: Path, options: GradeOptions) -> list[Result]:
     """Return the result of each exercise, in the lesson's order. Raise GradeError if grading fails."""
     batch = grade_batch([notebook], options)
     if not batch.results[0]:
-        raise GradeError(f"{notebook.name} was not graded to its end:\n{batch.output[-4000:]}")
+        raise GradeError(f"{notebook.name} was only partly graded:\n{batch.output[-4000:]}")
     return batch.results[0]
 
 
@@ -167,7 +167,7 @@ def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult
         except PytestTimeoutError as error:
             minutes = f"{seconds / 60:g} minutes"
             raise GradeTimeoutError(
-                f"Grading was not done after {minutes}. So far:\n{str(error)[-4000:]}"
+                f"Grading was not done after {minutes}. Output so far:\n{str(error)[-4000:]}"
             ) from error
         finally:
             _destroy_orphaned_regions(folder)
@@ -186,7 +186,7 @@ def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult
 
 
 def _copy_to_new_folder(notebook: Path, folder: Path) -> Path:
-    """Copy a notebook to a new folder, so that pytest doesn't load its neighbors, such as a conftest.py."""
+    """Copy a notebook to a new folder, so that pytest doesn't load files next to it, such as a conftest.py."""
     folder.mkdir()
     copy = folder / re.sub(r"[^\w.-]", "_", notebook.name)
     try:
@@ -257,7 +257,10 @@ def _start_pytest(
 
 
 def run_pytest(arguments: Sequence[str], folder: Path, timeout_seconds: float, server: Path | None) -> str:
-    """Run pytest and return its output. Raise PytestTimeoutError on timeout, which the load factor stretches."""
+    """Run pytest and return its output.
+
+    Raise PytestTimeoutError after `timeout_seconds`, stretched by the load factor.
+    """
     # Ignore the caller's pytest settings, project plugins and caches. Also skip the five full garbage collections at
     # exit, which only serve to find resources that tests left open.
     all_arguments = ["-p", "no:unraisableexception", "-p", "no:cacheprovider", "-p", "no:logging"]

@@ -46,7 +46,7 @@ class GraderFailedError(Exception):
 
 
 def _aborted_verdict(exercise: Exercise, error: CellAbortedError) -> Verdict:
-    return Verdict(exercise.id, False, error.name, str(error), "Cells that end by themselves.")
+    return Verdict(exercise.id, False, error.name, str(error), "Cells that finish normally.")
 
 
 class NotebookRunner(Protocol):
@@ -198,7 +198,7 @@ class ExerciseItem(_GradedItem):
         if is_untouched:
             verdict, failures = Verdict(exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE), []
         elif verdict.passed and self.filled_in:
-            seen, expected = "A checkpoint filled in this answer.", "An answer of your own."
+            seen, expected = "A checkpoint filled in this answer.", "An answer that you wrote yourself."
             verdict = Verdict(exercise.id, False, BY_CHECKPOINT, seen, expected)
         max_points = exercise.points
         self.report_verdict(
@@ -252,7 +252,7 @@ class ExerciseItem(_GradedItem):
         return verdict, failures
 
     def _run_cells_after_check(self) -> list[str]:
-        """Run the cells below a passed check. Later answers may need them, but they can't cost this one its points."""
+        """Run the cells below a passed check. Later answers may need them, but their errors cost no points."""
         try:
             return self.notebook.run_cells(self.block.below_check)
         except CellAbortedError as error:
@@ -261,7 +261,7 @@ class ExerciseItem(_GradedItem):
 
 def _blame_earlier_exercise(verdict: Verdict, unsolved: str) -> Verdict:
     """Add to the explanation that the failure may result from the exercise `unsolved`."""
-    note = f"Perhaps this only follows from {unsolved}, which isn't solved."
+    note = f"This failure may be a consequence of {unsolved}, which isn't solved."
     return replace(verdict, explanation=f"{note} {verdict.explanation}".rstrip())
 
 
@@ -296,7 +296,11 @@ class WrongAnswerItem(_GradedItem):
         self.report_verdict(verdict, kind=kind, points=0, max_points=0, failures=[*failures, *undo_failures])
         if verdict.passed:
             verdict = Verdict(
-                self.exercise.id, False, WRONG_ANSWER_PASSED, verdict.seen, f"It fails: {self.mistake}."
+                self.exercise.id,
+                False,
+                WRONG_ANSWER_PASSED,
+                verdict.seen,
+                f"The check fails with the mistake {self.mistake}.",
             )
         is_check_broken = verdict.name in (WRONG_ANSWER_PASSED, CHECK_CRASHED, REGION_GONE)
         if is_check_broken or undo_failures or self.mistake not in (UNTOUCHED, verdict.name):

@@ -1,4 +1,7 @@
-"""The client for a submission's sandboxed kernel. Unlike nbval's, it fails fast if the kernel dies or floods it."""
+"""The client for a submission's sandboxed kernel.
+
+Unlike nbval's client, it fails fast if the kernel dies or produces too much output.
+"""
 
 from __future__ import annotations
 
@@ -27,11 +30,11 @@ BUSY_LOAD_FACTOR = 1.5
 CPU_BOUND_FRACTION = 0.75
 """A cell is CPU-bound if its CPU time is at least this fraction of its timeout."""
 MAX_SOCKET_FOLDER_BYTES = 98
-"""macOS limits a Unix socket's path to 103 bytes, and names such as `/k-1` add four to the folder's."""
+"""macOS limits a Unix socket's path to 103 bytes, and a socket's name, such as `/k-1`, takes four of them."""
 MAX_OUTPUT_BYTES = 10_000_000
 """The limit for one cell's output."""
 MESSAGE_OVERHEAD_BYTES = 300
-"""Each message counts this much in addition to its text."""
+"""The bytes that each message adds to a cell's output size, on top of its text."""
 MAX_STORED_CHARACTERS = 10_000
 """Longer outputs are truncated."""
 CHANNEL_PORT_KEYS = ("shell_port", "iopub_port", "stdin_port", "control_port", "hb_port")
@@ -79,7 +82,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
         """Connect and wait until the kernel responds. Raise KernelDiedError if it doesn't."""
         self.reply: dict[str, Any] = {}
         self.was_cpu_bound = self.was_machine_busy = False
-        """These two describe the last cell that timed out."""
+        """Both flags describe the last cell that timed out."""
         self.process = process
         self._outputs: deque[Any] = deque()
         self._output_bytes = 0
@@ -102,7 +105,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
                 with contextlib.suppress(Empty):
                     self.await_idle(request, timeout=1)
                     return
-        raise KernelDiedError(f"The kernel gave no answer within {START_TIMEOUT_SECONDS:g} seconds.")
+        raise KernelDiedError(f"The kernel didn't respond within {START_TIMEOUT_SECONDS:g} seconds.")
 
     def execute_cell_input(self, cell_input: str, allow_stdin: bool | None = None) -> Any:
         self._output_bytes = 0
@@ -200,7 +203,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
         """Return the error of the last reply as one line, or "" if it succeeded."""
         if self.reply.get("status") == "ok":
             return ""
-        name = self.reply.get("ename", self.reply.get("status", "It gave no reply"))
+        name = self.reply.get("ename", self.reply.get("status", "The kernel didn't reply"))
         return sanitize_line(f"{name}: {self.reply.get('evalue', '')}".strip(": "))
 
 

@@ -34,7 +34,8 @@ def main(arguments: list[str]) -> None:
     if os.fork() == 0:
         aws_server.main(aws_socket)
         os._exit(0)
-    # -P kept the learner's files from shadowing the imports so far. The learner's cells may import them.
+    # Until now, -P kept the learner's files from shadowing our imports. Add the working directory to sys.path, so
+    # that the learner's cells can import those files.
     site_package_indexes = [index for index, path in enumerate(sys.path) if path.endswith("-packages")]
     sys.path.insert(site_package_indexes[0] if site_package_indexes else 0, "")
     from ipykernel import kernelapp  # noqa: PLC0415 - the AWS CLI server doesn't need it

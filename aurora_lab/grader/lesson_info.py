@@ -40,8 +40,8 @@ def describe_name_mismatch(path: str, lesson: str) -> str:
         named_lessons = named_lessons or {number.zfill(2) for number in LESSON_NUMBER_PATTERN.findall(name)}
         if named_lessons := named_lessons & catalog.keys():
             warning = (
-                f"Its {kind} says lesson {min(named_lessons)}, but it contains lesson {lesson}, and was graded as "
-                "that."
+                f"Its {kind} suggests lesson {min(named_lessons)}, but it contains lesson {lesson}, so it was "
+                f"graded as lesson {lesson}."
             )
             return "" if lesson in named_lessons else warning
     return ""

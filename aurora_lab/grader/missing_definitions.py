@@ -1,8 +1,8 @@
 """Gives an answer the definitions that it needs from elsewhere in the learner's notebook.
 
-A learner's kernel remembers an import that was added to a given cell, or a function defined at the end of the
-notebook. The grader runs neither before the answer. So if an answer reads a name that no earlier cell defines, the
-grader first runs the defining statement, provided that it does nothing else.
+A learner's kernel remembers an import that was added to one of the lesson's own cells, or a function defined at the end
+of the notebook. The grader runs neither before the answer. So if an answer reads a name that no earlier cell defines,
+the grader first runs the defining statement, provided that the statement does nothing else.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def _resolve_definitions(
     while stack:
         name, is_resolved = stack.pop()
         if is_resolved:
-            # After an unsolved exercise, the solved lesson may have defined it.
+            # After an unsolved exercise, the grader runs the solved lesson, which may already have defined the name.
             yield f"if {name!r} not in globals():\n{textwrap.indent(definitions[name], '    ')}"
         elif name in definitions and name not in known_names:
             defined, used = _defined_and_used_names(definitions[name])

@@ -50,7 +50,8 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
             raise self.CollectError(str(error)) from error
         if read_shift_seed(self.nb) is not None:
             raise self.CollectError(
-                f"A night on call needs its incidents, which nbval can't cause. Use: aurora-lab grade {self.path}"
+                "nbval can't run a night on call, because it can't inject the incidents. Use: aurora-lab "
+                f"grade {self.path}"
             )
         self.nb.metadata["kernelspec"] = {
             "name": CURRENT_ENV_KERNEL_NAME
@@ -125,7 +126,8 @@ class NbvalLessonCell(IPyNbCell):  # type: ignore[misc]
     def run_with_check_retry(self) -> BaseException | None:
         """Run the cell, and return the exception if it failed or was skipped."""
         error = self._run_and_catch()
-        # A learner pauses between cells and reruns a failed check. Without that, every answer would need a waiter.
+        # A learner pauses between cells and reruns a failed check. Do the same here, or every answer would need a
+        # boto3 waiter.
         if match := CHECK_CELL_PATTERN.fullmatch(self.cell.source):
             if error and self.parent.passes_after_waiting(match[1]):
                 error = self._run_and_catch()

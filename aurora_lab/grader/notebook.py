@@ -290,10 +290,10 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             if not (succeeded := last_verdict.passed):
                 self.in_doubt |= self._is_first_try
                 self._record_setup_error(
-                    f"The course's own solution of {last_verdict.exercise} has failed: {last_verdict.seen}"
+                    f"The course's own solution of {last_verdict.exercise} failed: {last_verdict.seen}"
                 )
-            # The learner's definitions may hang, which is not the grader's error. They replace no name that a given
-            # cell needs.
+            # If the learner's definitions hang, that isn't a grader error. They never overwrite a name that the
+            # lesson's own cells need.
             self._is_pristine = False
             self.run_cells([build_namespace_restore_cell(self.lesson, solved, earlier_count, self.blocks)])
             self._is_pristine = True
@@ -362,7 +362,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
                 failures.append(f"the {cell.role} cell: {failure}")
                 self.in_doubt |= self._is_first_try and bool(TIMEOUT_ERROR_PATTERN.search(failure))
                 if cell.role == "given":
-                    self._record_setup_error(f"A cell of the lesson itself has failed: {failure}")
+                    self._record_setup_error(f"One of the lesson's own cells failed: {failure}")
         return failures
 
     def _run_cell(self, cell: CodeCell) -> str:
@@ -397,8 +397,9 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             problems = self.view.problems()
         except (RegionGoneError, SqlError):
             self.in_doubt |= self._is_first_try
-            return "The grader's region has stopped answering."
-        # Learners destroy storage nodes on purpose. Otherwise, a server that doesn't start is this machine's problem.
+            return "The grader's region has stopped responding."
+        # Ignore a lost quorum, because learners destroy storage nodes on purpose. Any other server that doesn't start
+        # is this machine's fault.
         return next((problem for problem in problems if "quorum" not in problem), "")
 
     @property
@@ -435,7 +436,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         except Exception as error:
             # A real kernel never sends such messages, so the learner's code must have forged them.
             detail = sanitize_line(f"{type(error).__name__}: {error}")
-            raise KernelDiedError(f"It sent messages that cannot be understood ({detail}).") from error
+            raise KernelDiedError(f"The kernel sent malformed messages ({detail}).") from error
         finally:
             if cell.role in LEARNER_ROLES:
                 self.transcripts[cell.exercise].add(cell.source, runner.test_outputs or ())

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipykernel.iostream import OutStream
 
 MAX_UNSENT_CHARACTERS = 500_000
-"""ZeroMQ queues up to 1,000 messages. At this size, they all fit into a kernel's memory."""
+"""ZeroMQ queues up to 1,000 messages. With this limit per message, a full queue fits into a kernel's memory."""
 
 
 class BackpressureStream(OutStream):

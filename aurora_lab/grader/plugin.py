@@ -38,7 +38,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     group.addoption("--grade-lesson", default="", help="the lesson's number, overriding the notebook's")
     group.addoption("--grade-until", default="", help="the last exercise to grade, such as 05.2")
-    group.addoption("--grade-without-solutions", action="store_true", help="never start from solutions/")
+    group.addoption(
+        "--grade-without-solutions", action="store_true", help="never retry an answer from solutions/"
+    )
     group.addoption("--grade-report", type=Path, help="write the results to this file, as JSON")
     group.addoption("--grade-scale", type=float, help="the lab clock's scale (default: 100)")
     group.addoption("--grade-runtime", default="auto", help="auto, embedded or containers")
@@ -113,8 +115,8 @@ def _usage_hint(argument: str) -> str:
     if match := CHECKS_PATH_PATTERN.search(path.absolute().as_posix()):
         return (
             f"The checks of lesson {match[1]} need a notebook to check.\n"
-            f"  For your own: aurora-lab points {match[1]}\n"
-            "  For any file: pytest --nbval-lax NOTEBOOK"
+            f"  For your notebook: aurora-lab points {match[1]}\n"
+            "  For any notebook:  pytest --nbval-lax NOTEBOOK"
         )
     if any(map(_is_lesson, path.glob("*.ipynb") if path.is_dir() else [path])):
         name = shlex.quote(argument)
@@ -152,5 +154,6 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
         terminalreporter.write_line(f"graded {description}")
     if config.stash.get(HAS_NBVAL_LESSONS_KEY, False) and not config.option.nbval_lax:
         terminalreporter.write_line(
-            "In lessons, the checks decide. Outputs are compared only in cells marked # NBVAL_CHECK_OUTPUT."
+            "In lessons, the checks decide what passes. Outputs are compared only in cells marked # "
+            "NBVAL_CHECK_OUTPUT."
         )

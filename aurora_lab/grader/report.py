@@ -120,7 +120,7 @@ class Submission:
         if other_max_points := sum(result.of for result in self.results if not result.error):
             messages.append(f"The other exercises would earn {self.points} of {other_max_points}.")
         messages.append(
-            "The grader has failed, not the answer. Run the command again once the cause is fixed."
+            "This is a failure of the grader, not of the answer. Run the command again once the cause is fixed."
         )
         return replace(self, results=(), partial=self.results, trouble=" ".join(messages))
 

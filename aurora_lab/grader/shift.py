@@ -155,7 +155,11 @@ class ShiftCollector(SubmissionCollector):
             return Verdict(exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE)
         if outage_reason := self.shop.outage_reason():
             return Verdict(
-                exercise.id, False, "closed", f"Nobody can sell: {outage_reason}.", "Everybody sells again."
+                exercise.id,
+                False,
+                "closed",
+                f"No program can sell: {outage_reason}.",
+                "All programs sell again.",
             )
         is_fixed = self._wait_for_sales(sells=True, seconds=RECOVERY_TIMEOUT_SECONDS)
         seconds = max(0.0, time.monotonic() - active.started_at - 2 * SALES_WINDOW_SECONDS)
@@ -170,22 +174,34 @@ class ShiftCollector(SubmissionCollector):
         incident, program = active.planned.incident, active.planned.program
         explanation = f"Here, {incident.root_cause.format(program)} (lesson {incident.lesson})."
         if not is_fixed:
-            seen = f"After {RECOVERY_TIMEOUT_SECONDS:g} seconds, not everybody sells."
-            return Verdict(exercise.id, False, "not-fixed", seen, "Everybody sells again.", explanation)
+            seen = f"After {RECOVERY_TIMEOUT_SECONDS:g} seconds, some programs still can't sell."
+            return Verdict(exercise.id, False, "not-fixed", seen, "All programs sell again.", explanation)
         if damage:
             return Verdict(
-                exercise.id, False, "harmed", "; ".join(damage), "Nobody else notices the cure.", explanation
+                exercise.id,
+                False,
+                "harmed",
+                "; ".join(damage),
+                "The fix harms no other program.",
+                explanation,
             )
         if diagnosis is None or (diagnosis.program, diagnosis.cause) != (program, incident.cause):
-            seen = f"Named: {diagnosis.program}, {diagnosis.cause}." if diagnosis else "No cause is named."
-            expected = "The program and the word in the cell's first line, as `# refunds lock`."
+            seen = (
+                f"Your diagnosis: {diagnosis.program}, {diagnosis.cause}."
+                if diagnosis
+                else "No cause is named."
+            )
+            expected = "The program and the cause in the cell's first line, such as `# refunds lock`."
             return Verdict(exercise.id, False, "other-cause", seen, expected, explanation)
         return Verdict(
-            exercise.id, True, "", f"Everybody sells again after {seconds:.0f} s, and nobody was harmed."
+            exercise.id, True, "", f"All programs sell again after {seconds:.0f} s, and none was harmed."
         )
 
     def _wait_for_sales(self, *, sells: bool, seconds: float) -> bool:
-        """Wait until all programs sell steadily or, with `sells` false, one stops. Return False on timeout."""
+        """Wait until all programs sell steadily or, if `sells` is false, until any program stops selling.
+
+        Return False on timeout.
+        """
         timeout = StallTimeout(seconds)
         matching_since: float | None = None
         while not timeout.expired():

@@ -1,7 +1,7 @@
 """The environment in which a submission runs: its copy of the region's home, its folders and its kernels.
 
-The submission's home differs from the region's in three ways. It has no token, key or state. Its checks only answer
-"noted", because the grader decides outside the sandbox. Whatever is written there is untrusted.
+The submission's home differs from the region's in three ways. It has no token, key or state. Its checks only reply
+"noted", because the grader runs the real checks outside the sandbox. Whatever is written there is untrusted.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout
 STALL_TIMEOUT_SECONDS = 20.0
 """How long an operation may show no progress on an idle machine."""
 TOTAL_TIMEOUT_SECONDS = 120.0
-"""The limit for one wait: auto scaling can keep a cluster changing forever."""
+"""The limit for one wait. It is needed because auto scaling can keep a cluster changing forever."""
 GRACE_SECONDS = 1.5
 """The minimum time for which a failed check is retried.
 
@@ -32,7 +32,7 @@ Operation = tuple[str, str, str]
 
 
 class OperationWaiter:
-    """Waits for the operations in one region. If the region is gone, it raises nothing: the check reports that."""
+    """Waits for the operations in one region. It ignores a dead region, which the check will report."""
 
     def __init__(self, view: RegionView, timeout_factor: float = 1.0) -> None:
         self._view = view
@@ -57,7 +57,8 @@ class OperationWaiter:
         self.timed_out = False
         while not verdict.passed:
             sleep(POLL_SECONDS)
-            # Read these before the check. Otherwise an operation could finish unnoticed between the two.
+            # List the operations before running the check. Otherwise, an operation could finish unnoticed between the
+            # two steps.
             operations = self._pending_operations()
             verdict, is_pending = self._run_check(exercise, evidence)
             grace_expired = grace.expired((operations, is_pending))
@@ -102,6 +103,7 @@ def _operations_in_status(status: dict[str, Any]) -> Iterable[Operation]:
     instances = [instance for cluster in status["clusters"] for instance in cluster["instances"]]
     for resource in (*status["clusters"], *instances, *status["databases"], *status["dsql"]):
         state = resource["status"].lower()
-        # Such as `creating`, `failing-over` or `backing-up`. A resource with a known problem won't finish by itself.
+        # Transitional statuses end in -ing, as in `creating`, `failing-over` or `backing-up`. Skip a resource with a
+        # known problem, because it won't finish by itself.
         if state.partition("-")[0].endswith("ing") and not resource.get("problem"):
             yield status["region"], resource["id"], state

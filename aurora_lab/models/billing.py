@@ -385,7 +385,7 @@ def _with_price_notes(result: Bill, lines: Iterable[LineItem] = ()) -> Bill:
             notes.append(f"[{price.fact}] {price.note}")
         if price.free:
             notes.append(
-                f"[{price.fact}] each month {price.free.normalize():f} {price.unit} are free: taken off"
+                f"[{price.fact}] {price.free.normalize():f} {price.unit} are free each month, and have been deducted"
             )
     return replace(result, notes=tuple(dict.fromkeys((*result.notes, *notes))))
 

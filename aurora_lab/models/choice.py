@@ -44,18 +44,18 @@ def _build_rule(candidates: str, why: str) -> Rule:
 
 RULES: Final[Mapping[str, Rule]] = {
     "speaks MySQL": _build_rule(
-        "rds aurora serverless global dsql", "Of these only Aurora MySQL speaks MySQL [1.20] [10.1]."
+        "rds aurora serverless global dsql", "Of these, only Aurora MySQL speaks MySQL [1.20] [10.1]."
     ),
     "has PL/pgSQL": _build_rule(
-        "mysql dsql", "PL/pgSQL is PostgreSQL's; DSQL had none until late in 2026 [10.20]."
+        "mysql dsql", "PL/pgSQL is a PostgreSQL language, and DSQL lacked it until late 2026 [10.20]."
     ),
     "foreign keys": _build_rule("", "All have them, DSQL since August 2026 [10.20]."),
     "10,000 rows a transaction": _build_rule(
-        "dsql", "A transaction of DSQL changes at most 3,000 rows [10.11]."
+        "dsql", "A DSQL transaction changes at most 3,000 rows [10.11]."
     ),
     "2nd machine answers reads": _build_rule("rds", "The standby of RDS serves no reads [4.1]."),
     "rewind in place": _build_rule(
-        "rds aurora serverless global dsql", "Backtrack is there for Aurora MySQL only [11.10]."
+        "rds aurora serverless global dsql", "Only Aurora MySQL has Backtrack [11.10]."
     ),
     "sleeps by itself": _build_rule(
         "rds aurora global",

@@ -67,7 +67,7 @@ def read_plan(text: str, source: str = "The plan") -> Plan:
     name = root.read_str("name", "plan")
     hours = root.read_number("hours", HOURS_PER_MONTH, MAX_HOURS)
     if not hours:
-        raise PlanError("hours must be above 0: nothing is billed for no time.")
+        raise PlanError("hours must be above 0.")
     period = _Period(hours, root.read_date("date"))
     cluster = root.read_table("cluster", "[cluster]")
     database = root.read_table("rds", "[rds]")
@@ -133,7 +133,7 @@ def _parse_instances(table: PlanTable, period: _Period, row_index: int) -> list[
         raise PlanError(f'{table.where} has no class: write it as class = "db.r6g.large".')
     if instance_class == "db.serverless":
         raise PlanError(
-            f"{table.where} is db.serverless: name it under serverless, with its acu or capacity."
+            f"{table.where} is db.serverless: list it under serverless, with its acu or capacity."
         )
     count = table.read_int("count", 1, 1, MAX_INSTANCE_COUNT)
     hours = table.read_number("hours", period.hours, MAX_HOURS)
@@ -169,11 +169,11 @@ def _parse_capacity(value: Any, name: str) -> Curve:
         or not value
         or not all(isinstance(point, list) and len(point) == 2 for point in value)
     ):
-        raise PlanError(f"{name} must be a list of [hour, ACU], as [[0, 0.5], [8, 4]].")
+        raise PlanError(f"{name} must be a list of [hour, ACU], such as [[0, 0.5], [8, 4]].")
     points = [
         (
-            parse_number(hour, f"the hour {position} of {name}", MAX_HOURS),
-            parse_number(acu, f"ACU {position} of {name}", MAX_ACUS),
+            parse_number(hour, f"the hour of point {position} in {name}", MAX_HOURS),
+            parse_number(acu, f"the ACU of point {position} in {name}", MAX_ACUS),
         )
         for position, (hour, acu) in enumerate(value, 1)
     ]
@@ -182,9 +182,7 @@ def _parse_capacity(value: Any, name: str) -> Curve:
     try:
         return Curve(tuple(points))
     except ValueError as error:
-        raise PlanError(
-            f"{name} has an hour that is not after the one before it: sort its points."
-        ) from error
+        raise PlanError(f"{name} must have increasing hours: sort its points.") from error
 
 
 def _parse_snapshots(tables: list[PlanTable]) -> Curve:
@@ -201,13 +199,13 @@ def _parse_support_tiers(table: PlanTable, period: _Period) -> tuple[tuple[Fract
     match = _VERSION_PATTERN.fullmatch(version)
     if match is None:
         raise PlanError(
-            f"{table.qualified_key('engine_version')} must be a version as 17 or 13.20, and is {version!r}."
+            f"{table.qualified_key('engine_version')} must be a version such as 17 or 13.20, not {version!r}."
         )
     if period.start_date is None:
         if int(match[1]) < 15:
             raise PlanError(
                 f"{table.qualified_key('engine_version')} may be in Extended Support: write date = 2026-12-01, "
-                "the day when "
+                "or whichever day "
                 "the plan begins, at the top of the file."
             )
         return ()
@@ -240,7 +238,9 @@ def _parse_rds_instance(table: PlanTable, period: _Period) -> RdsInstanceUsage:
     storage_type = table.read_str("storage_type", "gp3", ("gp3", "io1"))
     multi_az = table.read_bool("multi_az")
     if storage_type == "io1" and multi_az:
-        raise PlanError("rds: the price book knows io1 for Single-AZ only: choose gp3, or multi_az = false.")
+        raise PlanError(
+            "rds: the price book has io1 prices for Single-AZ only: choose gp3, or multi_az = false."
+        )
     usage = RdsInstanceUsage(
         name=table.read_str("name", "rds"),
         spans=(InstanceSpan(Fraction(0), period.hours, instance_class),),

@@ -46,7 +46,7 @@ class PlanTable:
         value = self._values.get(key, default) if self.has_key(key) else default
         if not isinstance(value, int) or isinstance(value, bool) or not minimum <= value <= maximum:
             raise PlanError(
-                f"{self.qualified_key(key)} must be a whole number from {minimum} to {maximum}, and is {value!r}."
+                f"{self.qualified_key(key)} must be a whole number from {minimum} to {maximum}, not {value!r}."
             )
         return value
 
@@ -54,18 +54,16 @@ class PlanTable:
         """Return a string, which must be one of `choices` if any are given."""
         value = self._values.get(key, default) if self.has_key(key) else default
         if not isinstance(value, str):
-            raise PlanError(f"{self.qualified_key(key)} must be a text in quotes, and is {value!r}.")
+            raise PlanError(f"{self.qualified_key(key)} must be a quoted string, not {value!r}.")
         if choices and value not in choices:
-            raise PlanError(
-                f"{self.qualified_key(key)} must be one of {', '.join(choices)}, and is {value!r}."
-            )
+            raise PlanError(f"{self.qualified_key(key)} must be one of {', '.join(choices)}, not {value!r}.")
         return value
 
     def read_bool(self, key: str) -> bool:
         """Return a Boolean. The default is false."""
         value = self._values.get(key, False) if self.has_key(key) else False
         if not isinstance(value, bool):
-            raise PlanError(f"{self.qualified_key(key)} must be true or false, and is {value!r}.")
+            raise PlanError(f"{self.qualified_key(key)} must be true or false, not {value!r}.")
         return value
 
     def read_date(self, key: str) -> date | None:
@@ -73,7 +71,7 @@ class PlanTable:
         value = self._values.get(key) if self.has_key(key) else None
         if value is not None and type(value) is not date:
             raise PlanError(
-                f"{self.qualified_key(key)} must be a date as 2026-12-01, without quotes, and is {value!r}."
+                f"{self.qualified_key(key)} must be an unquoted date such as 2026-12-01, not {value!r}."
             )
         return value
 
@@ -103,9 +101,9 @@ class PlanTable:
                 hint = (
                     f"Did you mean {suggestions[0]}?"
                     if suggestions
-                    else f"There are {', '.join(sorted(set(self._known_keys)))}."
+                    else f"The valid keys are {', '.join(sorted(set(self._known_keys)))}."
                 )
-                raise PlanError(f"{self.qualified_key(key)} is not known. {hint}")
+                raise PlanError(f"{self.qualified_key(key)} is not a known key. {hint}")
 
 
 def parse_number(value: Any, name: str, maximum: int = MAX_AMOUNT) -> Fraction:
@@ -114,7 +112,7 @@ def parse_number(value: Any, name: str, maximum: int = MAX_AMOUNT) -> Fraction:
         isinstance(value, int | Decimal) and not isinstance(value, bool) and Decimal(value).is_finite()
     )
     if not is_finite_number or not 0 <= value <= maximum:
-        raise PlanError(f"{name} must be a number from 0 to {maximum:,}, and is {_format_value(value)}.")
+        raise PlanError(f"{name} must be a number from 0 to {maximum:,}, not {_format_value(value)}.")
     return Fraction(value)
 
 

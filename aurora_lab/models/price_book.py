@@ -68,10 +68,10 @@ class PriceBook:
         suggestions = get_close_matches(
             item, [name for name in self.prices if name.startswith(family)], 5, 0.6
         )
-        hint = f" It has {', '.join(sorted(suggestions))}." if suggestions else ""
+        hint = f" Similar items are {', '.join(sorted(suggestions))}." if suggestions else ""
         raise PriceBookError(
-            f"{self.source} has no price of {item}.{hint} Choose one that it has, "
-            "or name a book that has it with --prices."
+            f"{self.source} has no price for {item}.{hint} Choose an item that it lists, "
+            "or use --prices to select another book."
         )
 
     def aurora_instance_price(self, instance_class: str, io_optimized: bool = False) -> Price:
@@ -127,7 +127,9 @@ def parse_price_book(text: str, source: str = "The price book") -> PriceBook:
             f"{source} has no rows: write them as prices = [ {{ item = …, price = … }}, … ]."
         )
     if unknown := sorted(set(document) - {"region", "currency", "prices"}):
-        raise PriceBookError(f"{source} has {unknown[0]!r}, which is not one of region, currency, prices.")
+        raise PriceBookError(
+            f"{source} has the unknown key {unknown[0]!r}. The valid keys are region, currency and prices."
+        )
     prices: dict[str, Price] = {}
     for number, row in enumerate(rows, 1):
         price = _parse_row(row, f"Row {number} of {_lowercase_article(source)}")
@@ -154,7 +156,9 @@ def item_unit(item: str) -> str | None:
 
 def _parse_row(row: Any, location: str) -> Price:
     if not isinstance(row, dict):
-        raise PriceBookError(f"{location} must be a table as {{ item = …, price = …, unit = …, date = … }}.")
+        raise PriceBookError(
+            f"{location} must be a table such as {{ item = …, price = …, unit = …, date = … }}."
+        )
     for name in _REQUIRED_FIELDS:
         if name not in row:
             raise PriceBookError(f"{location} has no {name}: each row has {', '.join(_REQUIRED_FIELDS)}.")
@@ -167,12 +171,12 @@ def _parse_row(row: Any, location: str) -> Price:
         hint = (
             f"Did you mean {suggestions[0]}?"
             if suggestions
-            else "The items are named in the book that comes with the lab."
+            else "The lab's default price book lists all valid items."
         )
         raise PriceBookError(f"{location} has the unknown item {item!r}. {hint}")
     for name in _STRING_FIELDS:
         if not isinstance(row.get(name, ""), str):
-            raise PriceBookError(f"{location}: {name} must be a text in quotes.")
+            raise PriceBookError(f"{location}: {name} must be a quoted string.")
     if row["unit"] != unit:
         raise PriceBookError(f"{location}: {item} is priced by the {unit}, not by the {row['unit']}.")
     return Price(
@@ -187,13 +191,13 @@ def _parse_row(row: Any, location: str) -> Price:
 def _parse_decimal(value: Any, label: str) -> Decimal:
     number = Decimal(value) if isinstance(value, int) and not isinstance(value, bool) else value
     if not isinstance(number, Decimal) or not number.is_finite() or number < 0:
-        raise PriceBookError(f"{label} must be a number of at least 0, and is {value!r}.")
+        raise PriceBookError(f"{label} must be a number of at least 0, not {value!r}.")
     return number
 
 
 def _parse_count(value: Any, label: str) -> int:
     if not isinstance(value, int) or isinstance(value, bool) or value < 0:
-        raise PriceBookError(f"{label} must be a whole number, and is {value!r}.")
+        raise PriceBookError(f"{label} must be a whole number, not {value!r}.")
     return value
 
 

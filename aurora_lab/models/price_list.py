@@ -45,13 +45,13 @@ def book_from_price_list(products: Iterable[str], region: str, base: PriceBook) 
         duplicate = current.get(price.item)
         if duplicate is not None and duplicate.price != price.price:
             raise PriceBookError(
-                f"The price list of {region} has two prices of {price.item}, {duplicate.price} and {price.price}: "
+                f"The price list of {region} has two prices for {price.item}, {duplicate.price} and {price.price}: "
                 "put the correct one into a book of your own."
             )
         current[price.item] = price
     if not current:
         raise PriceBookError(
-            f"The price list has no price of Aurora PostgreSQL in {region}: check the Region's name."
+            f"The price list has no prices for Aurora PostgreSQL in {region}: check the Region's name."
         )
     inherited = {
         item: price
@@ -126,7 +126,7 @@ def _on_demand_dimension(document: Mapping[str, Any], item: str) -> Mapping[str,
     ]
     if len(dimensions) > 1:
         raise PriceBookError(
-            f"The price list has {len(dimensions)} prices of {item} on demand: its format has changed."
+            f"The price list has {len(dimensions)} on-demand prices for {item}: its format has changed."
         )
     return dimensions[0] if dimensions else None
 
@@ -135,7 +135,7 @@ def _usd_price(dimension: Mapping[str, Any], item: str) -> Decimal:
     try:
         amount = Decimal(str(dimension["pricePerUnit"]["USD"]))
     except (KeyError, TypeError, InvalidOperation) as error:
-        raise PriceBookError(f"The price list has no price of {item} in USD.") from error
+        raise PriceBookError(f"The price list has no USD price for {item}.") from error
     if not amount.is_finite() or amount < 0:
         raise PriceBookError(f"The price list's price of {item} is {amount}, which is not a valid price.")
     return amount

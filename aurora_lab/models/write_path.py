@@ -42,9 +42,11 @@ class Workload:
     index_share: float = 0.1
     """The index's share of all pages. Its entries are about a tenth of the size of the rows."""
     table_changes: int = 3
-    """An update of an indexed column, one of another, and a row deleted and inserted again in the same page."""
+    """The changed table pages: one per update (of an indexed column and of another), and one for a delete and
+    reinsert.
+    """
     index_changes: int = 4
-    """The old and the new positions of two index entries."""
+    """The changed index pages: the old and the new position of each of two index entries."""
     log_bytes: int = 400
     """Bytes of log for each changed page, undo included."""
 
@@ -98,7 +100,10 @@ class PageWrites:
         )
 
     def ios(self) -> IoBreakdown:
-        """Return the I/Os per transaction. Random changes to P pages, c in total, touch a share of 1 - exp(-c/P)."""
+        """Return the I/Os per transaction.
+
+        When c random changes are spread over P pages, they touch a share of 1 - exp(-c/P) of those pages.
+        """
         workload = self.workload
         written = sum(
             pages

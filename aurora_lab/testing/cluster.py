@@ -256,15 +256,17 @@ def open_existing_cluster(home: Home, name: str, environ: Mapping[str, str]) -> 
     """
     clusters = {entry["id"]: entry for entry in client.region_status(home)["clusters"]}
     if name not in clusters:
-        raise client.RegionError(f"There is no cluster {name!r}. There are: {', '.join(clusters) or 'none'}.")
+        raise client.RegionError(
+            f"There is no cluster {name!r}. Existing clusters: {', '.join(clusters) or 'none'}."
+        )
     engine = aws_client(home).describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]["Engine"]
     user_variable, password_variable, database_variable = LOGIN_VARIABLES[engine]
     if not environ.get(user_variable) or not environ.get(password_variable):
         raise client.RegionError(
-            f"Set {user_variable} and {password_variable} to the login of your program in {name}."
+            f"Set {user_variable} and {password_variable} to your program's credentials for {name}."
         )
     if not (database_name := environ.get(database_variable, clusters[name]["database"])):
-        raise client.RegionError(f"Set {database_variable} to the database of your program in {name}.")
+        raise client.RegionError(f"Set {database_variable} to your program's database in {name}.")
     cluster = CLUSTER_CLASSES[engine](
         home, name, Login(environ[user_variable], environ[password_variable], database_name)
     )

@@ -18,13 +18,16 @@ from aurora_lab.testing.temporary_region import require_region_info
 VARIABLE_HELP = (
     ("DATABASE_URL", "the writer endpoint, with user, password and database"),
     ("DATABASE_READER_URL", "the same for the reader endpoint"),
-    ("PGHOST, PGUSER …", "for psql, and all that is built on libpq"),
+    ("PGHOST, PGUSER …", "for psql and anything else built on libpq"),
     ("MYSQL_HOST …", "for Aurora MySQL: also MYSQL_TCP_PORT, MYSQL_USER, MYSQL_PWD, MYSQL_DATABASE"),
     ("JDBC_DATABASE_URL", "for Java; also SPRING_DATASOURCE_URL, _USERNAME and _PASSWORD"),
-    ("DB_HOST, DB_USER …", "the parts: DB_HOST, DB_READER_HOST, DB_PORT, DB_NAME, DB_USER, DB_PASSWORD"),
+    (
+        "DB_HOST, DB_USER …",
+        "separate values: DB_HOST, DB_READER_HOST, DB_PORT, DB_NAME, DB_USER, DB_PASSWORD",
+    ),
     ("DB_SECRET_ARN", "in place of the password, with --sign-in secret"),
     ("DB_CLUSTER_IDENTIFIER", "the cluster's name in the AWS API"),
-    ("AWS_ENDPOINT_URL …", "that API, with dummy keys"),
+    ("AWS_ENDPOINT_URL …", "the local AWS API, with dummy keys"),
 )
 """The descriptions that `aurora-lab drill --help` prints."""
 URL_SCHEMES = {POSTGRESQL: "postgresql", MYSQL: "mysql"}

@@ -27,12 +27,12 @@ TLS_HEADER_BYTES = 5
 REFUSAL_COUNTS = (0, 0, 1, 3, 6)
 """The choices for the number of connections that are refused after a cut, as during a failover."""
 MAX_REFUSAL_SECONDS = 0.3
-"""Without this limit, a program with exponential backoff would have to wait for minutes."""
+"""How long connections may be refused. Without a limit, a program with exponential backoff would wait for minutes."""
 
-REQUEST_LOST = "The connection broke before the statement got to the database."
-RESPONSE_LOST = "The database carried out the statement, but the answer got lost."
-CONNECTION_REFUSED = "The database took no connection."
-ANSWERED = "The database carried out the statement, and answered."
+REQUEST_LOST = "The connection broke before the statement reached the database."
+RESPONSE_LOST = "The database executed the statement, but the response was lost."
+CONNECTION_REFUSED = "The database refused a connection."
+ANSWERED = "The database executed the statement and responded."
 
 
 @dataclass(frozen=True, slots=True)

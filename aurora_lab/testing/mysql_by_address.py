@@ -1,7 +1,7 @@
 """Runs `mysql` or `mysqldump` with an endpoint's IP address in place of its host name.
 
-Usage: `python -m … PATH ARGUMENTS`. These programs use the system's resolver, and a notebook that is being graded may
-not give them a private hosts file.
+Usage: `python -m … PATH ARGUMENTS`. These programs use the system's resolver, and a graded notebook isn't allowed to
+give them a private hosts file.
 """
 
 from __future__ import annotations

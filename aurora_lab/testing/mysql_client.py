@@ -51,7 +51,10 @@ def run_mysql_client(
         if strategy.name == "drivers":  # this strategy doesn't affect MySQL's programs
             command[1:] = replace_hosts_with_addresses(arguments, addresses)
             if any(argument.upper().endswith("VERIFY_IDENTITY") for argument in arguments):
-                sys.stderr.write(f"{program} can't look up the endpoint's name here, so it uses VERIFY_CA.\n")
+                sys.stderr.write(
+                    f"{program} can't look up the endpoint's name here, so it uses VERIFY_CA instead of "
+                    "VERIFY_IDENTITY.\n"
+                )
         result = subprocess.run(
             [*strategy.command_prefix, *command], env={**environment, **strategy.variables}, check=False
         )

@@ -1,6 +1,6 @@
 """Lets a child process resolve the host names of the region's endpoints, whatever driver it uses.
 
-No DNS server knows these names. The first of these strategies that works is used:
+These names aren't in DNS. The first of these strategies that works is used:
 
     hosts file    Linux: a private hosts file is mounted over /etc/hosts in the program's mount namespace.
                   This needs no root, but some systems forbid it (Ubuntu 24.04, most containers).

@@ -24,7 +24,7 @@ def main() -> None:
             ("uid_map", f"{uid} {uid} 1"),
             ("gid_map", f"{gid} {gid} 1"),
         ):
-            with open(f"/proc/self/{name}", "w", encoding="ascii") as stream:  # noqa: PTH123 - starts twice as fast
+            with open(f"/proc/self/{name}", "w", encoding="ascii") as stream:  # noqa: PTH123 - importing pathlib would double the startup time
                 stream.write(text)
     else:
         _call_libc("unshare", CLONE_NEWNS)

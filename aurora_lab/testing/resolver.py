@@ -1,7 +1,7 @@
 """Resolves the host names of the region's endpoints in the current Python process.
 
 libpq, psql and psycopg get the router's address from `PGHOSTADDR`. Other drivers (asyncpg, pg8000) call
-`socket.getaddrinfo`, and no DNS server knows these names.
+`socket.getaddrinfo`, which fails because these names aren't in DNS.
 """
 
 from __future__ import annotations

@@ -44,14 +44,14 @@ ENGINE = "aurora-postgresql"
         "abc",
         "b",
         "The address is 127.0.0.1: this machine. The AWS access keys that this notebook uses are dummies.",
-        tempting="**a**. It's AWS's own library, so surely AWS answers. The address in the first line settles it.",
+        tempting="**a**. It's AWS's own library, so surely AWS answers. The address in the first line shows otherwise.",
         ask="How would you find out where a script at work sends its requests?",
         question="In one of this lab's notebooks, you ask Amazon RDS which versions of Aurora PostgreSQL it offers. "
         "Who answers?",
     ),
 )
 def check_version(region: RegionView, evidence: Evidence) -> Passed:
-    """`version` is a version of Aurora PostgreSQL that the region offers."""
+    """Check that `version` is a version of Aurora PostgreSQL that the region offers."""
     version = need(evidence, "version")
     offered = region.engine_versions(ENGINE)
     expected = f"A string: a version of {ENGINE} that the region offers."

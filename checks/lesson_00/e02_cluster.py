@@ -71,7 +71,7 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster exists with the lesson's engine and master user, and without deletion protection."""
+    """Check that the cluster has the lesson's engine and master user, and no deletion protection."""
     cluster = require_cluster(region, CLUSTER)
     if cluster["Engine"] != ENGINE:
         raise Mistake("other-engine", f"The engine of `{CLUSTER}` is {cluster['Engine']}.", f"{ENGINE}.")

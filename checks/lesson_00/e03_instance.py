@@ -44,7 +44,7 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
     ),
 )
 def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster has exactly one instance, which is available and has the required class."""
+    """Check that the cluster has exactly one instance, which is available and has the required class."""
     instance = require_instance(region)
     if instance["DBInstanceClass"] != "db.t4g.medium":
         raise Mistake(

@@ -70,7 +70,7 @@ def _psql_code(sql: str, options: str = "") -> str:
     ),
 )
 def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table `notes` has at least three committed rows with text."""
+    """Check that the table `notes` has at least three committed rows with text."""
     cluster = require_cluster(region, CLUSTER)
     require_instance(region)
     try:

@@ -39,7 +39,7 @@ from .common import CLUSTER
     ),
 )
 def check_instance_identifier(region: RegionView, evidence: Evidence) -> Passed:
-    """`who` holds the identifier of the instance behind the writer endpoint."""
+    """Check that `who` holds the identifier of the instance behind the writer endpoint."""
     cluster = require_cluster(region, CLUSTER)
     match evidence.get("who"):
         case [[str(name)]]:  # rows as a driver returns them

@@ -49,7 +49,7 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
     ),
 )
 def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
-    """The instance and the cluster were created, and both have been deleted."""
+    """Check that the instance and the cluster were created, and that both have been deleted."""
     cluster = region.cluster(CLUSTER)
     if cluster is None:
         if not region.events(CLUSTER):
@@ -62,7 +62,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
         if not region.events(INSTANCE, "db-instance"):
             raise Mistake(
                 "never-two",
-                f"`{CLUSTER}` is gone, but there never was an instance `{INSTANCE}`.",
+                f"`{CLUSTER}` is gone, but it never had an instance `{INSTANCE}`.",
                 "Both, created and then removed.",
                 "Create the cluster again (00.2), and then its instance (00.3).",
             )

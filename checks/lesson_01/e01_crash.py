@@ -53,7 +53,7 @@ bakery.ask("insert into orders select generate_series(1, 200)")
             'rds.reboot_db_instance(DBInstanceIdentifier="bakery-1")\n'
             'rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="bakery-1")\n'
             "wait = take_orders(101, 200)\n" + _COUNT_MISSING,
-            "A reboot is polite: PostgreSQL writes everything to disk before it shuts down. A crash isn't. Empty "
+            "A reboot is polite: PostgreSQL writes everything to disk before it shuts down. A crash doesn't. Empty "
             "the table with `truncate orders`, and let `take_orders` cause the fault.",
             _TRUNCATE_ORDERS,
         ),
@@ -81,7 +81,7 @@ bakery.ask("insert into orders select generate_series(1, 200)")
     ),
 )
 def check_crash(region: RegionView, evidence: Evidence) -> Passed:
-    """All orders are stored, the writer crashed while they came in, and `missing` is right."""
+    """Check that all orders are stored, the writer crashed while they came in, and `missing` is right."""
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
     orders = require_all_orders(

@@ -63,7 +63,7 @@ def _run_script_code(script: str) -> str:
     ),
 )
 def check_ported_mysql_script(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table `customers` generates its ids and has both rows."""
+    """Check that the table `customers` generates its ids and has both rows."""
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     query = (
         "select column_name, is_identity = 'YES' or column_default like 'nextval%%' from information_schema.columns "
@@ -90,7 +90,9 @@ def check_ported_mysql_script(region: RegionView, _evidence: Evidence) -> Passed
         rows = region.query(require_cluster(region, CLUSTER)["Endpoint"], "select name from customers", LOGIN)
     except SqlError as error:
         raise Mistake(
-            "not-readable", f"A new connection as {LOGIN.user} was refused: {error}.", "It can read."
+            "not-readable",
+            f"A new connection as {LOGIN.user} was refused: {error}.",
+            "The user can read `customers`.",
         ) from error
     customers = {str(row[0]).strip() for row in rows}
     if not customers >= CUSTOMERS:

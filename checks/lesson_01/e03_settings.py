@@ -57,7 +57,7 @@ _RESET_SETTINGS = modify_cluster_code(
     ),
 )
 def check_settings(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster keeps backups for seven days and has its maintenance window on Mondays."""
+    """Check that the cluster keeps backups for seven days and has its maintenance window on Mondays."""
     cluster = require_cluster(region, CLUSTER)
     days, window = cluster["BackupRetentionPeriod"], cluster["PreferredMaintenanceWindow"].lower()
     retention = "1 day" if days == 1 else f"{days} days"

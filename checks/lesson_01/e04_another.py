@@ -75,7 +75,10 @@ while bakery.ask("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
     ),
 )
 def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passed:
-    """bakery-2 is the writer, was created after bakery-1 was deleted, and has the orders that bakery-1 took."""
+    """Check that bakery-2 is the writer and has the orders that bakery-1 took.
+
+    bakery-2 must have been created after bakery-1 was deleted.
+    """
     cluster = require_cluster(region, CLUSTER)
     instances = region.instances(CLUSTER)
     if "bakery-1" in instances:

@@ -54,7 +54,7 @@ _REMOVE_READERS = 'remove("bakery-3")\nremove("bakery-4")\n'
     ),
 )
 def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
-    """Two readers were added in other AZs, and both counts of the storage nodes are six."""
+    """Check that two readers were added in other AZs, and that both storage node counts are six."""
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     instances = region.instances(CLUSTER)
     readers = set(instances) - {writer}

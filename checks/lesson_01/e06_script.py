@@ -99,7 +99,7 @@ for _ in range(30):
     ),
 )
 def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
-    """The script stored all its orders, and its reads reached readers through the reader endpoint.
+    """Check that the script stored all its orders, and that it read through the reader endpoint.
 
     The orders may come from an earlier run, so this checks the host names that the script uses now and the number of
     recent connections to them.

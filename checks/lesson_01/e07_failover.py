@@ -56,7 +56,7 @@ for _ in range(100):
 """
             + _COUNT_MISSING,
             "The shop didn't notice, because you killed a reader. Delete these orders with `delete from orders "
-            "where id > 500`, ask through `$WRITER` who the writer is, and kill that one.",
+            "where id > 500`, ask `$WRITER` which instance is the writer, and kill that instance.",
             _DELETE_ORDERS,
         ),
         "no-crash": Wrong(
@@ -92,7 +92,7 @@ for _ in range(100):
     ),
 )
 def check_failover(region: RegionView, evidence: Evidence) -> Passed:
-    """All orders are stored, and two writers took them, with a failover in between."""
+    """Check that all orders are stored, and that two writers took them, with a failover in between."""
     writer = require_writer(require_cluster(region, CLUSTER))
     orders = require_all_orders(fetch_orders(region, writer, *ORDER_RANGE), *ORDER_RANGE)
     since = time_range(orders)[0]

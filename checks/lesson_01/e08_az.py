@@ -82,8 +82,10 @@ take_orders(1001, 1001)
             + "remove(others[0])\n"
             + 'gap = take_orders(801, 1000, fault=f"az {zones[others[0]]}")\n'
             + 'lab.fault("az", zones[others[0]], "undo")\n',
-            "None of her instances was there, so nothing had to take over. Delete these orders (`delete from orders "
-            "where id > 800`), and make the writer's own AZ fail.",
+            (
+                "None of her instances was in that AZ, so nothing had to take over. Delete these orders (`delete "
+                "from orders where id > 800`), and make the writer's own AZ fail."
+            ),
             _RESET_CLUSTER,
         ),
         "still-out": Wrong(
@@ -106,7 +108,7 @@ take_orders(1001, 1001)
     ),
 )
 def check_az_outage(region: RegionView, evidence: Evidence) -> Passed:
-    """Two instances are left, in two AZs. The writer's AZ then failed, and the other instance took orders."""
+    """Check that two instances are left, in two AZs, and that one took over when the writer's AZ failed."""
     cluster = require_cluster(region, CLUSTER)
     instances = region.instances(CLUSTER)
     zones = {name: instance["AvailabilityZone"] for name, instance in instances.items()}
@@ -134,7 +136,7 @@ def check_az_outage(region: RegionView, evidence: Evidence) -> Passed:
     if not completed_failovers(region, failed_at) and zone not in zones.values():
         raise Mistake(
             "nobodys-az",
-            f"{zone} failed, and no instance is there. {writer}, the writer, is in {zones[writer]}.",
+            f"{zone} failed, but no instance is in that AZ. {writer}, the writer, is in {zones[writer]}.",
             "The writer's AZ fails.",
         )
     if not completed_failovers(region, failed_at):

@@ -68,11 +68,14 @@ except rds.exceptions.ClientError as error:
         "Serverless v2 is an instance class, with a range that you set for the cluster [5.1]. Nothing has to "
         "move.",
         tempting='**a**. "Serverless" sounds like a different product that you migrate to.',
-        ask="Which job at your company needs a strong machine for one night a month?",
+        ask="Which job at your company needs a powerful machine for one night a month?",
     ),
 )
 def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster has the required capacity range and a db.serverless reader, queried through its instance endpoint."""
+    """Check that the cluster has the required capacity range and a db.serverless reader.
+
+    The reader must have been queried through its instance endpoint.
+    """
     cluster = require_cluster(region, CLUSTER)
     instances = region.instances(CLUSTER)
     report_instance = instances.get("bakery-report")

@@ -56,7 +56,7 @@ def fetch_order_times(region: RegionView, instance: str, first: int, last: int) 
         raise Mistake(
             "no-answer-from-it",
             f"`{instance}` doesn't answer.",
-            "It answers.",
+            "The instance answers queries.",
             "Is its AZ out, or was the instance deleted? `lab.map()` shows you. If it's just starting up, check "
             "again in a moment.",
         ) from error

@@ -80,7 +80,7 @@ wait_for("rds-shop")
     ),
 )
 def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
-    """rds-shop is a Multi-AZ instance of RDS for PostgreSQL, and `standby` holds its standby's AZ."""
+    """Check that rds-shop is a Multi-AZ RDS instance, and that `standby` holds its standby's AZ."""
     instance = require_instance_available(require_rds_instance(region, PRIMARY))
     if not instance["MultiAZ"] and instance.get("PendingModifiedValues", {}).get("MultiAZ"):
         raise Mistake(
@@ -95,13 +95,15 @@ def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
     if instance["AllocatedStorage"] != STORAGE_GIB:
         raise Mistake(
             "other-size",
-            f"It has {instance['AllocatedStorage']} GiB of storage.",
+            f"`{PRIMARY}` has {instance['AllocatedStorage']} GiB of storage.",
             f"{STORAGE_GIB} GiB.",
             "Storage can't shrink. Remove rds-shop, and create it again.",
         )
     if instance["DBInstanceClass"] != INSTANCE_CLASS:
         raise Mistake(
-            "other-class", f"It has the class {instance['DBInstanceClass']}.", f"The class {INSTANCE_CLASS}."
+            "other-class",
+            f"`{PRIMARY}` has the class {instance['DBInstanceClass']}.",
+            f"The class {INSTANCE_CLASS}.",
         )
     try:
         region.query(instance["Endpoint"]["Address"], "select 1", LOGIN)

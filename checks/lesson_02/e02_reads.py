@@ -5,7 +5,7 @@ from ..common import count_connections, read_number, require_cluster
 from .common import CLUSTER, PRIMARY, REPLICA, require_instance_available, require_rds_instance
 
 LATER_READER = "aurora-3"
-"""The cell after this exercise adds this instance. A count made before that still passes."""
+"""The cell after this exercise adds this instance, so a count that leaves it out passes too."""
 COUNTING_ADVICE = (
     "Every machine that answered at one of your host names counts, whether it writes or only reads."
 )
@@ -40,13 +40,13 @@ _REMOVE_REPLICA = 'remove("rds-copy")\n'
     wrong={
         "no-replica": Wrong(
             "print(answers(SHOP), answers(READERS))\nrds_machines, aurora_machines = 1, 2\n",
-            "The third machine is missing: create the read replica. Did you try? Then read what your cell printed.",
+            "The third machine is missing: create the read replica. If you already tried, read what your cell printed.",
         ),
         "replica-in-other-az": Wrong(
             _CREATE_REPLICA.format(zone="us-west-2b")
             + _QUERY_ALL_HOSTS
             + "rds_machines, aurora_machines = 2, 2\n",
-            "rds-shop has a machine in that AZ, and part 4 needs the replica in another one. Remove it, and "
+            "rds-shop has a machine in that AZ, and part 4 needs the replica in another AZ. Remove rds-copy, and "
             "create it again.",
             _REMOVE_REPLICA,
         ),
@@ -76,7 +76,10 @@ _REMOVE_REPLICA = 'remove("rds-copy")\n'
     ),
 )
 def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
-    """rds-shop has a read replica in us-west-2c, all three endpoints were queried, and both counts are right."""
+    """Check that rds-shop has a read replica in us-west-2c, and that both counts are right.
+
+    All three endpoints must have been queried.
+    """
     cluster, primary = require_cluster(region, CLUSTER), require_rds_instance(region, PRIMARY)
     replica = region.instance(REPLICA)
     if replica is None:
@@ -86,7 +89,7 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("no-copy", f"`{REPLICA}` is a standalone database.", f"A read replica of `{PRIMARY}`.")
     if replica["AvailabilityZone"] != "us-west-2c":
         raise Mistake(
-            "replica-in-other-az", f"It is in {replica['AvailabilityZone']}.", "It is in us-west-2c."
+            "replica-in-other-az", f"`{REPLICA}` is in {replica['AvailabilityZone']}.", "It is in us-west-2c."
         )
     since = replica["InstanceCreateTime"]
     hosts = {

@@ -60,14 +60,16 @@ ask(AURORA, "delete from orders")
         ),
         "only-rebooted": Wrong(
             _FAIL_RDS.format(force=False) + _FAIL_AURORA + _TAKE_ORDERS,
-            "RDS's call is `reboot_db_instance` with `ForceFailover=True`: without that, the same machine restarts. Is "
-            "that your call already? Then read what your cell printed.",
+            (
+                "RDS's call is `reboot_db_instance` with `ForceFailover=True`: without that argument, the same "
+                "machine restarts. If you already use this call, read what your cell printed."
+            ),
             _DELETE_ORDERS,
         ),
         "only-rds": Wrong(
             _FAIL_RDS.format(force=True) + _REBOOT_AURORA + _TAKE_ORDERS,
             "Aurora's call is `failover_db_cluster`. A reboot won't do: a plain one restarts the same instance, and "
-            "`ForceFailover` is refused [7.7]. Is that your call already? Then read what your cell printed.",
+            "`ForceFailover` is refused [7.7]. If you already use this call, read what your cell printed.",
             _DELETE_ORDERS,
         ),
         "after-closing-time": Wrong(
@@ -91,14 +93,14 @@ ask(AURORA, "delete from orders")
         "b",
         "The standby has every commit [4.1]. A read replica is something else, and RDS doesn't fail over to it "
         "[4.7].",
-        tempting="**a**. It's running, it has the data, and it answers. It just isn't asked.",
+        tempting="**a**. It's running, it has the data, and it answers. But RDS never promotes it automatically.",
         ask="What would you have to check before you let a replica take over?",
         question="An RDS instance has a standby that serves nobody, and a read replica that serves reads. The "
         "primary fails. Who takes over?",
     ),
 )
 def check_failover(region: RegionView, evidence: Evidence) -> Passed:
-    """Both databases have all orders, and each failed over between its first order and its last."""
+    """Check that both databases have all orders, and that each failed over while taking them."""
     require_instance_available(require_rds_instance(region, PRIMARY))
     time_ranges = {}
     for name in (PRIMARY, require_available_writer(region, require_cluster(region, CLUSTER))):

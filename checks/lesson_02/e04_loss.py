@@ -138,7 +138,10 @@ time.sleep(lab.dns_ttl())
     ),
 )
 def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
-    """The promoted rds-copy lacks the orders from its AZ's outage, Aurora has all, and both counts are right."""
+    """Check that the promoted rds-copy lacks the orders from its AZ's outage, and that Aurora has them.
+
+    The learner's counts of lost orders must match.
+    """
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     aurora_orders = require_order_times(region, writer, *NIGHT_ORDERS)
     replica = require_rds_instance(region, REPLICA)

@@ -48,7 +48,7 @@ for row in ask(SHOP, "select id, at from orders where id > 300 and id < 400"):
     ask(COPY, "insert into orders values (%s, %s)", *row)
 """,
             "Does your query include both 301 and 400? Did the cell run to the end? To copy the rest without "
-            "tripping over the others, end your `insert` with `on conflict do nothing`.",
+            "conflicts with the rows already there, end your `insert` with `on conflict do nothing`.",
             _DELETE_COPIED_ORDERS,
         ),
         "sold-again": Wrong(
@@ -79,7 +79,7 @@ for row in ask(COPY, "select id, at from orders where id > 400"):
     ),
 )
 def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
-    """rds-copy has the lost orders with their original times, and rds-shop is unchanged."""
+    """Check that rds-copy has the lost orders with their original times, and that rds-shop is unchanged."""
     require_instance_available(require_rds_instance(region, PRIMARY))
     night_orders = require_order_times(region, PRIMARY, *NIGHT_ORDERS)
     misplaced = fetch_order_times(region, PRIMARY, *MORNING_ORDERS)
@@ -110,7 +110,7 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
     if mismatched:
         raise Mistake(
             "sold-again",
-            f"{len(mismatched)} of them have a different time in `{REPLICA}` than in `{PRIMARY}`.",
+            f"{len(mismatched)} of the night's orders have a different time in `{REPLICA}` than in `{PRIMARY}`.",
             "Each order with the time when it was taken.",
         )
     return Passed(

@@ -95,7 +95,10 @@ ask(AURORA, "delete from orders where id > 600")
     ),
 )
 def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed:
-    """Two instances are left. The reader served the reports, and took over when the writer's AZ failed."""
+    """Check that two instances are left, and that the reader served the reports and then took over.
+
+    The takeover must follow an outage of the writer's AZ.
+    """
     cluster = require_cluster(region, CLUSTER)
     instances = region.instances(CLUSTER)
     if len(instances) != INSTANCE_COUNT:
@@ -104,7 +107,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             mistake_name,
             f"Instances to pay for: {format_names(instances)}.",
             "Two.",
-            'Did a second run of your cell remove one more? Add a reader in another AZ than the writer\'s: `add("...", '
+            'Did a second run of your cell remove one more? Add a reader outside the writer\'s AZ: `add("...", '
             '"us-west-2...")`.',
         )
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
@@ -138,7 +141,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
         raise Mistake(
             "after-closing-time",
             f"{zone} failed after the last order.",
-            "It fails halfway through.",
+            "The AZ fails halfway through.",
             'Is the fault the fourth argument of `take_orders`: `partial(lab.fault, "az", ...)`? If so, are these the '
             "orders of an earlier try? Then delete orders 601 and up in Aurora first.",
         )

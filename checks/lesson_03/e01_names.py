@@ -75,7 +75,7 @@ for host in hosts.values():
     ),
 )
 def check_endpoint_names(region: RegionView, evidence: Evidence) -> Passed:
-    """`hosts` has the three host names that the API reports, and each has had a connection."""
+    """Check that `hosts` has the three host names that the API reports, and that each was connected to."""
     cluster = require_cluster(region, CLUSTER)
     hosts = read_dict(evidence, "hosts", "writer", "reader", "tickets-2")
     expected_hosts = {

@@ -41,7 +41,7 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
     wrong={
         "no-failover": Wrong(
             _SELL_THROUGH_WRITER,
-            "That may be a good name, but nothing has happened yet to prove it. Fail over to tickets-2 first.",
+            "That may be a good name, but only a failover can prove it. Fail over to tickets-2 first.",
             _DELETE_SALES,
         ),
         "other-target": Wrong(
@@ -89,7 +89,10 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
     ),
 )
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """After a failover to tickets-2, the old host name was tried and ticket 3 was sold through the writer endpoint."""
+    """Check that ticket 3 was sold through the writer endpoint after a failover to tickets-2.
+
+    The old host name must have been tried too.
+    """
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
     since = last_failover_time(region, "tickets-2")

@@ -79,14 +79,14 @@ for connection in pool:
     prediction=Prediction(
         "abc",
         "b",
-        "All 20 connect while one DNS answer is good: 5 seconds on AWS [3.16], less in the lab. Each answer is one "
+        "All 20 connect while one DNS answer is cached: 5 seconds on AWS [3.16], less in the lab. Each answer is one "
         "reader [3.10].",
         tempting='**a**. "Balanced" sounds like taking turns.',
         ask="When does your own connection pool open its connections: one by one, or all at once after a restart?",
     ),
 )
 def check_pool(region: RegionView, evidence: Evidence) -> Passed:
-    """20 connections through the reader endpoint reached both readers, and the answers are in the same proportion.
+    """Check that 20 reader endpoint connections reached both readers, and that `answers` matches them.
 
     If connecting takes longer than the DNS TTL, connections spread out without any pause. `pause` is therefore
     checked too, so that the verdict doesn't depend on the machine's speed. Notebooks of earlier releases have no
@@ -112,7 +112,7 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "small-pool",
             f"{answers.total()} queries were answered.",
-            f"{5 * POOL_SIZE}: 5 on each of {POOL_SIZE}.",
+            f"{5 * POOL_SIZE} queries: 5 on each of {POOL_SIZE} connections.",
         )
     pool_connections = region.connections(cluster["ReaderEndpoint"])[-POOL_SIZE:]
     direct_connection_times = [

@@ -92,7 +92,10 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
     ),
 )
 def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
-    """Both custom endpoints have the right type and members and were visited, and the new reader exists."""
+    """Check that both custom endpoints have the right type and members, and that both were visited.
+
+    The new reader must exist, and the website must have reached it.
+    """
     cluster = require_cluster(region, CLUSTER)
     since = cluster["ClusterCreateTime"]
     report, website = require_custom_endpoint(region, "report"), require_custom_endpoint(region, "website")

@@ -42,7 +42,7 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             _modify_endpoint_code("report", 'StaticMembers=["tickets-2"]')
             + _modify_endpoint_code("website", 'ExcludedMembers=["tickets-2", "tickets-3"]')
             + _RUN_REPORT,
-            "That works until this one is promoted. Then the report is stuck again, just like tonight. Give its "
+            "That works until that member is promoted. Then the report is stuck again, just like tonight. Give its "
             "group a second member.",
             _RESET_ENDPOINTS,
         ),
@@ -78,7 +78,7 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
     ),
 )
 def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Passed:
-    """The report ran on a reader, and its endpoint has two or more members that the website doesn't use."""
+    """Check that the report ran on a reader, and has two or more instances that the website doesn't use."""
     writer = require_writer(require_cluster(region, CLUSTER))
     since = last_failover_time(region, REPORT_READER)
     if since is None or writer != REPORT_READER:
@@ -134,7 +134,7 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
             "no-website",
             "There's no reader behind `website`.",
             "A reader for the website, too.",
-            "The report has taken them all. Leave some for the website.",
+            "The report has taken all the readers. Leave some for the website.",
         )
     report_connections = count_connections(region, report["Endpoint"], since)
     if not report_connections:

@@ -92,7 +92,10 @@ _READ_ONLY_DEFAULT_QUERY = """select 1 from pg_db_role_setting
     ),
 )
 def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
-    """The job connected to the reader endpoint after the rows were restored, was refused, and deleted nothing."""
+    """Check that the job's `delete` went through the reader endpoint, was refused, and deleted nothing.
+
+    Only connections since the rows were restored count.
+    """
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
     readers = set(region.instances(CLUSTER)) - {writer}
@@ -128,7 +131,7 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
     if region.sql(writer, _READ_ONLY_DEFAULT_QUERY, database=DATABASE):
         raise Mistake(
             "for-everybody",
-            "A user or a database has the setting, and so does everybody who connects.",
+            "The setting is on a user or a database, so it applies to everybody who connects.",
             "Only the job is read-only.",
         )
     if "read_only" in str(evidence.get("for_others")):  # notebooks of earlier releases don't set it

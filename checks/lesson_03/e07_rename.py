@@ -70,7 +70,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
     ),
 )
 def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster has its new name, and ticket 100 was sold through its new writer endpoint."""
+    """Check that the cluster was renamed, and that ticket 100 was sold through its new writer endpoint."""
     cluster = region.cluster(NEW_NAME)
     if cluster is None and (
         current_name := region.find_renamed_cluster(CLUSTER) or region.find_renamed_cluster(NEW_NAME)

@@ -31,14 +31,14 @@ CASE_COUNT = 3
 ACTIVE_INSERT_QUERY = """select 1 from pg_stat_activity
   where state = 'active' and query like 'insert into measurements%%' and datname = %s"""
 CATCH_UP_SECONDS = 8.0
-"""How long a commit may take on an idle machine after a node is back. The node has to start and catch up."""
+"""How long a commit may take on an idle machine after a node is back, since it must first catch up."""
 
 FAIL_AZ_CODE = 'lab.fault("az", "us-west-2c")\n'
 
 
 @dataclass(frozen=True, slots=True)
 class StorageState:
-    """The storage nodes that are down from `at` until the next state, and the event message that caused it."""
+    """The storage nodes that are down from `at` until the next state, and the event that began this state."""
 
     at: datetime
     down: frozenset[str]

@@ -47,7 +47,7 @@ _RESET = "mend()\n" + psql_code("delete from measurements where number = 1")
         ),
         "back-already": Wrong(
             FAIL_AZ_CODE + _SEND_MEASUREMENT + 'lab.fault("az", "us-west-2c", "undo")\n',
-            "Your measurement was right, but 04.2 begins with the AZ still out. If you haven't done that one yet, take "
+            "Your measurement was right, but 04.2 begins with the AZ still out. If you haven't done 04.2 yet, take "
             "the AZ out again.",
             _RESET,
         ),
@@ -61,7 +61,7 @@ _RESET = "mend()\n" + psql_code("delete from measurements where number = 1")
     ),
 )
 def check_commit_without_az(region: RegionView, _evidence: Evidence) -> Passed:
-    """Measurement 1 was sent during the AZ's outage, and the AZ is still down."""
+    """Check that measurement 1 was sent during the AZ's outage, and that the AZ is still down."""
     require_available(require_cluster(region, CLUSTER))
     history, sent_at = storage_history(region), measurement_time(region, 1)
     if sent_at is None:
@@ -83,7 +83,7 @@ def check_commit_without_az(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "back-already",
             f"The AZ {FAILED_ZONE} is back.",
-            "It's still out: the next exercise needs it that way.",
+            "The AZ is still out, because the next exercise needs it that way.",
         )
     return Passed(
         f"Measurement 1 was stored without {format_names(FAILED_NODES)}: {AURORA_QUORUM.copies - len(down)} "

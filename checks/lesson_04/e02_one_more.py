@@ -88,7 +88,10 @@ _RESET = "mend()\nsecond.look(10)\n" + psql_code("delete from measurements where
     ),
 )
 def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
-    """Measurement 2 was sent to three nodes, waited while both endpoints answered, and committed with a fourth node."""
+    """Check that measurement 2 waited on three storage nodes, and committed once a fourth came back.
+
+    Both endpoints must have been queried during the wait.
+    """
     cluster = require_available(require_cluster(region, CLUSTER))
     history, sent_at = storage_history(region), measurement_time(region, 2)
     if not AURORA_QUORUM.can_write(AURORA_QUORUM.copies - len(history[-1].down)):
@@ -110,7 +113,7 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "four-were-left",
             f"When measurement 2 was sent, {nodes_up} storage nodes were up.",
-            "It's sent while only three are up.",
+            "Measurement 2 is sent while only three are up.",
         )
     recovery = next((state for state in history if state.at > sent_at and len(state.down) <= 2), None)
     if recovery is None:
@@ -124,7 +127,7 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "nobody-read",
             f"While measurement 2 waited, nobody connected to the {unused_endpoint} endpoint.",
-            "A query to both endpoints while it waits.",
+            "A query to both endpoints while measurement 2 waits.",
         )
     index = history.index(recovery)
     restored_nodes = history[index - 1].down - recovery.down

@@ -9,7 +9,7 @@ from .common import CLUSTER, SLOW_NODE, StorageState, nodes_down_now, psql_code,
 
 RUN_NAMES = ("well", "one_slow", "no_spare")
 MIN_UNBLOCKED_SPAN = timedelta(seconds=1)
-"""A run whose rows span less than this was blocked: the rows of an unblocked run span three times as long."""
+"""A run whose rows span less time than this was blocked. An unblocked run lasts three times as long."""
 
 _RUN_WELL = 'well = pace("well", 1)\n'
 _RUN_ONE_SLOW = 'with slow("b1"):\n    one_slow = pace("one_slow", 1)\n'
@@ -97,7 +97,7 @@ class _Run:
     ),
 )
 def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
-    """There are three runs: with all nodes healthy, with b1 pausing repeatedly, and the same without a spare node."""
+    """Check that there are three runs: all nodes healthy, b1 slow, and b1 slow with no spare node."""
     require_available(require_cluster(region, CLUSTER))
     history, runs = storage_history(region), _fetch_runs(region)
     missing = [name for name in RUN_NAMES if name not in runs]

@@ -38,17 +38,17 @@ others = [pgcl(each) for each in SETS]
         ),
         "the-highest": Wrong(
             _pgcl_code("max(scls)"),
-            "That's the largest: only one node has come that far. Lose that one, and a confirmed commit is gone. "
+            "That's the largest: only one node has reached it. Lose that node, and a confirmed commit is gone. "
             "Do you sort the six first, and then take the fourth from the large end?",
         ),
         "only-three": Wrong(
             _pgcl_code("sorted(scls)[3]"),
-            "That's the third-largest: only three nodes have come that far. Sort the six, and take the fourth from "
+            "That's the third-largest: only three nodes have reached it. Sort the six, and take the fourth from "
             "the large end. If you do that already, is your index off by one? Python counts from 0.",
         ),
         "the-fifth": Wrong(
             _pgcl_code("sorted(scls, reverse=True)[4]"),
-            "That's the fifth-largest: five nodes have come that far, and four are enough. Python counts from 0. Or do "
+            "That's the fifth-largest: five nodes have reached it, and four are enough. Python counts from 0. Or do "
             "you count only the nodes that are *above* a position? Those exactly at it have reached it, too.",
         ),
     },
@@ -65,7 +65,7 @@ others = [pgcl(each) for each in SETS]
     ),
 )
 def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
-    """The learner's function returns the PGCL of three fixed sets of SCLs, and of the nodes' current SCLs."""
+    """Check that the learner's function returns the PGCL for three fixed cases and for the live SCLs."""
     require_available(require_cluster(region, CLUSTER))
     live_answer, case_answers = read_number(evidence, "mine"), read_case_results(evidence, "others")
     mismatches = [
@@ -99,7 +99,8 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
             "not-paused",
             f"Nodes that are down: {format_names(nodes_down_now(region))}.",
             f"{format_names(PAUSED_NODES)} are paused.",
-            "Your function is right. Run `mend()`, then the cell that pauses them, then yours, then the check.",
+            "Your function is right. Run `mend()`, the cell that pauses these nodes, your answer cell, and the "
+            "check, in that order.",
         )
     scl_by_node = dict(
         query_writer(region, "select storage_node, (scl - '0/0')::bigint from aurora_lab_storage_nodes()")
@@ -116,6 +117,6 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
         )
     ahead = sorted(node for node, scl in scl_by_node.items() if scl > expected_pgcl)
     return Passed(
-        f"PGCL {expected_pgcl}: that's how far {SLOW_NODE} has come. Only {len(ahead)} nodes have more: "
+        f"PGCL {expected_pgcl}: that's the position {SLOW_NODE} has reached. Only {len(ahead)} nodes are ahead of it: "
         f"{format_names(ahead)}."
     )

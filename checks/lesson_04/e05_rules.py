@@ -54,7 +54,7 @@ _RUN_CASES = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for cas
         "the-maximum": Wrong(
             "def vcl(issued, pgcls):\n    return max(pgcls.values())\n" + _DEFINE_VDL + _RUN_CASES,
             "In the third case, record 2 has no quorum, yet you say the log is complete up to 4. A gap is a gap, no "
-            "matter how far another group has come.",
+            "matter how far ahead another group is.",
         ),
         "one-too-far": Wrong(
             _DEFINE_VCL.replace("lsn - 1", "lsn") + _DEFINE_VDL + _RUN_CASES,
@@ -88,7 +88,7 @@ _RUN_CASES = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for cas
     ),
 )
 def check_vcl_and_vdl(_region: RegionView, evidence: Evidence) -> Passed:
-    """The learner's VCL and VDL functions are right for cases that expose the usual mistakes."""
+    """Check that the learner's VCL and VDL functions are right for cases that expose common mistakes."""
     vcls, vdls = read_case_results(evidence, "vcls"), read_case_results(evidence, "vdls")
     seen, expected = f"VCL: {_format_numbers(vcls)}.", "The VCL for each of the three cases."
     for name, rule in {

@@ -72,8 +72,10 @@ kept = [each for each in CANDIDATES if good(*each)]
         ),
         "no-reads-at-an-az-and-one": Wrong(
             _filter_candidates_code("vr + vw > v and vw > v / 2 and left >= vw"),
-            "You kept a candidate with three copies, where a read needs two. Without an AZ and one more copy, only one "
-            "is left, and nobody can read. Compare `left - 1` with `vr`: rule 4.",
+            (
+                "You kept a candidate with three copies, where a read needs two. After losing an AZ and one more "
+                "copy, only one is left, and nobody can read. Compare `left - 1` with `vr`: rule 4."
+            ),
         ),
         "an-az-has-two": Wrong(
             _filter_candidates_code("vr + vw > v and vw > v / 2 and v - 2 >= vw and left - 1 >= vr"),
@@ -84,7 +86,7 @@ kept = [each for each in CANDIDATES if good(*each)]
             _filter_candidates_code("vr + vw > v and vw > v / 2 and left > vw and left - 1 >= vr"),
             (
                 "It's enough to have exactly the required number: with four copies left, a write that needs four can "
-                "go on. Do rules 3 and 4 use `>=`?"
+                "succeed. Do rules 3 and 4 use `>=`?"
             ),
         ),
     },
@@ -102,7 +104,10 @@ kept = [each for each in CANDIDATES if good(*each)]
     ),
 )
 def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:
-    """The answer lists the candidates that satisfy all four rules. Omitting any one rule gives a different set."""
+    """Check that the answer lists exactly the candidates that satisfy all four rules.
+
+    Omitting any one rule gives a different set, which identifies the learner's mistake.
+    """
     try:
         rows = (
             row.values() if isinstance(row, dict) else row for row in decode_literal(need(evidence, "kept"))

@@ -70,7 +70,10 @@ while (seconds := repair_time("b1")) is None:
     ),
 )
 def check_repair(region: RegionView, evidence: Evidence) -> Passed:
-    """b1 was destroyed and rebuilt, `seconds` matches the event log, and `segment` is the largest safe size."""
+    """Check that b1 was destroyed and rebuilt, and that `seconds` and `segment` are right.
+
+    `seconds` must match the event log, and `segment` must be the largest safe size.
+    """
     require_available(require_cluster(region, CLUSTER))
     events = [(at, text) for at, text in cluster_events(region) if text.startswith("Storage node b1 ")]
     destroy_times = [at for at, text in events if text.endswith("destroyed.")]
@@ -140,7 +143,7 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
         )
     source_node = rebuild_events[0][1].removesuffix(".").rpartition(" ")[2]
     return Passed(
-        f"{source_node} gave b1 its copy after {repair_seconds:.1f} s. In the model, a segment of {segment:g} "
+        f"b1 was rebuilt from {source_node} in {repair_seconds:.1f} s. In the model, a segment of {segment:g} "
         f"GB loses its read quorum in one case out of {1 / risks[int(segment)]:,.0f}."
     )
 

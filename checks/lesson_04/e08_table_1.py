@@ -57,7 +57,7 @@ def _ratios_code(
     ),
 )
 def check_paper_ratios(_region: RegionView, evidence: Evidence) -> Passed:
-    """The three ratios match Table 1 of the Aurora paper, and the number of copies matches the model."""
+    """Check that the ratios match Table 1 of the Aurora paper, and that `most` matches the model."""
     paper = Comparison(PAPER_IOS["mirrored MySQL"], PAPER_IOS["Aurora"])
     speedup = PAPER_TRANSACTIONS["Aurora"] / PAPER_TRANSACTIONS["mirrored MySQL"]
     answers = {name: read_number(evidence, name) for name in ("faster", "at_database", "at_a_node", "most")}

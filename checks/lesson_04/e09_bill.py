@@ -9,7 +9,7 @@ MONTHLY_DOLLARS = 10.0
 """100 GB at $0.10 (FACTS 8.1)."""
 LAST_LOAD_MB_QUERY = """select pg_total_relation_size('history') / 1e6::float8
   * count(*) filter (where at = (select max(at) from history)) / nullif(count(*), 0) from history"""
-"""Only the latest load counts, not the whole table, because a learner who loads again measures only that load."""
+"""Returns the size of the latest load in MB, since a learner who loads again measures only that load."""
 
 
 def _price_code(dollars: str) -> str:
@@ -59,7 +59,7 @@ def _price_code(dollars: str) -> str:
     ),
 )
 def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
-    """The metric grew by the size of the load, and `dollars` is the price of one copy."""
+    """Check that the metric grew by the size of the load, and that `dollars` is the price of one copy."""
     dollars = read_number(evidence, "dollars")
     for name, copies in {"six-times": AURORA_QUORUM.copies, "three-times": 3}.items():
         if abs(dollars - copies * MONTHLY_DOLLARS) <= 0.005:
@@ -87,7 +87,7 @@ def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "too-early",
             f"The metric says {before:g} MB before and {after:g} MB after. The last load took {load_mb:.1f} MB.",
-            "It has grown.",
+            "The metric has grown.",
             "Did you run `$LOAD` after you stored this `before`? If not, run all three steps again. If you did, "
             "CloudWatch may not have it yet: wait, and ask again with `after = used()`.",
         )
@@ -95,7 +95,7 @@ def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "more-than-that",
             f"The metric grew by {after - before:.1f} MB, and the last load took {load_mb:.1f} MB.",
-            "It grows by as much as you load.",
+            "The metric grows by as much as you load.",
             "Are both in MB, as `used()` returns them? Was `before` from an earlier try, or an earlier load still on "
             "its way? Wait a few seconds, and run the whole cell again.",
         )

@@ -81,7 +81,7 @@ lab.cluster("library").create()
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster has the right engine, master user and database, and no instances."""
+    """Check that the cluster has the right engine, master user and database, and no instances."""
     cluster = require_cluster(
         region,
         CLUSTER,

@@ -53,7 +53,7 @@ from .common import (
     ),
 )
 def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
-    """library-1 is available in us-west-2a and has the required class, and the cluster has a writer."""
+    """Check that library-1 is available in us-west-2a with the required class, and that there is a writer."""
     cluster = require_cluster(region, CLUSTER)
     instances = region.instances(CLUSTER)
     if not instances:

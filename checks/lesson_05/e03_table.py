@@ -100,7 +100,7 @@ _DROP_BOOKS = psql_code("drop table books;")
     ),
 )
 def check_table(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table `books` has the required columns and rows, and the lesson's login can connect with verify-full."""
+    """Check that `books` has the required columns and rows, and that a verify-full login works."""
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
     columns = _books_column_defaults(region, writer, LOGIN.database)

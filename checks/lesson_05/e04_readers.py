@@ -52,7 +52,7 @@ for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
     ),
 )
 def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
-    """There are two readers, each instance has its own AZ, and both readers show the writer's rows."""
+    """Check that there are two readers with the writer's rows, and that each instance has its own AZ."""
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
     instances = region.instances(CLUSTER)

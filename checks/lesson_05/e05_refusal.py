@@ -26,8 +26,10 @@ _INSTANCE_QUERY = "select aurora_db_instance_identifier()"
     wrong={
         "not-asked": Wrong(
             'refusal = ["library-2", "ERROR:  25006: cannot execute INSERT in a read-only transaction"]',
-            "The answer is right, but nobody asked the reader: its database hasn't counted any refused transactions. "
-            "Let psql ask.",
+            (
+                "The answer is right, but the insert never reached the reader: its database hasn't counted any "
+                "refused transactions. Send the insert with psql."
+            ),
         ),
         "through-the-writer": Wrong(
             f'refusal = !psql -h "$WRITER" -At -v VERBOSITY=verbose -c "{_INSTANCE_QUERY}" -c "{_INSERT}"',
@@ -56,7 +58,7 @@ _INSTANCE_QUERY = "select aurora_db_instance_identifier()"
     ),
 )
 def check_read_only_error(region: RegionView, evidence: Evidence) -> Passed:
-    """`refusal` holds error 25006 and the name of a reader that really rolled back a transaction."""
+    """Check that `refusal` holds error 25006 and the name of a reader that rolled back a transaction."""
     output = " ".join(need_lines(evidence, "refusal"))
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)

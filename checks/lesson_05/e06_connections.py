@@ -68,7 +68,7 @@ for _ in range(10):
     prediction=Prediction(
         "abc",
         "b",
-        "While a DNS answer is good, every new connection goes where it points. A session never moves [3.9] "
+        "While a DNS answer is cached, every new connection goes where it points. A session never moves [3.9] "
         "[3.16].",
         tempting='**a**. "Load balancing" sounds like taking turns.',
         ask="How would you spread ten connections evenly, if DNS won't do it for you?",
@@ -77,7 +77,7 @@ for _ in range(10):
     ),
 )
 def check_connections(region: RegionView, evidence: Evidence) -> Passed:
-    """Each endpoint gave at least ten answers, each over a new connection, and both readers answered."""
+    """Check that each endpoint answered at least ten new connections, and that both readers answered."""
     for name in ("from_writer", "from_reader"):
         value = need(evidence, name)
         if isinstance(value, list) and any(isinstance(item, list) for item in value):

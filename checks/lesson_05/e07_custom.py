@@ -36,7 +36,7 @@ from .common import CLUSTER, DELETE_ENDPOINT_CODE, create_endpoint_code, query_v
     },
 )
 def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
-    """The custom endpoint has the type READER, lists only library-3, and resolves to it."""
+    """Check that the custom endpoint has the type READER, lists only library-3, and resolves to it."""
     require_cluster(region, CLUSTER)
     endpoints = {item.get("DBClusterEndpointIdentifier"): item for item in region.endpoints(CLUSTER)}
     endpoint = endpoints.get("library-reports")
@@ -49,20 +49,24 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
     if endpoint["CustomEndpointType"] != "READER":
         raise Mistake(
             "other-type",
-            f"Its type is {endpoint['CustomEndpointType']}.",
+            f"The endpoint's type is {endpoint['CustomEndpointType']}.",
             "The type READER: reports only read.",
         )
     if endpoint["ExcludedMembers"]:
         raise Mistake(
             "list-of-exceptions",
-            f"It leads to every reader except {format_names(endpoint['ExcludedMembers'])}.",
+            f"The endpoint leads to every reader except {format_names(endpoint['ExcludedMembers'])}.",
             "A list of members with `library-3` in it.",
         )
     if endpoint["StaticMembers"] != ["library-3"]:
         members = endpoint["StaticMembers"]
         seen = f"holds {format_names(members)}" if members else "is empty, so every reader is behind it"
-        raise Mistake("other-members", f"Its list of members {seen}.", "`library-3`, and nothing else.")
+        raise Mistake(
+            "other-members", f"The endpoint's list of members {seen}.", "`library-3`, and nothing else."
+        )
     instance = query_value(region, endpoint["Endpoint"], "select aurora_db_instance_identifier()")
     if instance != "library-3":
-        raise Mistake("other-instance", f"The instance behind it is {instance}.", "It's `library-3`.")
+        raise Mistake(
+            "other-instance", f"The instance behind the endpoint is {instance}.", "It's `library-3`."
+        )
     return Passed(f"{endpoint['Endpoint']} leads to {instance}.")

@@ -73,7 +73,7 @@ lab.cluster("library").fail_over("library-2")
     ),
 )
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """A failover made library-2 the writer, and it wrote the new row."""
+    """Check that a failover made library-2 the writer, and that library-2 wrote the new row."""
     cluster = require_cluster(region, CLUSTER)
     prefix = "Completed failover to DB instance: "
     targets = [event["Message"].removeprefix(prefix).rstrip(".") for event in region.events(CLUSTER)]
@@ -97,7 +97,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "no-row",
             "There's no book titled `After the failover`.",
             "One more book, inserted through `$WRITER`.",
-            "If it was refused, the name still led to the old writer, which is a reader now. Insert it again.",
+            "If the insert was refused, the name still led to the old writer, which is a reader now. Insert it again.",
         )
     if "library-2" not in written_by:
         raise Mistake(

@@ -48,7 +48,7 @@ _RECREATE_READERS = create_instances_code(("library-1", "us-west-2a"), ("library
     ),
 )
 def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
-    """The readers were deleted, and then a row was inserted through the reader endpoint."""
+    """Check that the readers were deleted, and that a row was then inserted through the reader endpoint."""
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
     instances = region.instances(CLUSTER)
@@ -59,7 +59,7 @@ def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence)
             f"{format_names(readers)}: being deleted.",
             "Only the writer.",
             "Wait until they're gone, then insert the book. (If you already have, look at what psql said: as long as "
-            "there's a reader, it refuses.)",
+            "there's a reader, the insert is refused.)",
         )
     if readers:
         mistake_name = "readers-left" if readers >= {"library-1", "library-3"} else "one-reader-left"
@@ -70,7 +70,10 @@ def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence)
             "no-row",
             "There's no book titled `Through the reader endpoint`.",
             "One more book, inserted through `$READER`.",
-            "If it was refused, the name still led to a reader. Now that they're gone, insert it again.",
+            (
+                "If the book was refused, the name still led to a reader. Now that the readers are gone, insert it "
+                "again."
+            ),
         )
     since = last_deleted_at(region, "library-1", "library-3")
     if not count_connections(region, cluster["ReaderEndpoint"], since)[writer]:

@@ -52,7 +52,7 @@ except rds.exceptions.InvalidDBClusterStateFault as error:
     },
 )
 def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster was created, and has been deleted with its instances and endpoints."""
+    """Check that the cluster was created, and has been deleted with its instances and endpoints."""
     cluster = region.cluster(CLUSTER)
     messages = " ".join(event["Message"] for event in region.events(CLUSTER)).lower()
     if cluster is None:

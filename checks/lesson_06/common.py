@@ -52,7 +52,7 @@ def require_instance(region: RegionView, name: str) -> Document:
             "not-available",
             f"The DB instance `{name}` is {instance['DBInstanceStatus']}.",
             f"The instance `{name}`, available.",
-            "`settle()` waits for that. Then check again.",
+            "Run `settle()` to wait until it's available, then check again.",
         )
     return instance
 
@@ -67,7 +67,7 @@ def query_writer(region: RegionView, query: str) -> list[tuple[Any, ...]]:
             "no-answer-from-the-writer",
             f"`{WRITER}` says: {error}",
             "A writer that's awake, with the lesson's tables.",
-            "Run the cells above that create them. If the writer is paused, `knock()` wakes it.",
+            "Run the cells above that create the tables. If the writer is paused, `knock()` wakes it.",
         ) from error
 
 

@@ -59,7 +59,7 @@ add("ferry-1")
     ),
 )
 def check_capacity_range(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster's range is 0.5 to 16 ACUs."""
+    """Check that the cluster's range is 0.5 to 16 ACUs."""
     cluster = require_available(
         require_cluster(region, CLUSTER, "Create it with `try_range`. If that's refused, it prints why.")
     )

@@ -74,7 +74,10 @@ ferry.ask("create table rush (began timestamptz, ended timestamptz, asked text)"
     ),
 )
 def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:
-    """`peak` is the highest capacity since the latest rush, and `share` is its percentage of the maximum."""
+    """Check that `peak` is the highest capacity since the latest rush, and that `share` is right.
+
+    `share` is the peak as a percentage of the range's maximum.
+    """
     _, max_acus = capacity_range(require_available(require_cluster(region, CLUSTER)))
     rush = latest_rush(region)
     if rush is None:

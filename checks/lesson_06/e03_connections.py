@@ -27,7 +27,7 @@ REQUIRED_CONNECTIONS = 4500
         ),
         "maximum-too-large": Wrong(
             "give(1, 64)\n",
-            "A larger maximum allows no more connections, and it's also the limit of your bill: one bad query can "
+            "A larger maximum allows no more connections, and it raises the cap on your bill: one bad query can "
             "use all of it. A smaller one from the table will do.",
         ),
         "capped": Wrong(
@@ -50,7 +50,10 @@ REQUIRED_CONNECTIONS = 4500
     ),
 )
 def check_max_connections(region: RegionView, _evidence: Evidence) -> Passed:
-    """The cluster has the smallest range that allows 4,500 connections, and the writer was rebooted with it."""
+    """Check that the cluster has the smallest range that allows 4,500 connections.
+
+    The writer must have been rebooted since the range was set.
+    """
     min_acus, max_acus = capacity_range(require_available(require_cluster(region, CLUSTER)))
     (max_connections,) = query_writer(
         region, "select setting::integer from pg_settings where name = 'max_connections'"

@@ -87,7 +87,7 @@ for name, tier in (("ferry-2", 1), ("ferry-3", 15)):
     ),
 )
 def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
-    """During a rush to the writer, one reader scaled with it and the other didn't, and `peaks` is right."""
+    """Check that only one reader scaled with the writer during a rush, and that `peaks` is right."""
     cluster = require_available(require_cluster(region, CLUSTER))
     instances = {name: require_instance(region, name) for name in FLEET}
     tiers = {name: int(document["PromotionTier"]) for name, document in instances.items()}
@@ -166,7 +166,7 @@ def _inconclusive_rush_mistake(region: RegionView, rush_started_at: float, seen:
         "not-calm-before",
         seen,
         expected,
-        "Was an instance still large from something before, or still starting up? Run `calm(*FLEET)`, then send a new "
+        "Was an instance still large from an earlier load, or still starting up? Run `calm(*FLEET)`, then send a new "
         "rush.",
     )
 

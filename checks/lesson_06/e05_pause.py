@@ -65,8 +65,10 @@ give(0, 16)
             'knock()\nrds.create_db_cluster_snapshot(DBClusterIdentifier="ferry", '
             'DBClusterSnapshotIdentifier="night")\n'
             'until_asleep(*FLEET)\nsaid = knock("wrong")\n',
-            "That way, you can't tell whether a snapshot wakes it. Wait until everything is asleep, and take another "
-            "one. It needs a new name.",
+            (
+                "The cluster was awake, so you can't tell whether a snapshot wakes it. Wait until everything is "
+                "asleep, and take another one. It needs a new name."
+            ),
             'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="night")',
         ),
     },
@@ -82,7 +84,10 @@ give(0, 16)
     ),
 )
 def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
-    """The writer paused, a snapshot was taken meanwhile, and a client with a wrong password resumed it."""
+    """Check that the writer paused, and that a client with a wrong password resumed it.
+
+    A snapshot must have been taken during a pause.
+    """
     cluster = require_available(require_cluster(region, CLUSTER))
     min_acus, _ = capacity_range(cluster)
     require_instance(region, WRITER)
@@ -90,7 +95,7 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("never-pauses", f"The minimum is {min_acus:g} ACUs.", "A cluster that can pause.")
     resumes = completed_resumes(region, WRITER)
     if not resumes:
-        expected = "It pauses, and then someone wakes it."
+        expected = "The writer pauses, and then someone wakes it."
         if is_paused(region, WRITER):
             raise Mistake("nobody-knocked", f"`{WRITER}` is paused.", expected)
         raise Mistake(
@@ -103,7 +108,7 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "woken-by-a-change",
             f"`{WRITER}` has resumed, but nobody had tried to connect to the writer endpoint.",
-            "A client that wakes it there, as `knock` does.",
+            "A client that wakes it through the writer endpoint, as `knock` does.",
             "Did you connect to another endpoint, or change the cluster? Many changes wake it, too, and then it stays "
             "up for at least 20 minutes [5.17]. Wait until everything is asleep again, and use `knock`.",
         )
@@ -159,7 +164,7 @@ def _find_triggered_resume(reply: str, evidence: Evidence, resumes: list[Resume]
         raise Mistake(
             "already-awake",
             f"`{WRITER}` wasn't asleep when you knocked with a wrong password.",
-            "A wrong password that finds it asleep.",
+            "A knock with a wrong password while the writer is asleep.",
         )
     return triggered[-1] if triggered else None
 

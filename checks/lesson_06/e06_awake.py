@@ -32,7 +32,7 @@ rds.modify_db_cluster(DBClusterIdentifier="ferry", ServerlessV2ScalingConfigurat
 settle()
 culprit = "tills"
 """,
-            "The time until the pause isn't the problem: while a connection is open, it never starts counting. Set "
+            "The time until the pause isn't the problem: while a connection is open, the timer never starts. Set "
             "it back to 300, and close the connection.",
             """
 scaling = {"MinCapacity": 0, "MaxCapacity": 16, "SecondsUntilAutoPause": 300}
@@ -42,7 +42,7 @@ settle()
         ),
         "other-program": Wrong(
             'culprit = "website"\ntills.close()\nuntil_asleep("ferry-1")\n',
-            "That one uses `with`, which closes the connection at the end. Which one was connected the whole time?",
+            "That program uses `with`, which closes the connection at the end. Which one was connected the whole time?",
             "tills = Tills()\n",
         ),
     },
@@ -58,20 +58,20 @@ settle()
     ),
 )
 def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Passed:
-    """The connection that kept the writer from pausing is closed, and the writer has paused."""
+    """Check that the connection that kept the writer awake is closed, and that the writer has paused."""
     cluster = require_available(require_cluster(region, CLUSTER))
     auto_pause_seconds = cluster.get("ServerlessV2ScalingConfiguration", {}).get("SecondsUntilAutoPause")
     if auto_pause_seconds is None:
         raise Mistake(
             "minimum-above-0",
-            "The minimum is above 0, so it never pauses.",
+            "The minimum is above 0, so the cluster never pauses.",
             "A minimum of 0.",
             "Set it back: `give(0, 16)`.",
         )
     if auto_pause_seconds != DEFAULT_AUTO_PAUSE_SECONDS:
         raise Mistake(
             "other-wait",
-            f"It pauses after {auto_pause_seconds} seconds.",
+            f"The cluster pauses after {auto_pause_seconds} seconds.",
             f"A pause after {DEFAULT_AUTO_PAUSE_SECONDS} seconds.",
         )
     culprit = str(need(evidence, "culprit")).strip()
@@ -80,7 +80,7 @@ def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Pass
         raise Mistake(
             "other-program" if len(named_programs) == 1 else "no-program",
             f"`culprit` is {culprit[:100]}.",
-            "The program that kept it awake.",
+            "The program that kept the writer awake.",
             f"Name one of the three: {', '.join(PROGRAMS)}.",
         )
     if not is_paused(region, WRITER):
@@ -107,6 +107,6 @@ def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Pass
             f"`{WRITER}` is awake, and `purser` has no connection to it.",
             "It's paused.",
             'That takes at least 300 AWS seconds without a connection. `until_asleep("ferry-1")` waits for it. If it '
-            "stays awake: is another user connected, or someone to a reader?",
+            "stays awake: is another user connected, or is someone connected to a reader?",
         )
     return Passed(f"With the connection from the {CULPRIT} closed, `{WRITER}` has paused.")

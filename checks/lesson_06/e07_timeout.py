@@ -57,7 +57,10 @@ RESUME_SECONDS, DEEP_RESUME_SECONDS = 15, 30
     ),
 )
 def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
-    """The writer resumed for a client that gave up, and `timeout` is enough after a pause of more than a day."""
+    """Check that the writer resumed for a client that gave up, and that `timeout` is long enough.
+
+    The timeout must cover a resume after a pause of more than a day.
+    """
     require_available(require_cluster(region, CLUSTER))
     timeout = read_number(evidence, "timeout", SECONDS_UNIT)
     seen = f"`timeout` is {timeout:g} seconds."
@@ -83,7 +86,7 @@ def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
     resume_seconds = (resumes[0].completed_at - resumes[0].started_at).total_seconds()
     return Passed(
         f"`{WRITER}` was asleep when you knocked, and resumed in {resume_seconds:.1f} s. Of the four settings, "
-        f"only {timeout:g} seconds allows for the {DEEP_RESUME_SECONDS} or more that it takes after a day."
+        f"only {timeout:g} seconds allows for the {DEEP_RESUME_SECONDS} or more that a resume takes after a day asleep."
     )
 
 

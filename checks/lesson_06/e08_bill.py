@@ -59,7 +59,7 @@ def _select_days_code(condition: str) -> str:
     ),
 )
 def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
-    """`cheaper` names the days on which serverless costs less than a db.r6g.large."""
+    """Check that `cheaper` names the days on which serverless costs less than a db.r6g.large."""
     areas = {name: float(Curve.steps(steps).integral(0, 24)) for name, steps in DAILY_PROFILES.items()}
     # In notebooks of earlier releases, the learner computes `hours`. If it is a single number, such as 24, the name
     # is being used for something else.

@@ -89,7 +89,10 @@ scaling.put_scaling_policy(
     ),
 )
 def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> Passed:
-    """With the right range and policy, the load reached the writer, no reader was added, and the alarm has no data."""
+    """Check that the range and policy are right, and that the load on the writer added no reader.
+
+    `state` must show that the alarm has no data.
+    """
     readers = fetch_readers(region)
     target = require_scalable_target(region)
     limits = (target["MinCapacity"], target["MaxCapacity"])

@@ -63,16 +63,21 @@ watch(4)
     prediction=Prediction(
         "abc",
         "c",
-        "Four readers are wanted, and yours count, because the average covers all readers [6.4]. So two are "
-        "added.",
-        tempting="**a**. That's how many are wanted in all. But two readers are already there.",
+        (
+            "The target calls for four readers. Your two count, because the average covers all readers [6.4], so two "
+            "are added."
+        ),
+        tempting="**a**. That's how many are needed in total. But two readers are already there.",
         ask="Who else adds and removes machines in your systems? Do they know about each other?",
         question="You've added two readers by hand, and 8 passengers are connected to them. Now "
         "auto scaling starts, with a target of 2 connections per reader. How many readers does it **add**?",
     ),
 )
 def check_first_scale_out(region: RegionView, evidence: Evidence) -> Passed:
-    """The two manual readers exist, a high alarm added more, and `made` is their number."""
+    """Check that both manual readers exist, and that the scale-out alarm added readers.
+
+    `made` must count only the readers that auto scaling added.
+    """
     readers = fetch_readers(region)
     auto_scaled = auto_scaled_readers(readers)
     if not readers.keys() >= MANUAL_READERS:

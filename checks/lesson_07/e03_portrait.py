@@ -37,7 +37,7 @@ _LIST_AUTO_SCALED = 'own = [name for name in readers() if name.startswith("appli
             _LIST_AUTO_SCALED
             + 'portrait = {"class": "db.t4g.medium", "tier": 1, "tag": "application-autoscaling:resourceId"}\n',
             "That describes your own readers, with the class you gave them and the default tier. Look at one that "
-            "auto scaling added: it's like the writer, and its tier is the last one.",
+            "auto scaling added: it has the writer's class and the last tier.",
         ),
         "other-tag": Wrong(
             _LIST_AUTO_SCALED + _DESCRIBE_READER.replace('["TagList"][0]["Key"]', '["TagList"]'),
@@ -57,7 +57,7 @@ _LIST_AUTO_SCALED = 'own = [name for name in readers() if name.startswith("appli
     ),
 )
 def check_auto_scaled_readers(region: RegionView, evidence: Evidence) -> Passed:
-    """The learner has named the readers that auto scaling added, and their class, promotion tier and tag."""
+    """Check that the learner named the readers that auto scaling added, and their class, tier and tag."""
     readers = fetch_readers(region)
     auto_scaled = auto_scaled_readers(readers)
     answer = set(read_names(evidence, "own"))

@@ -51,7 +51,7 @@ CPU_TARGET = 70.0
     ),
 )
 def check_alarms(region: RegionView, evidence: Evidence) -> Passed:
-    """The threshold and minutes of both alarms are right, and so is the low threshold for a target of 70."""
+    """Check that each alarm's threshold and minutes are right, as is the low threshold for a target of 70."""
     target = require_tracking_config(region, CONNECTIONS_METRIC)["TargetValue"]
     expected = {"high": (target, HIGH_ALARM_POINTS), "low": (target * LOW_THRESHOLD_RATIO, LOW_ALARM_POINTS)}
     answers = {name: _read_threshold_and_minutes(evidence, name) for name in expected}

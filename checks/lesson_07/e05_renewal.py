@@ -74,7 +74,10 @@ passengers.append((session, "rail-1"))
     ),
 )
 def check_rebalanced_connections(region: RegionView, _evidence: Evidence) -> Passed:
-    """Every reader has a connection, including the new ones. The total is unchanged, and the writer has none."""
+    """Check that every reader, old or new, has a connection, and that the writer has none.
+
+    The total number of connections must not have dropped.
+    """
     readers = fetch_readers(region)
     if not auto_scaled_readers(readers):
         raise Mistake(
@@ -113,7 +116,7 @@ def _count_sessions(region: RegionView, instance: str) -> int:
         raise Mistake(
             "no-answer-from-it",
             f"{instance} isn't responding: {error}",
-            "It answers.",
+            "The instance answers queries.",
             "Wait until it is available, then check again.",
         ) from error
     return int(count)

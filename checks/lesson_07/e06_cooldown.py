@@ -14,7 +14,10 @@ from .common import (
 COOLDOWN_SECONDS = 36_000
 """Ten hours."""
 MAX_GAP_SECONDS = 300
-"""The most real time between two scale-outs that is still within the cooldown, at a clock scale of up to 100."""
+"""The most real time between two scale-outs that counts as within the cooldown.
+
+The limit holds for clock scales of up to 100.
+"""
 RUSH_READERS = 6
 
 
@@ -67,7 +70,7 @@ watch(5)
         "nobody-came": Wrong(
             "policy(ScaleOutCooldown=36000)\nminutes = watch(5)\n",
             "The fifth reader starts the cooldown. Now comes the part you're interested in: two more passengers "
-            "while it's running.",
+            "during the cooldown.",
             "policy()\n",
         ),
     },
@@ -84,7 +87,7 @@ watch(5)
     ),
 )
 def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
-    """The scale-out cooldown was ten hours, and a second scale-out happened well before it ended."""
+    """Check that a second scale-out happened well within a scale-out cooldown of ten hours."""
     readers = fetch_readers(region)
     tracking = require_tracking_config(region, CONNECTIONS_METRIC)
     cooldown = tracking.get("ScaleOutCooldown")

@@ -56,7 +56,7 @@ while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24
         "more-than-the-code": Wrong(
             "newest = activities(IncludeNotScaledActivities=True)[0]\n"
             'reason, left = newest["NotScaledReasons"], sorted(readers())\n',
-            "It contains the code, but also more. Take the first item of the list, and from that, the `Code`.",
+            "`reason` contains more than just the code. Take the first item of the list, and from that, the `Code`.",
         ),
         "deregistered": Wrong(
             'reason = "AlreadyAtMinCapacity"\n' + DEREGISTER_CODE + "left = sorted(readers())\n",
@@ -78,7 +78,7 @@ while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24
     ),
 )
 def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
-    """The target is still registered, its minimum is 0, and only the manual readers are left."""
+    """Check that the target is still registered with a minimum of 0, and only the manual readers are left."""
     readers = fetch_readers(region)
     if region.scalable_target(CLUSTER) is None:
         raise Mistake(
@@ -91,8 +91,10 @@ def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
             "more-than-the-code",
             f"`reason` is {reason[:80]}.",
             "Just the code.",
-            "It contains the code. `NotScaledReasons` is a list of dictionaries: take the `Code` of the first "
-            "one.",
+            (
+                "`reason` contains more than just the code. `NotScaledReasons` is a list of dictionaries: take the "
+                "`Code` of the first one."
+            ),
         )
     if reason != NOT_SCALED_REASON:
         raise Mistake("other-reason", f"`reason` is {reason[:80]}.", "The code from the newest activity.")
@@ -102,7 +104,7 @@ def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
         raise Pending(
             "not-yet",
             f"There are {len(readers)} readers, {len(auto_scaled_readers(readers))} of them added by auto scaling.",
-            "Only yours.",
+            "Only the readers that you added.",
             "The cooldown after the last removal may not be over yet. Keep watching: `watch(2)`.",
         )
     if set(readers) != MANUAL_READERS:
@@ -122,5 +124,6 @@ def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
             "Run `sorted(readers())` after the last removal.",
         )
     return Passed(
-        f"{reason} was what held it back. With a minimum of 0, only your own readers are left: {format_names(readers)}."
+        f"{reason} was what kept auto scaling from removing readers. With a minimum of 0, only your own readers "
+        f"are left: {format_names(readers)}."
     )

@@ -79,7 +79,7 @@ scaling.put_scaling_policy(
     ),
 )
 def check_cpu_policy(region: RegionView, _evidence: Evidence) -> Passed:
-    """The scalable target and the CPU policy have the required settings, and nothing is suspended or disabled."""
+    """Check that the scalable target and the CPU policy are right, with nothing suspended or disabled."""
     target = require_scalable_target(region)
     tracking = require_tracking_config(
         region,

@@ -10,7 +10,7 @@ from aurora_lab.course.region_view import RegionView, Row, SqlError
 
 from ..common import from_epoch, require_cluster, require_writer
 
-CELL_SECONDS = 120  # a drill takes long on a busy machine
+CELL_SECONDS = 120  # a drill is slow on a busy machine
 
 CLUSTER = "toll"
 DATABASE = "toll"
@@ -38,7 +38,7 @@ class GatePayments:
 
     @property
     def instances(self) -> list[str]:
-        """The instances that took payments, in order of their first one."""
+        """The instances that took payments, in the order of their first payment."""
         return list(dict.fromkeys(self.taken_by))
 
     @property

@@ -69,7 +69,10 @@ if writer() != "toll-3":
     ),
 )
 def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
-    """toll-3 was promoted because of its tier and is now last in line. The larger of the other two is the writer."""
+    """Check that toll-3 was promoted because of its tier, and that it is now last in line.
+
+    The larger of the other two instances must be the writer.
+    """
     writer = require_writer(require_cluster(region, CLUSTER))
     promoted = [item.new_writer for item in completed_failovers(region)]
     tiers = {name: int(item["PromotionTier"]) for name, item in region.instances(CLUSTER).items()}
@@ -93,7 +96,7 @@ def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "small-one-writes",
             f"The tiers: {tier_list}. The writer is {SMALL_READER}.",
-            "Another instance writes.",
+            "Another instance is the writer.",
         )
     changed_at = _tier_changed_at(region)
     if changed_at and completed_failovers(region)[-1].started_at < changed_at:

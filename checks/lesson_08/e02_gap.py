@@ -84,7 +84,7 @@ killed = watch("killed", plain, lambda: lab.fault("instance", reader))
     ),
 )
 def check_downtime(region: RegionView, evidence: Evidence) -> Passed:
-    """Both gates took payments across a failover, and `longest` matches the gaps in the table."""
+    """Check that both gates took payments across a failover, and that `longest` matches their gaps."""
     gates = {name: require_failover(fetch_gate_payments(region, name)) for name in ("planned", "killed")}
     _reject_wrong_incident(evidence, "planned", KILLED_MARKERS, "killed")
     _reject_wrong_incident(evidence, "killed", PLANNED_MARKERS, "told to stop")

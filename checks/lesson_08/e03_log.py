@@ -79,7 +79,7 @@ for name in members():
     ),
 )
 def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
-    """`story` lists each failover in the event log, with the ID of its start event and its new writer."""
+    """Check that `story` lists each logged failover, with the ID of its start event and its new writer."""
     answer = _parse_event_pairs(decode_literal(need(evidence, "story")))
     failovers = completed_failovers(region)
     expected = [("0072" if item.same_az else "0073", item.new_writer) for item in failovers]
@@ -111,7 +111,10 @@ def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
             "not-all",
             seen,
             "All failovers until now.",
-            "Yours are right, but more came after them. Run your answer cell again, then check right away.",
+            (
+                "Your pairs are right, but more failovers have happened since. Run your answer cell again, then "
+                "check right away."
+            ),
         )
     if answer != expected:
         raise Mistake(

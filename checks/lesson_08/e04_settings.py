@@ -70,11 +70,11 @@ print("before", before.gap, "after", after.gap)
         tempting="**a**. \"It's always DNS.\" This time, Aurora's part of it was done in seconds.",
         ask="Where in your own system could an old address be remembered?",
         question="After a failover, Aurora had a new writer within seconds. But a client that kept connecting "
-        "to the writer endpoint went on getting the old one for much longer. What made the gap so long?",
+        "to the writer endpoint still reached the old writer for much longer. What made the gap so long?",
     ),
 )
 def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
-    """The client's downtime wasn't much longer than the failover, and `settings` has the four required settings."""
+    """Check that the client's downtime wasn't much longer than the failover, and that `settings` is right."""
     gate = require_failover(fetch_gate_payments(region, "after"))
     settings = read_dict(evidence, "settings")
     failovers = [

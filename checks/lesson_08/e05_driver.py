@@ -72,7 +72,7 @@ session.close()
     ),
 )
 def check_failover_driver(region: RegionView, _evidence: Evidence) -> Passed:
-    """All cars were recorded, by two instances, and each row has its gate."""
+    """Check that all cars were recorded, by two instances, and that each row has its gate."""
     rows = query_writer(
         region,
         "select car, coalesce(gate, ''), taken_by from passage where car between %s and %s",
@@ -97,7 +97,7 @@ def check_failover_driver(region: RegionView, _evidence: Evidence) -> Passed:
     if len(writers) < 2:
         raise Mistake(
             "no-failover",
-            f"All of them were recorded by {format_names(writers)}.",
+            f"All cars were recorded by {format_names(writers)}.",
             "A writer that's killed before car 530.",
             "Leave the call to `kill()` where it is.",
         )

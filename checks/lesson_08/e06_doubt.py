@@ -65,7 +65,7 @@ _QUERY_CARS = 'there = [car for (car,) in ask("select car from ticket")]\n'
     ),
 )
 def check_in_doubt_commits(region: RegionView, evidence: Evidence) -> Passed:
-    """Each of the four cars is stored once, and `stored` says which of the interrupted commits had succeeded."""
+    """Check that each car is stored once, and that `stored` says which interrupted commits succeeded."""
     tickets = [(int(car), str(paid)) for car, paid in query_writer(region, "select car, paid from ticket")]
     counts = Counter(car for car, _ in tickets)
     duplicates = [str(car) for car in IN_DOUBT_CARS if counts[car] > 1]

@@ -101,7 +101,7 @@ print(day(TABLE), "rows for", len(DAY_LIST), "payments")
     ),
 )
 def check_idempotent_retry(region: RegionView, _evidence: Evidence) -> Passed:
-    """Each payment is stored exactly once despite two failovers, and the table has a unique key."""
+    """Check that each payment is stored once despite two failovers, and that the table has a unique key."""
     ((opened_at,),) = query_writer(region, "select extract(epoch from at)::float8 from opened") or [(0.0,)]
     since = from_epoch(opened_at)
     failovers = [failover for failover in completed_failovers(region) if failover.completed_at > since]

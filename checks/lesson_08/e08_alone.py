@@ -76,7 +76,7 @@ alone = watch("alone", plain, rescue)
     ),
 )
 def check_manual_recovery(region: RegionView, _evidence: Evidence) -> Passed:
-    """While the only instance's AZ was down, an instance that the learner added in another AZ took over."""
+    """Check that an instance that the learner added in another AZ took over during the AZ outage."""
     _require_writer_az_up(region)
     gate = fetch_gate_payments(region, "alone")
     failed_at, zone = _first_outage(region, gate)
@@ -85,8 +85,8 @@ def check_manual_recovery(region: RegionView, _evidence: Evidence) -> Passed:
     if not _was_az_restored(region, zone, failed_at):
         raise Mistake("still-out", f"{zone} is still down.", "It's back up.")
     return Passed(
-        f"{zone} failed, and {gate.instances[0]} with it. It took {gate.longest_gap:.1f} s before "
-        f"anybody could pay again: at {gate.instances[-1]}, which you had added."
+        f"{zone} failed, and took {gate.instances[0]} down with it. It took {gate.longest_gap:.1f} s before "
+        f"anybody could pay again, on {gate.instances[-1]}, the instance that you added."
     )
 
 
@@ -117,7 +117,7 @@ def _require_writer_az_up(region: RegionView) -> None:
             "nobody-there",
             f"The writer is {writer}, in {zone}, which is down.",
             "A writer in an AZ that's up.",
-            f'Bring it back with `lab.fault("az", "{zone}", "undo")`, wait with `settle()`, and start over with '
+            f'Bring the AZ back with `lab.fault("az", "{zone}", "undo")`, wait with `settle()`, and start over with '
             '`zone = keep_only("toll-1")`.',
         )
 
@@ -143,7 +143,8 @@ def _no_takeover_mistake(region: RegionView, gate: GatePayments, failed_at: date
             "writer-elsewhere",
             f"{zone} failed, but {gate.instances[0]} took the payments, in {writer['AvailabilityZone']}.",
             "The AZ of the only instance fails.",
-            f'Is it left from an earlier try? If {zone} is still down, run `lab.fault("az", "{zone}", "undo")`. Then '
+            f'Is that instance left over from an earlier try? If {zone} is still down, run `lab.fault("az", '
+            f'"{zone}", "undo")`. Then '
             'start over with `zone = keep_only("toll-1")`.',
         )
     added_in_zone = [
@@ -161,7 +162,7 @@ def _no_takeover_mistake(region: RegionView, gate: GatePayments, failed_at: date
         return Mistake(
             "waited-for-the-az",
             f"{gate.instances[0]} took all the payments: they only resumed when {zone} was back.",
-            "A new instance in another AZ, while this one is down.",
+            "A new instance in another AZ, added during the outage.",
         )
     return Mistake(
         "nobody-acted",

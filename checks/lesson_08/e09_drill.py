@@ -108,11 +108,11 @@ for number in itertools.count(1):
         '        session.execute("insert into payments values (%s, %s)", payment)\n'
         "```\n"
         "\n"
-        "While it's writing, its connection breaks. What happens to it?",
+        "While it's writing, its connection breaks. What happens to the program?",
     ),
 )
 def check_drill(region: RegionView, _evidence: Evidence) -> Passed:
-    """Each payment was stored exactly once, despite a crash that lost a reply and randomly broken connections."""
+    """Check that each payment was stored exactly once, despite a lost reply and broken connections."""
     try:
         return verify_drill(region, DRILL_MAGIC_LINE, "payment")
     except Mistake as mistake:

@@ -22,12 +22,12 @@ MILLION = 1_000_000
 RELATIVE_TOLERANCE = 0.01
 """The relative error that an amount may have, because learners round."""
 MAX_DECIMALS = 15
-"""The precision of a float."""
+"""The number of decimal digits that a float can represent."""
 CORRECT, OTHER_AMOUNT = "right", "other-amount"
 IO_KIND_COUNT = 2
 """The notebook's `billed` returns two numbers: page reads and log writes."""
 SMALL_TABLE_BYTES = 8_000_000
-"""The loaded table is three times this size."""
+"""A table below this size counts as small. The fully loaded table is three times as large."""
 
 
 def unit_price(item: str) -> float:
@@ -123,7 +123,7 @@ def table_too_small_mistake(seen: str) -> Mistake:
     """Return the Mistake for a measurement that can't be repeated after 09.5 has shrunk the table."""
     return Mistake(
         "too-small",
-        f"{seen} The table is small by now.",
+        f"{seen} The table has since been shrunk.",
         "Measurements on a table that doesn't fit in the cache.",
         "Load it again with `billed(*LOAD)`, and run this section from its beginning.",
     )

@@ -22,11 +22,13 @@ _REMOVE_INSTANCE = 'remove("parcels-3")\n'
     wrong={
         "never-there": Wrong(
             "minutes = 10\n",
-            "That's what the rule says. Now see it happen: add one of this class, remove it, and read the bill.",
+            "That's what the rule says. Now see it happen: add an instance of this class, remove it, and read "
+            "the bill.",
         ),
         "still-there": Wrong(
             _ADD_INSTANCE + 'minutes = 60 * hours("db.r6g.xlarge")\n',
-            "Every minute is billed until it's gone, and only then is the total known. `remove` deletes it, and waits.",
+            "Every minute is billed until the instance is gone, and only then is the total known. `remove` "
+            "deletes it, and waits.",
             _REMOVE_INSTANCE,
         ),
         "its-life": Wrong(
@@ -64,7 +66,7 @@ def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "never-there" if evidence.get("minutes") == 60 * MIN_BILLED_HOURS else "not-begun",
             f"The cluster has never had an instance of class {INSTANCE_CLASS}.",
-            f"One that existed and has been deleted. Its class is {INSTANCE_CLASS}.",
+            f"An instance of class {INSTANCE_CLASS} that was created and then deleted.",
             f'Add one, and name its class: `add("parcels-3", size="{INSTANCE_CLASS}")`. Then remove it, and '
             "read the bill.",
         )
@@ -88,9 +90,9 @@ def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
             "other-minutes",
             seen,
             expected,
-            f'Read the bill now that it\'s gone: `60 * hours("{INSTANCE_CLASS}")`.',
+            f'Read the bill now that the instance is gone: `60 * hours("{INSTANCE_CLASS}")`.',
         )
     lifetime_text = f"{lifetime_minutes:.1f}" if lifetime_minutes >= 0.1 else "less than 0.1"
     return Passed(
-        f"It existed for {lifetime_text} lab minutes, and {billed_minutes:.1f} are billed.{restart_note}"
+        f"The instance existed for {lifetime_text} lab minutes, and {billed_minutes:.1f} are billed.{restart_note}"
     )

@@ -15,9 +15,12 @@ from .common import (
 
 SCANS = 300
 MIN_BATCH_WRITES = 4
-"""300 scans write more than 16 KB of WAL."""
+"""Writes are billed in 4 KB units, and 300 scans produce over 16 KB of WAL, so a batch costs at least 4."""
 MIN_SINGLE_WRITES = 270
-"""From this count on, each scan had its own log write. A batch needs about 5, plus the server's other WAL."""
+"""At least this many log writes show that each scan was committed on its own.
+
+A batch needs only about 5, plus whatever other WAL the server writes.
+"""
 NOISE_NOTE = "The meter also counts what the server writes by itself, such as autovacuum's log."
 
 _MEASURE_SINGLE = 'reads, single = billed(*scans("single"))\n'
@@ -74,7 +77,7 @@ _PRICE_MONTH = 'month = {"single": single * 730 * 3600 * IO, "batch": batch * 73
     ),
 )
 def check_batched_writes(region: RegionView, evidence: Evidence) -> Passed:
-    """Check the number of transactions of the latest single and batched scans, their log writes and their price."""
+    """Check that the scans ran one by one and as a batch, and that their log writes and prices are right."""
     single_sizes, batch_sizes = (
         _latest_transaction_sizes(region, "single"),
         _latest_transaction_sizes(region, "batch"),
@@ -140,7 +143,7 @@ def _latest_transaction_sizes(region: RegionView, mode: str) -> list[int]:
         "no-scans",
         f"The table `scan` has {sum(sizes)} `{mode}` scans.",
         f"{SCANS} scans each way.",
-        f'`scans("{mode}")` only makes the statements. `billed` runs them, and tells you what they cost.',
+        f'`scans("{mode}")` only builds the statements. `billed` runs them, and tells you what they cost.',
     )
 
 

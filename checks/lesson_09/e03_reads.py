@@ -56,8 +56,10 @@ _DROP_INDEXES = (
             + 'billed("create index parcel_delivered on parcel (delivered)")\n'
             + _MEASURE_AFTER
             + _PRICE_SAVING,
-            "The query uses none of these. It needs an ordinary index on the column in its `where`: the address. If "
-            "the name `parcel_address` is taken, drop that index first.",
+            (
+                "The query uses none of these indexes. It needs an ordinary index on the column in its `where`: the "
+                "address. If the name `parcel_address` is taken, drop that index first."
+            ),
             _DROP_INDEXES,
         ),
         "other-name": Wrong(
@@ -146,7 +148,7 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
             outcome,
             f"`saved` is {format_dollars(saved)}.",
             f"{before - after:g} fewer page reads, 10 times a second, for 730 hours.",
-            "The saved page reads × 10 × the seconds in 730 hours × `IO`.",
+            "Multiply the saved page reads by 10, by the seconds in 730 hours, and by `IO`.",
         )
     return Passed(
         f"{before:g} page reads before, {after:g} with the index: {format_dollars(saved)} less a month."

@@ -13,9 +13,9 @@ from .common import (
 ADDRESS_INDEX_PREFIX, NOTE_INDEX_PREFIX = "(address", "(note"
 """The start of the column list in an index definition."""
 MIN_WRITES = 20
-"""300 new parcels have 120 KB, which is 30 billed log writes."""
+"""A lower bound for the log writes of 300 new parcels, whose 120 KB are billed as 30 writes."""
 MIN_READS_WITH_INDEX = 100
-"""With the index on the note, nearly every new row reads another index page."""
+"""A lower bound for the page reads with the note's index, where nearly every insert reads a new page."""
 
 _MEASURE_WITH = "with_it = billed(*arrivals())\n"
 _MEASURE_WITHOUT = "without = billed(*arrivals())\n"
@@ -45,8 +45,10 @@ _RECREATE_INDEXES = (
         ),
         "the-wrong-one": Wrong(
             _MEASURE_WITH + 'billed("drop index parcel_address")\n' + _MEASURE_WITHOUT,
-            "Every question at the counter needs this one. Create it again, and drop the other one, which nobody has "
-            "ever used: the one on the note.",
+            (
+                "Every question at the counter needs this index. Create it again, and drop the other index, which "
+                "nobody has ever used: the one on the note."
+            ),
             _RECREATE_INDEXES,
         ),
         "all-gone": Wrong(
@@ -99,7 +101,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
         for prefix in (ADDRESS_INDEX_PREFIX, NOTE_INDEX_PREFIX, "(id")
     }
     seen = f"Indexes of `parcel`: {', '.join(sorted(definitions)) or 'none'}."
-    expected = "All except the one that nobody has used."
+    expected = "All indexes except the one that nobody has used."
     if is_rebuilt := is_table_rebuilt(region):
         has_index = {ADDRESS_INDEX_PREFIX: True, NOTE_INDEX_PREFIX: False, "(id": True}
     if not has_index[ADDRESS_INDEX_PREFIX] and not has_index[NOTE_INDEX_PREFIX]:

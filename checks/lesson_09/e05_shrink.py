@@ -113,7 +113,10 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
         f"`parcel` has {undelivered} of the {UNDELIVERED} original parcels that must stay, {delivered} delivered "
         f"ones, and takes {parcel_bytes / 1e6:.1f} MB."
     )
-    expected = f"The {UNDELIVERED} undelivered ones, any that came later, and less than {SMALL_TABLE_BYTES / 1e6:g} MB."
+    expected = (
+        f"The {UNDELIVERED} undelivered parcels, any that came later, and less than {SMALL_TABLE_BYTES / 1e6:g} "
+        "MB."
+    )
     if undelivered < UNDELIVERED:
         raise Mistake("lost-parcels", seen, expected)
     if undelivered > UNDELIVERED:
@@ -128,7 +131,7 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
             "nothing-deleted",
             seen,
             expected,
-            "Delete the delivered ones, or leave them out of the new table.",
+            "Delete the delivered parcels, or leave them out of the new table.",
         )
     if parcel_bytes > SMALL_TABLE_BYTES and (copy := _find_small_copy(region)):
         raise Mistake("only-copied", f"{seen} The small table `{copy}` has the same columns.", expected)

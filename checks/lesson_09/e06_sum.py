@@ -87,12 +87,12 @@ def _bill_code(
     ),
 )
 def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
-    """Check the learner's compute, storage and I/O costs against the quantities that the region metered."""
+    """Check that the learner's compute, storage and I/O costs match what the region metered."""
     require_writer(require_cluster(region, CLUSTER))
     with advise_on_format_mistake(RETRY_ADVICE):
         used = read_number_dict(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes")
     metered = region.metered_usage(CLUSTER)
-    assert metered is not None, "its writer is there"
+    assert metered is not None, "a cluster with a writer has metered usage"
     quantities = {
         line.what: float(line.quantity) for line in bill(price_book(), metered.usage, 0, metered.end).lines
     }

@@ -96,7 +96,7 @@ shares = [share(*each) for each in CLUSTERS.values()]
     ),
 )
 def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
-    """Check the learner's break-even points and I/O shares for three clusters against the billing model."""
+    """Check that the break-even points and I/O shares of three clusters match the billing model."""
     with advise_on_format_mistake(
         "The last lines of the answer cell compute one number for each cluster. Leave them as they were."
     ):
@@ -160,7 +160,7 @@ def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
         f"{float(comparison.share):.1%} ({comparison.largest_term})" for comparison in comparisons
     )
     return Passed(
-        f"{crossings[0] / 1e9:.3f} billion I/Os for the first. Shares, and what drives them: {summary}."
+        f"{crossings[0] / 1e9:.3f} billion I/Os for the first cluster. Shares, and what drives them: {summary}."
     )
 
 

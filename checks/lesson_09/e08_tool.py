@@ -45,11 +45,12 @@ totals = [monthly(*each) for each in DESIGNS]
         ),
         "io-always": Wrong(
             _calculator_code(_CORRECT_FACTOR, "ios * IO"),
-            "You found one of the two. The third and fourth designs are I/O-Optimized: what do they pay for an I/O?",
+            "You found one of the two mistakes. The third and fourth designs are I/O-Optimized: what do they "
+            "pay for an I/O?",
         ),
         "always-dearer": Wrong(
             _calculator_code("1.30", _CORRECT_IO),
-            "You found one of the two. The factor 1.30 is applied to every cluster, even those on Standard.",
+            "You found one of the two mistakes. The factor 1.30 is applied to every cluster, even those on Standard.",
         ),
         "never-dearer": Wrong(
             _calculator_code("1", _CORRECT_IO),
@@ -59,7 +60,7 @@ totals = [monthly(*each) for each in DESIGNS]
     variables=("totals",),
 )
 def check_fixed_calculator(_region: RegionView, evidence: Evidence) -> Passed:
-    """Check the totals that the corrected function returns for four designs."""
+    """Check that the corrected function returns the right totals for four designs."""
     with advise_on_format_mistake(
         "The last lines of the answer cell compute one total for each design. Leave them as they were."
     ):

@@ -8,7 +8,7 @@ ADVICE_BY_TEAM = {
     "A": "How many GB do all the snapshots have together? Their price is already for a month.",
     "B": f"How many vCPUs do both instances have together? Each is billed for {MONTH_HOURS} hours.",
     "C": f"How many ACUs fewer would the two readers use together? Each is billed for {MONTH_HOURS} hours.",
-    "D": "How many GB travel in a month, there and back together? Each of them is billed once.",
+    "D": "How many GB are transferred in a month, counting both directions? Each GB is billed once.",
 }
 """Shown for an amount that matches no known error."""
 
@@ -78,7 +78,7 @@ def _savings_code(
     ),
 )
 def check_four_savings(_region: RegionView, evidence: Evidence) -> Passed:
-    """Check the monthly savings of the four teams against the price book."""
+    """Check that the monthly savings of the four teams match the price book."""
     savings = read_number_dict(evidence, "save", "A", "B", "C", "D")
     backup_price, acu_price = unit_price("backup"), unit_price("acu.standard")
     vcpu_price, cross_az_price = unit_price("support.years-1-2.vcpu"), unit_price("transfer.cross-az")

@@ -85,7 +85,7 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
         "serverless": Wrong(
             _plan_code(instances=_SERVERLESS_PAIR),
             "Even if it follows the day, serverless costs more here: ACUs are expensive, and this day averages 49% of "
-            "the 8. Price the provisioned pair.",
+            "the peak of 8 ACUs. Price the provisioned pair.",
         ),
         "one-instance": Wrong(
             _plan_code(instances='instances = [ { class = "db.r6g.large" } ]'),
@@ -127,7 +127,10 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
         if not usage.io_optimized.at(0):
             raise Mistake("standard-storage", seen, expected)
         raise Mistake(
-            "dearer", seen, expected, "Is there more in it than two `db.r6g.large` and what's on the list?"
+            "dearer",
+            seen,
+            expected,
+            "Does the plan have more than two `db.r6g.large` and what's on the list?",
         )
     standard_cost = bill(price_book(), replace(usage, io_optimized=ZERO_CURVE), 0, MONTH_HOURS).total
     serverless_cost = bill(
@@ -191,8 +194,8 @@ def _validate_requirements(usage: ClusterUsage) -> None:
     if len(full_month) < len(usage.instances):
         raise Mistake(
             "not-all-month",
-            f"{len(usage.instances) - len(full_month)} instances are only there for part of the month.",
-            f"The same two all the time, {MONTH_HOURS} hours: you're choosing between two pairs.",
+            f"{len(usage.instances) - len(full_month)} instances run for only part of the month.",
+            f"The same two instances for all {MONTH_HOURS} hours, since you're choosing between two pairs.",
             "Leave `hours` out of `instances`.",
         )
     large_provisioned = [item for item in full_month if _memory_gib(item.spans[0].size) >= MIN_MEMORY_GIB]

@@ -84,7 +84,7 @@ def require_oregon_up(region: RegionView) -> None:
         require_global_cluster(region)  # raises if Ireland is down too: then the whole lab has stopped
         raise Mistake(
             "oregon-is-dark",
-            "Oregon is dark, and this check has to look there.",
+            "Oregon is dark, and this check needs to reach it.",
             "Both Regions answer.",
             f"Part 4 turns out the lights. If that's where you are, carry on there. To work on this exercise instead, "
             f"turn them back on with {END_OUTAGE_COMMAND}, and wait with `oregon.settle()`.",

@@ -129,14 +129,15 @@ def check_secondary_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             "other-class", f"The instance in Ireland is a {format_names(classes)}.", f"A {INSTANCE_CLASS}."
         )
     ((sales,),) = query_cluster(region, "ireland", "select count(*) from sales")
-    # Count only connections since the cluster's creation: an earlier one had the same host names.
+    # Count only connections since the cluster's creation, because an earlier cluster may have had the same host
+    # names.
     if not any(
         count_connections(region, host, secondary["ClusterCreateTime"]) for host in ireland_hosts(region)
     ):
         raise Mistake(
             "never-tried",
             "No connection has reached the instance in Ireland yet.",
-            "Aoife, who wants a ticket.",
+            "Aoife has tried to buy a ticket in Ireland.",
             'That\'s the last step: `attempt(ireland.about()["ReaderEndpoint"], "Aoife")`. If she has tried already, '
             "was that with another host, or before the instance was there?",
         )

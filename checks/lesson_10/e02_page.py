@@ -15,7 +15,7 @@ from .common import (
 )
 
 MAX_PAGE_SECONDS = 0.9
-"""A faster page can't have waited for replication to Ireland, which takes one second."""
+"""A page faster than this can't have waited for replication to Ireland, which takes one second."""
 
 _BUY = "def buy(fan):\n    return sell(WORLD, fan)\n\n"
 _RUN_EVENING = "visits = evening()\n"
@@ -53,9 +53,11 @@ def _page_code(*lines: str) -> str:
         ),
         "everybody-crosses": Wrong(
             _page_code("return seats_of(fan, WORLD)"),
-            "Does the page call `seats_of(fan, NEAR)` for them? If all of Ireland asks Oregon, it's slow for everyone. "
-            "Only the fans who just bought a ticket need the writer. Does the shop still remember the buyers of an "
-            "earlier evening? Then forget them in this cell.",
+            (
+                "Does the page call `seats_of(fan, NEAR)` for fans who are just looking? If all of Ireland asks "
+                "Oregon, it's slow for everyone. Only the fans who just bought a ticket need the writer. Does the "
+                "shop still remember the buyers of an earlier evening? Then reset that memory in this cell."
+            ),
         ),
         "both-asked": Wrong(
             _page_code("return seats_of(fan, NEAR) + seats_of(fan, WORLD)"),

@@ -107,7 +107,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
         raise Pending(
             "on-the-way",
             "The writer is being moved right now.",
-            "It moved to `ireland`, then back to `oregon`.",
+            "The writer moved to `ireland`, then back to `oregon`.",
             "Until that's done, any other move is refused. Run `ireland.settle()`, which waits for it. Then continue "
             "with `offices`.",
         )
@@ -120,7 +120,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
     if planned_changes[-1].new_primary != "oregon":
         raise Mistake(
             "still-away",
-            f"`{planned_changes[-1].new_primary}` writes.",
+            f"`{planned_changes[-1].new_primary}` is the writer.",
             "`oregon` is the writer again.",
             "That was the trip there. Now call `offices` with a move to `oregon`.",
         )
@@ -132,7 +132,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
         raise Mistake(
             "nothing-moved",
             "The last time that the offices were open, the writer didn't move.",
-            "It moves back to `oregon` while they sell.",
+            "The writer moves back to `oregon` while the offices are selling.",
         )
     sales_by_office = query_cluster(
         region,

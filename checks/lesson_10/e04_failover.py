@@ -75,7 +75,7 @@ attempt(WORLD, "Niamh")
             'rds["ireland"].get_waiter("db_cluster_available").wait(DBClusterIdentifier="ireland")\n',
             "That's the old, manual way [9.9]. `ireland` can write now, but the global endpoint still leads to Oregon, "
             f"and two shops would sell the same seats. Bring Oregon back with {END_OUTAGE_COMMAND}, run "
-            "`ireland.delete()`, repeat steps 2 and 3 of 10.1, and then Saturday.",
+            "`ireland.delete()`, repeat steps 2 and 3 of 10.1, and then rerun the cell with `saturday`.",
             _END_OUTAGE
             + DELETE_IRELAND_CODE
             + CREATE_IRELAND_CODE

@@ -18,7 +18,7 @@ _EXPLANATIONS = {
     "taken-away": (
         "Whoever bought after the failover has paid, too, and is at the door with a valid ticket. Did a `delete`, an "
         "`update` or a `do update` give such a seat to its old owner? Leave the taken seats alone.",
-        "Give them back with an `update`: the cells of 10.4 and of part 5 have printed who bought which.",
+        "Give the seats back with an `update`: the cells of 10.4 and of part 5 printed who bought each one.",
     ),
     "other-seats": (
         "The printed ticket names one seat. Did you use `sell`? That takes the next free one. Copy the old rows as "

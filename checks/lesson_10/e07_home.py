@@ -59,7 +59,7 @@ GB_MONTH_PRICE, MILLION_WRITES_PRICE, INSTANCE_HOUR_PRICE = 0.10, 0.20, 0.26
     ),
 )
 def check_headless_price_and_failback(region: RegionView, evidence: Evidence) -> Passed:
-    """Check the secondary's price with and without an instance, and that Oregon is the writer again."""
+    """Check that the secondary's price is right with and without an instance, and Oregon is the writer."""
     full, headless = read_number(evidence, "full"), read_number(evidence, "headless")
     storage_cost, writes_cost, instance_cost = (
         STORAGE_GB * GB_MONTH_PRICE,
@@ -115,11 +115,13 @@ def check_headless_price_and_failback(region: RegionView, evidence: Evidence) ->
     if primary != "oregon" and oregon and oregon["DBClusterMembers"]:
         raise Mistake(
             "not-moved",
-            f"{seen} `{primary}` writes.",
+            f"{seen} `{primary}` is the writer.",
             "`oregon` is the writer again.",
             "The prices are right, and `oregon` has an instance. Now it can take over: run `move(oregon)`, "
             "without adding another one.",
         )
     if primary != "oregon":
-        raise Mistake("still-in-ireland", f"{seen} `{primary}` writes.", "`oregon` is the writer again.")
+        raise Mistake(
+            "still-in-ireland", f"{seen} `{primary}` is the writer.", "`oregon` is the writer again."
+        )
     return Passed(f"{seen} `oregon` is the writer again.")

@@ -83,7 +83,7 @@ def recent_transactions(region: RegionView) -> list[Transaction]:
     if not transactions:
         raise Mistake(
             "forgotten",
-            "The lab doesn't know of any transactions on this cluster.",
+            "The lab has no record of any transaction on this cluster.",
             "The transactions from your answer cell.",
             "Run your answer cell again. The lab forgets transactions when it restarts.",
         )

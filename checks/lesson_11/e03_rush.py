@@ -93,7 +93,7 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
         ),
         "catches-everything": Wrong(
             _retry_sale_code("Exception", "time.sleep(random.random() / 50)"),
-            "Your `sell` also tries again after errors that will never go away. With a real typo, it would go on "
+            "Your `sell` also tries again after errors that will never go away. With a real typo, it would retry "
             "forever, and nobody would know why. Catch `OC000`, and nothing else.",
         ),
     },
@@ -165,7 +165,7 @@ def _verify_rival_trials(region: RegionView, trial_count: int) -> str:
                 "not-each-time",
                 f"The rush went well. But before that, a rival bought the seat first, and {customer} paid "
                 f"{payment_counts[customer]} times: see `lab.replay({seed})`.",
-                "One payment, for a seat of their own, however often a rival is faster.",
+                "Each customer pays once, for a seat of their own, no matter how often a rival is faster.",
                 "After `OC000`, do all of it again: the sale, and its `commit`.",
             )
     return f"Before that, a rival was faster up to five times in a row, and each of {trial_count} customers got a seat."

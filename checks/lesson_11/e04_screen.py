@@ -4,7 +4,7 @@ from aurora_lab.course.region_view import RegionView
 from .common import COMMITTED, latest_rush_transactions, max_concurrency, query_dsql
 
 MAX_TRIES_PER_SALE = 1.6
-"""When 8 offices take any free seat, a sale usually needs 1.1 tries."""
+"""The most tries per sale that pass. With 8 offices that take any free seat, a sale needs about 1.1."""
 
 _DEFINE_APART = "def apart(session, customer):\n"
 _VIEW_FROM_PAYMENTS = 'run("create or replace view lobby as select count(*) as total from payment")\n'
@@ -35,8 +35,10 @@ _VIEW_FROM_COUNTER = 'run("create or replace view lobby as select sold as total 
             'run("create or replace view lobby as select count(*) as total from payment")\n'
             + _DEFINE_APART
             + "    sale(session, customer)\nprint(rush(apart))\n",
-            "Nobody changes `counter` anymore, but the sales still want the same row. If it's the first free seat, let "
-            "each office take any free one, as `anywhere` does.",
+            (
+                "Nobody changes `counter` anymore, but the sales still want the same row. If that row is the first "
+                "free seat, let each office take any free one, as `anywhere` does."
+            ),
             _VIEW_FROM_COUNTER,
         ),
         "screen-stands-still": Wrong(
@@ -82,7 +84,7 @@ def check_no_hot_row(region: RegionView, _evidence: Evidence) -> Passed:
     seen = f"The screen shows {total}, {sold} tickets are sold, and a sale took {tries:.1f} tries."
     expected = "The right number on the screen, and barely more than one try per sale with 8 offices."
     if tries > MAX_TRIES_PER_SALE:
-        # Each rush begins with a counter of 0.
+        # Each rush resets the counter to 0, so a nonzero value means that the sales still update it.
         ((counter_value,),) = query_dsql(region, "select coalesce(sum(sold), 0)::int from counter")
         raise Mistake("still-meet" if counter_value else "same-seat", seen, expected)
     if total != sold:

@@ -100,7 +100,7 @@ def check_no_write_skew(region: RegionView, _evidence: Evidence) -> Passed:
             "The right number stayed, but the database didn't decide that. Leave `evening()` as it is, and have "
             "`may_leave` ask the table whether the other guard is on duty.",
         )
-    return Passed(f"{seen} The other one left first, and this one's `commit` got `OC000`.")
+    return Passed(f"{seen} The other guard left first, and this guard's `commit` got `OC000`.")
 
 
 def _has_conflict(transactions: Sequence[Transaction]) -> bool:

@@ -5,7 +5,10 @@ from ..common import read_number
 
 MILLION = 1_000_000
 DPUS_PER_SALE = 0.005 + 2_048 * 0.00000183105 + 1_024 * 0.00004883
-"""For a sale that uses 5 ms of compute, reads 600 bytes and writes 300 (FACTS 10.34)."""
+"""The DPUs of a sale that uses 5 ms of compute, reads 600 bytes and writes 300 (FACTS 10.34).
+
+Reads are billed as at least 2,048 bytes, and writes as at least 1,024.
+"""
 DPUS_WITHOUT_MINIMUMS = 0.005 + 600 * 0.00000183105 + 300 * 0.00004883
 DPUS_WITHOUT_READ_MINIMUM = 0.005 + 600 * 0.00000183105 + 1_024 * 0.00004883
 DPU_PRICE = 8 / MILLION
@@ -54,7 +57,10 @@ BREAK_EVEN_SALES = INSTANCE_HOUR_PRICE * MONTH_HOURS / DPU_PRICE / DPUS_PER_SALE
     ),
 )
 def check_dsql_break_even(_region: RegionView, evidence: Evidence) -> Passed:
-    """Check the DPUs of a sale, with billing minimums, and the number of sales that cost as much as an instance."""
+    """Check that `dpus` is the billed DPUs of one sale, and that `sales` is the break-even point.
+
+    At that point, a month's sales cost as much as an instance.
+    """
     dpus, sales = read_number(evidence, "dpus"), read_number(evidence, "sales")
     seen = f"`dpus` is {dpus:.4g}, and `sales` is {sales:,.0f}."
     expected = "The DPUs for one sale, and the sales in a month."
@@ -78,7 +84,7 @@ def check_dsql_break_even(_region: RegionView, evidence: Evidence) -> Passed:
             "other-sales",
             seen,
             expected,
-            "What the instance costs a month, divided by the price of one DPU, divided by the DPUs for one sale.",
+            "Divide the instance's monthly cost by the price of one DPU, and then by the DPUs for one sale.",
         )
     return Passed(f"{seen} That's {sales / MONTH_HOURS / 3600:.0f} sales every second of the month.")
 

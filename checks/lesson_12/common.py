@@ -13,7 +13,7 @@ LIBRARY = "library"
 RESTORED_CLUSTER = "library-friday"
 DATABASE = "library"
 DELETED_LOANS, TOTAL_LOANS = 60, 80
-"""The number of loans that Pat deleted, and the total with those that came later."""
+"""The number of loans that Pat deleted, and the total including the loans made afterward."""
 CLONE_CLUSTER, CUSTOMER_KEY_CLUSTER = "library-try", "library-own"
 BRANCH = "pr-7"
 LOGIN = Login("librarian", "quiet-please-12", DATABASE)
@@ -60,8 +60,10 @@ def require_branch(region: RegionView) -> Document:
             "no-branch",
             f"`{LIBRARY}` has no branch `{BRANCH}`.",
             f"The branch `{BRANCH}`.",
-            "`rds.create_branch` creates it. Did it print an error? If you had one, its time may be over: create "
-            "another one.",
+            (
+                "`rds.create_branch` creates it. Did that call print an error? If you had a branch, it may have "
+                "expired: create another one."
+            ),
         )
     if branch["Status"] != "available":
         raise Pending(

@@ -116,6 +116,6 @@ def check_point_in_time_restore(region: RegionView, _evidence: Evidence) -> Pass
 
 
 def _has_recovered_loans(region: RegionView, deleted_at: datetime) -> bool:
-    """Return whether `library` has the deleted loans again. 12.3 deletes the restored cluster that they came from."""
+    """Return whether `library` has the deleted loans again, even if 12.3 has deleted the restored cluster."""
     loans = loan_times(region, require_cluster(region, LIBRARY))
     return sum(number <= DELETED_LOANS and at < deleted_at for number, at in loans.items()) == DELETED_LOANS

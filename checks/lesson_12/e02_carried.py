@@ -82,7 +82,7 @@ def check_loans_copied_back(region: RegionView, _evidence: Evidence) -> Passed:
             "nothing-came",
             seen,
             expected,
-            "Nothing has been copied yet. Did psql print an error? It comes from one side of the `|`.",
+            "Nothing has been copied yet. Did psql print an error? It could come from either side of the `|`.",
         )
     if len(recovered_loans) < DELETED_LOANS:
         raise Mistake("too-few", seen, expected, "Copy over the whole table from the restored cluster.")

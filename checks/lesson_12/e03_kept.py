@@ -36,8 +36,10 @@ _RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment")
         ),
         "nothing-left": Wrong(
             delete_cluster_code("friday"),
-            "Nothing is left of it. But `library` has backups of its own, and as long as they go back to Friday, you "
-            "can restore again: repeat 12.1, then delete the cluster with a final snapshot.",
+            (
+                "Nothing is left of the cluster. But `library` has backups of its own, and as long as they go back "
+                "to Friday, you can restore again: repeat 12.1, then delete the cluster with a final snapshot."
+            ),
             _RESTORE_FRIDAY,
         ),
         "other-cluster": Wrong(

@@ -43,7 +43,7 @@ NIGHTS, MONTHS = 365, 12
     ),
 )
 def check_snapshot_price(_region: RegionView, evidence: Evidence) -> Passed:
-    """Check the monthly price of 365 and of 12 full snapshots.
+    """Check that the monthly prices of 365 and of 12 full snapshots are right.
 
     Slightly less is accepted too, because snapshots within the retention period are free.
     """
@@ -65,5 +65,5 @@ def check_snapshot_price(_region: RegionView, evidence: Evidence) -> Passed:
     if not (MONTHS - 1.5) * snapshot_cost < monthly < (MONTHS + 1.5) * snapshot_cost:
         raise Mistake("other-price", seen, expected, "Twelve snapshots × GB × price.")
     return Passed(
-        f"{seen} One a month costs a thirtieth as much, and gives you a thirtieth of the moments to go back to."
+        f"{seen} Monthly snapshots cost a thirtieth as much, and give you a thirtieth as many moments to restore to."
     )

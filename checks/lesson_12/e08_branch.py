@@ -30,7 +30,7 @@ def _create_branch_code(extra_arguments: str) -> str:
     needs=("12.1",),
     hints=[
         "Two calls: one creates the branch, and the other waits for it.",
-        "`TtlSeconds` is the branch's life in seconds. Let Python multiply: days, hours, minutes, seconds.",
+        "`TtlSeconds` is the branch's lifetime in seconds. Let Python multiply: days, hours, minutes, seconds.",
         "Nearly all of it:\n"
         'rds.create_branch(BranchName="pr-7", SourceDBClusterIdentifier=..., TtlSeconds=3 * 24 * ...)\n'
         'rds.get_waiter("branch_available").wait(BranchName="pr-7", DBClusterIdentifier=...)',

@@ -107,7 +107,7 @@ def check_migration_on_branch(region: RegionView, _evidence: Evidence) -> Passed
     if unknown_titles:
         raise Mistake(
             "written-out",
-            f"{unknown_titles} of the titles in `titles` are in no loan.",
+            f"{unknown_titles} of the titles in `titles` don't appear in `loans`.",
             "The titles that `loans` has.",
         )
     return Passed(

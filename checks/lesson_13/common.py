@@ -29,14 +29,14 @@ RUSH_GIB, QUIET_GIB = 8, 2
 RUSH_HOURS = (7, 8, 16, 17, 18)
 """The hours of the day in which an instance needs RUSH_GIB of memory."""
 GIB_PER_ACU = 2
-"""See FACTS 5.1."""
+"""The memory of one ACU (FACTS 5.1)."""
 MONTHLY_REPORTS, MONTHLY_READS, STORAGE_GB = 105_000_000, 100_000_000, 1000
 RETENTION_DAYS, BUDGET_DOLLARS = 7, 500
 FIRST_DAY, LAST_DAY = 0, 29
 ROUNDING_FACTOR = Fraction(98, 100)
-"""Allows an average that is rounded down, such as 1.6 for 1.625."""
+"""Scales down the required average ACUs, so that a rounded value such as 1.6 for 1.625 passes."""
 END_OF_RIDES = (sys.maxsize, datetime.max.replace(tzinfo=UTC))
-"""A sentinel for the first report number and the start time of the ride after the last one."""
+"""A sentinel that ends the last ride: the first report number and start time of an imaginary next ride."""
 CANDIDATES = ("rds", "rds-mysql", "aurora", "aurora-mysql", "global", "global-mysql", "dsql")
 """The names that the lesson uses, simplest first."""
 AZ_OUTAGE_EVENT = re.compile(r"AZ (\S+) is out")
@@ -193,7 +193,7 @@ def latest_ride(region: RegionView, predicate: Callable[[Ride], bool]) -> Ride:
     if not ride.reports:
         raise Mistake(
             "no-reports",
-            "The bikes were out, but not one report of that ride is in the table.",
+            "The bikes were out, but none of that ride's reports is in the table.",
             "Every report.",
             "What does `report(0)` do, on its own? Does it raise an error, or return without a commit? Or was "
             "the table emptied afterward?",

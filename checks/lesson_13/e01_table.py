@@ -31,7 +31,7 @@ def _feature_table_code(unfixed_line: str) -> str:
     "Fix the table",
     hints=[
         "There's one fact for each of the four lines, in the same order. Which candidates is each one about?",
-        "Three of the lines leave out candidates, and one has a name too many. `CANDIDATES` says what the names mean.",
+        "Three of the lines leave out candidates, and one has an extra name. `CANDIDATES` says what the names mean.",
         "Nearly all of it:\n"
         "foreign keys: everybody; sleeps by itself: both Auroras in one Region, and DSQL; rewind in place: only one; "
         "outlives a Region: whoever is in two.",

@@ -92,7 +92,7 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
             "wrong-table",
             f"`decides` isn't right yet, and neither is the line {line!r} of your table.",
             expected,
-            "`choose` goes by that table, so solve 13.1 first.",
+            "`choose` relies on that table, so solve 13.1 first.",
         )
     for customer, requirement in answers.items():
         if requirement is None:

@@ -95,7 +95,7 @@ def _plan_code(instances: str, days: int = 7) -> str:
     ),
 )
 def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
-    """Check the plan's load, memory, failover target, backup retention and cost against the brief."""
+    """Check that the plan's load, memory, failover target, backup retention and cost meet the brief."""
     usage, cost = read_priced_plan(evidence)
     sizes, large_enough_count = planned_instances(usage)
     load = {
@@ -134,7 +134,7 @@ def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "one-day",
             f"`backup_retention_days` is {usage.retention_days}.",
-            f"Any second of the last {RETENTION_DAYS} days.",
+            f"A restore to any second of the last {RETENTION_DAYS} days.",
         )
     seen = f"{format_instances(sizes)}: {format_money(cost)} a month."
     if cost > BUDGET_DOLLARS:

@@ -84,8 +84,10 @@ def _create_cluster_code(
         ),
         "default-retention": Wrong(
             _create_cluster_code(retention_argument=""),
-            "That's set by `BackupRetentionPeriod`, which is one day by default [11.1]. You can change it in place, "
-            "with `rds.modify_db_cluster` and `ApplyImmediately=True`.",
+            (
+                "How long backups are kept is set by `BackupRetentionPeriod`, which is one day by default [11.1]. "
+                "You can change it in place, with `rds.modify_db_cluster` and `ApplyImmediately=True`."
+            ),
             _DELETE_CLUSTER,
         ),
         "not-the-plan": Wrong(
@@ -138,7 +140,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
             "small" if instances[too_small[0]]["DBInstanceClass"] == SERVERLESS_CLASS else "small-class",
             f"{format_names(too_small)} can't reach {RUSH_GIB} GiB.",
             f"{RUSH_GIB} GiB during rush hour, for each instance that might become the writer.",
-            "That's what your plan says, but the class is too small for the brief. Solve 13.3 first.",
+            "The class matches your plan, but it's too small for the brief. Solve 13.3 first.",
         )
     min_capacity = (cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MinCapacity", 0)
     if SERVERLESS_CLASS in sizes and min_capacity > (lowest := _lowest_planned_acus(usage)):

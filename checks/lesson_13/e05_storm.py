@@ -35,7 +35,7 @@ def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
 @exercise(
     "13.5",
     "Break",
-    cell_seconds=90,  # the storm waits for a `report` that pauses for seconds
+    cell_seconds=90,  # the storm has to wait for a `report` that sleeps for seconds between tries
     hints=[
         "Who could send the report again? The radio won't. So `report` has to keep going until the table has it.",
         "Use a loop, with a new connection each time, and a short pause after an error. And think of the reports that "

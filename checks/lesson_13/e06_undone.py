@@ -102,7 +102,7 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
         f"{len(ride.reports)} reports, {len(later_reports)} of them since the typo. Missing from before it: "
         f"{format_report_numbers(missing_before)}."
     )
-    expected = "All of them, from before and since."
+    expected = "All reports, from before and after the typo."
     if missing_after or not later_reports:
         raise Mistake(
             "rewound",
@@ -126,7 +126,7 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
     if _has_changed_sensor_data(region, last_before_typo):
         raise Mistake(
             "without-sensors",
-            "The reports are back, but what the bikes' sensors said isn't what it was before the typo.",
+            "The reports are back, but their sensor data differs from what it was before the typo.",
             "The original reports, with all of their columns.",
         )
     recovered_count = sum(
@@ -134,7 +134,7 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
     )
     return Passed(
         f"{recovered_count} reports are back, with their original data. {len(later_reports)} have come in since the "
-        "typo. Backtrack would have deleted those."
+        "typo. Backtrack would have deleted these newer reports."
     )
 
 

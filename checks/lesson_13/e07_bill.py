@@ -26,7 +26,7 @@ RELATIVE_TOLERANCE = 0.05
 """The relative error that the measured log writes may have. The nearest whole number is accepted too."""
 SECOND = timedelta(seconds=1)
 MIN_RIDE_SECONDS = 3.5
-"""The notebook measures a ride of 5 seconds."""
+"""The shortest ride that counts as the measured one. The notebook measures a ride of 5 seconds."""
 TOLERANCE_DOLLARS = 1.0
 
 _MEASURE = "writes, reports = measured()\neach = writes / reports\n"
@@ -58,7 +58,8 @@ _PRICE = 'month = total(plan.replace("105_000_000", f"{105_000_000 * each:.0f}")
         ),
         "still-a-guess": Wrong(
             "measured()\neach = 1\nmonth = total(plan)\n",
-            "One is what your plan guessed. The bill knows better: use the two numbers that `measured()` returns.",
+            "Your plan only guessed one write per report. To get the billed number, use the two numbers that "
+            "`measured()` returns.",
         ),
         "same-plan": Wrong(
             _MEASURE + "month = total(plan)\n",
@@ -79,7 +80,7 @@ _PRICE = 'month = total(plan.replace("105_000_000", f"{105_000_000 * each:.0f}")
     ),
 )
 def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
-    """Check the log writes per report against CloudWatch, and the monthly price that follows from them."""
+    """Check that the log writes per report match CloudWatch, and that the monthly price follows from them."""
     writes_per_report, month = read_number(evidence, "each"), read_number(evidence, "month")
     writes, reports = _measured_writes_and_reports(region)
     ratio = writes / reports
@@ -157,8 +158,8 @@ def _measured_writes_and_reports(region: RegionView) -> tuple[float, int]:
     if not is_undisturbed(ride) or not samples or samples[-1][0] + SECOND < last_report_at:
         raise Mistake(
             "not-measured",
-            "CloudWatch has no log writes from a calm ride.",
-            "A ride between two of its data points.",
+            "CloudWatch has no log writes from a ride without an outage or a typo.",
+            "A ride between two CloudWatch data points.",
             "Run the answer cell again, with `measured()` in it, and let it finish.",
         )
     return sum(value for at, value in samples if until is None or at <= until), len(ride.reports)

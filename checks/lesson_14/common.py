@@ -8,7 +8,7 @@ from aurora_lab.course.region_view import Document, RegionView, Row
 
 from ..common import from_epoch, query_instance, require_available_writer, require_cluster
 
-CELL_SECONDS = 120  # a drill takes long on a busy machine
+CELL_SECONDS = 120  # a drill is slow on a busy machine
 
 CLUSTER, DATABASE, MASTER_USER = "florist", "flowers", "florist"
 

@@ -43,7 +43,7 @@ found = florist.each(pool, query)
         "none-now": Wrong(
             "pool.close()\npool = shop()\n" + _QUERY_EACH_CONNECTION + "stuck, where = 0, florist.writer()\n",
             (
-                "Restarting the pool fixed it, but also closed the connections that you were to count. Run the cell "
+                "Restarting the pool fixed it, but also closed the connections that you needed to count. Run the cell "
                 "with `florist.bad_day` again, and look before you close the pool."
             ),
             'florist.bad_day(sell, "Tuesday")',

@@ -24,9 +24,9 @@ florist.bad_day(bill, "accounting, fixed")
         "some-lost": Wrong(
             _recreate_engine_code(""),
             (
-                "The engine pings its connections, and those to a reader answer, too. It should never have kept "
-                "them: pass the setting from 14.2 in `connect_args`. (`pool_recycle` also replaces them, but orders "
-                "are lost until it does. And keep the name `engine`: `bill` uses it.)"
+                "The engine pings its connections, but connections to a reader pass the ping, too. It should "
+                "never have kept them: pass the setting from 14.2 in `connect_args`. (`pool_recycle` also "
+                "replaces them, but orders are lost until it does. And keep the name `engine`: `bill` uses it.)"
             ),
         ),
         "all-lost": Wrong(
@@ -39,7 +39,7 @@ engine.dispose()
 engine = create_engine(URL, **options, connect_args={"target_session_attrs": "read-write"})
 florist.rush(bill, "accounting, fixed")
 """,
-            "That was a rush on a quiet day. Whether the engine recovers only shows after a failover: call "
+            "That was a rush on a quiet day. Only a failover shows whether the engine recovers: call "
             "`florist.bad_day`.",
         ),
     },
@@ -49,7 +49,7 @@ florist.rush(bill, "accounting, fixed")
         "The connections that the engine opened while DNS was wrong lead to a reader, and still pass the ping. Those "
         "that it opens later, because it's busy, are fine.",
         tempting="**c**. In 14.9, nothing was stored anymore. But there was only one connection.",
-        ask="Which is easier to notice: a program that stands still, or one that loses some of its orders?",
+        ask="Which is easier to notice: a program that hangs, or one that loses some of its orders?",
         question="An SQLAlchemy engine with `pool_pre_ping` serves seven customers at a time, and opens more "
         "connections when it's busy. There was a failover, and for a while, DNS led to the old writer. It's "
         "right again now, and 42 bills come in. How many of them are lost?",

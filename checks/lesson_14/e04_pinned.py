@@ -40,12 +40,13 @@ florist.ask("insert into visits (name) values ('shared')")
         ),
         "no-zone": Wrong(
             'START = ""\nflorist.visit(PROXY, START, "shared")\n',
-            "They share, but they've lost their time zone. Have the proxy set it, in its initialization query.",
+            "The programs share connections, but they've lost their time zone. Have the proxy set it, in its "
+            "initialization query.",
             _DELETE_VISITS,
         ),
         "not-through-the-proxy": Wrong(
             'START = ""\nflorist.visit(WRITER, START, "shared")\n',
-            "Without the proxy, nobody shares anything. Its name is in `PROXY`.",
+            "Without the proxy, nobody shares anything. The proxy's host name is in `PROXY`.",
             _DELETE_VISITS,
         ),
     },
@@ -86,20 +87,20 @@ def check_proxy_shares_connections(region: RegionView, _evidence: Evidence) -> P
     if TIME_ZONE not in zones and _has_default_time_zone(region):
         raise Mistake(
             "old-sessions",
-            f"Their time zone was {format_names(map(str, zones))}.",
+            f"The programs' time zone was {format_names(map(str, zones))}.",
             f"{TIME_ZONE}.",
             OLD_CONNECTIONS_ADVICE,
         )
     if TIME_ZONE not in zones:
         raise Mistake(
             "no-zone",
-            f"Their time zone was {format_names(map(str, zones))}.",
+            f"The programs' time zone was {format_names(map(str, zones))}.",
             f"{TIME_ZONE}, for each of them.",
         )
     if len(zones) > 1:
         raise Mistake(
             "two-zones",
-            f"Some of their sessions had another time zone: {format_names(map(str, zones))}.",
+            f"Some of the programs' sessions had another time zone: {format_names(map(str, zones))}.",
             f"{TIME_ZONE}, for each of them.",
             OLD_CONNECTIONS_ADVICE,
         )

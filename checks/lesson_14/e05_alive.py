@@ -84,7 +84,8 @@ def check_proxy_keeps_connections(region: RegionView, evidence: Evidence) -> Pas
             f"All {PROXY_CONNECTIONS}.",
         )
     return Passed(
-        f"After the failover, none of the direct connections worked, and all {alive['through']:g} others did."
+        f"After the failover, none of the direct connections worked, and all {alive['through']:g} proxy "
+        "connections did."
     )
 
 

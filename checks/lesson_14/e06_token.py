@@ -71,7 +71,9 @@ def check_fresh_auth_token(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("refused", "The first connection was refused.", expected)
     if any(login.user != "reporter" for login in logins):
         raise Mistake(
-            "other-user", f"It was {format_names({login.user for login in logins})} who connected.", expected
+            "other-user",
+            f"The program signed in as {format_names({login.user for login in logins})}.",
+            expected,
         )
     if len(logins) < 2:
         raise Mistake(
@@ -85,4 +87,4 @@ def check_fresh_auth_token(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "Within 15 minutes, any token works. Let `florist.again` wait in between: `meanwhile=twenty_minutes`.",
         )
-    return Passed("`reporter` connected twice, 20 minutes apart. A token lives for 15.")
+    return Passed("`reporter` connected twice, 20 minutes apart, although a token lasts only 15.")

@@ -79,7 +79,7 @@ def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "not-managed",
             f"The password of `{CLUSTER}` isn't in Secrets Manager.",
-            "RDS manages it.",
+            "RDS manages the password.",
             "Run the cells above the exercise, from the beginning of this part.",
         )
     logins = latest_logins(region, "till")[: int(read_number(evidence, "sales"))]
@@ -94,7 +94,7 @@ def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
     if any(login.user != MASTER_USER for login in logins):
         raise Mistake(
             "not-the-master",
-            f"It was {format_names({login.user for login in logins})} who connected.",
+            f"The till signed in as {format_names({login.user for login in logins})}.",
             expected,
         )
     if len(logins) < 2:

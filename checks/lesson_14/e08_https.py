@@ -37,7 +37,10 @@ _DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.about()["DBCl
 with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
     session.execute("{_INSERT}")
 """,
-            "That's the way you already know. Delete the order, and send it again with `execute_statement`.",
+            (
+                "That was an ordinary database connection. Delete the order, and send it again with "
+                "`execute_statement`."
+            ),
             _DELETE_ORDER + _DISABLE_DATA_API,
         ),
         "not-enabled": Wrong(
@@ -52,7 +55,7 @@ boto3.client("rds-data").execute_statement(
 def check_data_api_order(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that order 2000 was inserted through the Data API."""
     if not require_shop_cluster(region).get("HttpEndpointEnabled"):
-        raise Mistake("not-enabled", f"The Data API of `{CLUSTER}` is turned off.", "It's on.")
+        raise Mistake("not-enabled", f"The Data API of `{CLUSTER}` is turned off.", "The Data API is on.")
     rows = query_writer(region, "select program, taken_by from orders where number = 2000")
     if not rows:
         raise Mistake("no-order", "There's no order number 2000.", "Order 2000, sent through the Data API.")

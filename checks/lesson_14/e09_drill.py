@@ -40,7 +40,7 @@ for number in itertools.count(1):
     "Get it through",
     leaves="",
     hints=[
-        "What did the pool in 14.2 need, so that it kept no connections to a reader?",
+        "What did the pool in 14.2 need, to avoid keeping connections to a reader?",
         "`target_session_attrs`, for sessions that can write. SQLAlchemy takes psycopg's settings in `connect_args`, a "
         "dictionary.",
         "Nearly all of it:\n"

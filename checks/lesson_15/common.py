@@ -20,7 +20,7 @@ _UNANALYZED_TABLES_QUERY = """select c.oid::regclass::text from pg_class c
   order by 1"""
 _DATABASES_QUERY = "select datname from pg_database where datallowconn and not datistemplate order by 1"
 CELL_SECONDS = 120
-"""Some cells wait for an upgrade."""
+"""A generous time limit, because some cells wait for an upgrade."""
 
 REHEARSAL_HOST_CODE, GREEN_HOST_CODE, BOTH_DATABASES_CODE = (
     'rehearsal.about()["Endpoint"]',
@@ -107,12 +107,12 @@ def require_deployment(region: RegionView, cluster: str) -> Document:
     raise Mistake(
         "no-deployment",
         f"`{cluster}` doesn't belong to any blue/green deployment.",
-        "A new one.",
+        "A new blue/green deployment.",
     )
 
 
 def has_switched_over(region: RegionView) -> bool:
-    """Return whether a switchover has happened: it renames the blue cluster, which may have been deleted since."""
+    """Return whether a switchover has renamed the blue cluster, even if that cluster has since been deleted."""
     old_name = f"{CLUSTER}-old1"
     return region.cluster(old_name) is not None or bool(region.events(old_name))
 

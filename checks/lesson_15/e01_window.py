@@ -83,14 +83,16 @@ def check_maintenance_window(region: RegionView, _evidence: Evidence) -> Passed:
     cluster = require_available(require_cluster(region, CLUSTER))
     if version := pending_engine_version(cluster):
         raise Mistake(
-            "still-waiting", f"The upgrade to {version} is still waiting for the window.", "It's called off."
+            "still-waiting",
+            f"The upgrade to {version} is still waiting for the window.",
+            "The upgrade is called off.",
         )
     window_text, hours = (
         cluster["PreferredMaintenanceWindow"],
         parse_maintenance_window(cluster).hours_of_day(),
     )
     if _is_depot_quiet(region, hours, "UTC"):
-        return Passed(f"Nothing is waiting, and at {window_text} (UTC), the depot is quiet.")
+        return Passed(f"No upgrade is waiting, and at {window_text} (UTC), the depot is quiet.")
     is_quiet_locally = _is_depot_quiet(region, hours, TIME_ZONE)
     raise Mistake(
         "local-time" if is_quiet_locally else "busy-window",

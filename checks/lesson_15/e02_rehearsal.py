@@ -53,7 +53,8 @@ rehearsal.ask("update nightly set call = case job when 'count' then 'count_parce
         ),
         "fixed-elsewhere": Wrong(
             f'depot.ask("{_TO_TEXT}")\n',
-            "You changed the real depot. It'll need that, too, but the clone comes first: `rehearsal.ask(...)`.",
+            "You changed the real depot. It will need the same change, but the clone comes first: "
+            "`rehearsal.ask(...)`.",
             f'depot.ask("{_TO_REGPROC}")\n',
         ),
         "not-again": Wrong(
@@ -67,7 +68,7 @@ rehearsal.ask("update nightly set call = case job when 'count' then 'count_parce
         "b",
         "`pg_upgrade` needs the writer to be stopped, and it creates all databases, tables and functions anew [16.5].",
         tempting="**a**. The minor upgrade was just a restart, so why not this one?",
-        ask="Who has a figure for their own upgrade, and who has a feeling?",
+        ask="Who has measured how long their own upgrade takes, and who is only guessing?",
         question="You upgrade a clone to the next major version, in place. How long will it be down, compared "
         "with a minor upgrade?",
     ),
@@ -90,7 +91,7 @@ def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
                 "waits",
                 f"The upgrade of `{REHEARSAL}` is waiting for the maintenance window.",
                 expected,
-                "Nobody works with the clone, so there's no need to wait: add `ApplyImmediately=True`.",
+                "Nobody uses the clone, so there's no need to wait: add `ApplyImmediately=True`.",
             )
         if column_type != "regproc":
             raise Mistake("not-again", seen, expected)

@@ -64,7 +64,7 @@ def check_tables_analyzed(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if missing := tables_without_statistics(region, REHEARSAL):
         _raise_missing_statistics(region, missing)
-    return Passed("The optimizer knows every table again, in all databases.")
+    return Passed("The optimizer has statistics for every table again, in all databases.")
 
 
 def _raise_missing_statistics(region: RegionView, missing: dict[str, list[str]]) -> None:
@@ -80,5 +80,5 @@ def _raise_missing_statistics(region: RegionView, missing: dict[str, list[str]])
         "only-vacuumed" if query_writer(region, REHEARSAL, vacuumed_query)[0][0] else "no-statistics",
         seen,
         expected,
-        "`analyze` creates them. Is it connected to `rehearsal`?",
+        "`analyze` creates the statistics. Did you run it on `rehearsal`?",
     )

@@ -91,10 +91,10 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
             "column-gone", "`parcels` has no column `photo` anymore.", "Your colleague's column is there."
         )
     if has_switched_over(region):
-        return Passed(f"The deployment was good enough: its green cluster is `{CLUSTER}` now.")
+        return Passed(f"The deployment has switched over: its green cluster is `{CLUSTER}` now.")
     deployment = require_deployment(region, CLUSTER)
     status, green_name = deployment["Status"], green_cluster_name(deployment)
-    seen, expected = f"The deployment is {status}.", "One that's AVAILABLE."
+    seen, expected = f"The deployment is {status}.", "A deployment that's AVAILABLE."
     if status == "INVALID_CONFIGURATION":
         is_repaired_by_hand = (
             green_name and region.cluster(green_name) and query_writer(region, green_name, column_query)[0][0]
@@ -103,7 +103,7 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
             "repaired-by-hand" if is_repaired_by_hand else "still-spoilt",
             seen,
             expected,
-            f"It can't be repaired. {deployment.get('StatusDetails', '')}",
+            f"The deployment can't be repaired. {deployment.get('StatusDetails', '')}",
         )
     if status in ("PROVISIONING", "DELETING", "SWITCHOVER_IN_PROGRESS"):
         raise Pending(

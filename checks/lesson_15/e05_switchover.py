@@ -32,7 +32,7 @@ from .common import (
     wrong={
         "not-analyzed": Wrong(
             analyze_databases_code('depot.about()["Endpoint"]', BOTH_DATABASES_CODE),
-            "Run `analyze` in the green cluster, before anybody works with it. That's `green`, not `depot`.",
+            "Run `analyze` in the green cluster, before anybody uses it. That's `green`, not `depot`.",
         ),
         "one-database": Wrong(
             'with psycopg.connect(host=green.about()["Endpoint"], autocommit=True) as session:\n'
@@ -64,7 +64,7 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
         raise Mistake(
             "spoilt",
             "The deployment is INVALID_CONFIGURATION.",
-            "One that's AVAILABLE.",
+            "A deployment that's AVAILABLE.",
             "Has a table changed again? Start over, as in 15.4.",
         )
     green_name = CLUSTER if switched else green_cluster_name(deployment)
@@ -74,7 +74,8 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
             "too-late" if switched else "not-analyzed" if CLUSTER in missing else "one-database",
             f"`{green_name}` has no statistics for these tables: {seen}.",
             "Statistics for every table.",
-            f"The green cluster has taken over without them. It's called `{CLUSTER}` now, and its queries are slow "
+            f"The green cluster has taken over without statistics. It's called `{CLUSTER}` now, and its queries "
+            "are slow "
             f'until you run `analyze` there, in both databases. The host is `{CLUSTER}.about()["Endpoint"]`.',
         )
     if not switched:
@@ -92,7 +93,7 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
     summary = (
         f"The belts stopped for {downtime:g} s."
         if downtime
-        else "No belt was running, so there's no time to compare."
+        else "No belt was running, so there's no downtime to compare."
     )
     if downtime and rehearsal_downtime:
         summary += f" In the rehearsal, it was {rehearsal_downtime:g} s."

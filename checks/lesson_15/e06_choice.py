@@ -32,7 +32,7 @@ _CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True"
     "Your choice",
     needs=(),
     hints=[
-        "Who would notice if this cluster stood still for ten minutes on a Sunday?",
+        "Who would notice if this cluster were down for ten minutes on a Sunday?",
         "It's the colleague's request from part 1, with a window that you choose. Without `ApplyImmediately`, it "
         "waits.",
         "Nearly all of it:\n"
@@ -43,8 +43,10 @@ _CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True"
     wrong={
         "not-planned": Wrong(
             _modify_tacoma_code('PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
-            "A window alone doesn't upgrade anything to a new major version. Ask for it, without `ApplyImmediately`, "
-            "and Aurora waits for the window.",
+            (
+                "A window alone doesn't upgrade anything to a new major version. Request the upgrade, without "
+                "`ApplyImmediately`, and Aurora waits for the window."
+            ),
             _modify_tacoma_code('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "only-a-minor": Wrong(
@@ -54,7 +56,8 @@ _CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True"
         ),
         "working-day": Wrong(
             _modify_tacoma_code("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
-            "It's planned, and it'll happen when Tacoma is at work. Move the window to Sunday. (It's in UTC.)",
+            "The upgrade is scheduled, but during Tacoma's working hours. Move the window to Sunday. (The "
+            "window is in UTC.)",
             _CANCEL_UPGRADE,
         ),
     },
@@ -84,7 +87,7 @@ def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if not pending:
         raise Mistake(
-            "not-planned", f"No upgrade of `{TACOMA}` is waiting.", "One that waits for the window."
+            "not-planned", f"No upgrade of `{TACOMA}` is waiting.", "An upgrade that waits for the window."
         )
     if major_version(pending) == major_version(version):
         raise Mistake(

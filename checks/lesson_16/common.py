@@ -27,7 +27,7 @@ from ..common import (
 CLUSTER, DATABASE = "pizza", "pizza"
 SAMPLE_COUNT, POLL_SECONDS = 15, 0.1
 RECONNECT_TIMEOUT_SECONDS = 5.0
-"""The time that disconnected tills get to reconnect."""
+"""How long to wait for disconnected tills to reconnect."""
 ERROR_REPORT_SECONDS = 0.5
 """The time that a disconnected program needs to reconnect and record its error."""
 RETRY_ADVICE = "To start over, run the cell with `pizza.incident` again, and then your answer."
@@ -67,7 +67,7 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
     if not rows or rows[0][0] != number:
         raise Mistake(
             "other-incident",
-            "The pizzeria has another incident now, or none.",
+            "A different incident is in progress at the pizzeria, or none is.",
             f"Incident {number}.",
             f"Run the cell with `pizza.incident({number}, ...)` again, and then your answer.",
         )
@@ -81,8 +81,9 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
         raise Mistake(
             "closed",
             "None of the tills is connected.",
-            "They sell while you work.",
-            "Has the kernel been restarted? The programs run in it, and end with it. " + RETRY_ADVICE,
+            "The tills keep selling while you work.",
+            "Has the kernel been restarted? The programs run in the kernel, and stop when it does. "
+            + RETRY_ADVICE,
         )
     return ActiveIncident(
         number, choose_culprit(number, seed), instance_classes, from_epoch(started_at), ended_by
@@ -154,7 +155,7 @@ def _find_program_by_pid(region: RegionView, pid: int) -> str:
     if rows := query_writer(region, "select application_name from pg_stat_activity where pid = %s", pid):
         return _match_program(str(rows[0][0]))
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
-    # Each file covers one hour.
+    # Read two files, because each covers only one hour.
     for server_log in region.logs(writer, 2):
         if users := re.findall(
             rf":(\w+)@{DATABASE}:\[{pid}\]:.*(?:administrator command|user request)", server_log
@@ -171,7 +172,7 @@ def require_instances_unchanged(region: RegionView, incident: ActiveIncident) ->
         raise Mistake(
             "another-instance",
             f"There's a new instance: {format_names(added)}.",
-            "The instances that were there.",
+            "Only the original instances.",
             "A reader takes no writes, and none of this load moves to it by itself. Delete it: it costs money.",
         )
     if classes.items() - incident.instance_classes.items():
@@ -188,7 +189,7 @@ def require_instances_unchanged(region: RegionView, incident: ActiveIncident) ->
         raise Mistake(
             "restarted",
             "The writer was restarted during the incident.",
-            "It keeps running.",
+            "The writer keeps running.",
             "A restart cuts off everybody, and the cause comes back with the program. " + RETRY_ADVICE,
         )
 
@@ -208,9 +209,9 @@ def require_no_program_errors(region: RegionView) -> None:
         raise Mistake(
             "harmed",
             f"Errors in {format_names(errors)}. {program} says: {error}",
-            "Nobody but the cause is disturbed.",
-            "Did your cure cut them off, or does a function of yours fail now and then? Errors stay on record. "
-            + RETRY_ADVICE,
+            "Only the program that caused the incident is affected.",
+            "Did your fix disconnect these programs, or does one of your functions sometimes fail? Errors stay "
+            "on record. " + RETRY_ADVICE,
         )
 
 

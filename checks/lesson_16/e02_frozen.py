@@ -29,15 +29,19 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
         "still-there": Wrong(
             _NAME_CAUSE + 'pizza.ask("""select pg_cancel_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'stocktake\'""")\n',
-            "Did you cancel it? That stops a statement, and this session isn't running one: close its connection "
-            "with `pg_terminate_backend`. If you did that, was it the right pid? Each time the incident begins, the "
-            "pids change: `pizza.table(WHO)` shows them.",
+            (
+                "Did you cancel the session? Canceling stops a statement, and this session isn't running one: close "
+                "its connection with `pg_terminate_backend`. If you did that, was it the right pid? Each time the "
+                "incident begins, the pids change: `pizza.table(WHO)` shows them."
+            ),
         ),
         "harmed": Wrong(
             _NAME_CAUSE + 'pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where state = \'idle in transaction\'""")\n',
-            "The tills are selling again, but you've also thrown out somebody who was in nobody's way. Run the cell "
-            "with `pizza.incident` again, and end only the session that the tills are `blocked_by`.",
+            (
+                "The tills are selling again, but you've also disconnected a session that wasn't blocking anybody. "
+                "Run the cell with `pizza.incident` again, and end only the session that the tills are `blocked_by`."
+            ),
             START_INCIDENT_2_CODE,
         ),
         "restarted": Wrong(
@@ -78,7 +82,7 @@ def check_blocking_session_ended(region: RegionView, evidence: Evidence) -> Pass
         raise Mistake(
             "still-there",
             f"The transaction of {incident.culprit} is still open, and the tills wait for it.",
-            "Its session is ended.",
+            "That program's session is terminated.",
         )
     require_no_program_errors(region)
     return Passed(

@@ -18,7 +18,7 @@ from .common import (
 )
 
 MAX_WAITING_TILLS = TILLS / 3
-"""The average number of tills that may wait for a lock, since two can want the same row by chance."""
+"""The highest accepted average of tills waiting for a lock. Some waits happen by chance."""
 
 _INSERT_ORDER = '    session.execute("insert into orders (price) values (%s)", [price])'
 _UPDATE_TAKINGS = '    session.execute("update takings set total = total + %s", [price])'
@@ -68,15 +68,19 @@ pizza.deploy(till=sell)
         ),
         "books": Wrong(
             _deploy_sell_code("pay()", WITH_TRANSACTION_CODE, _INSERT_ORDER),
-            "Each sale has to store both, the order and the takings, in one transaction. If yours does by now, an "
-            "earlier version may have left the difference: run the cell with `pizza.incident` again, and then your "
-            "answer.",
+            (
+                "Each sale has to store both the order and the takings, in one transaction. If your `sell` already "
+                "does, an earlier version may have caused the mismatch: run the cell with `pizza.incident` again, "
+                "and then your answer."
+            ),
             _RESTART_INCIDENT,
         ),
         "paid-late": Wrong(
             _deploy_sell_code(WITH_TRANSACTION_CODE, _INSERT_ORDER, _UPDATE_TAKINGS, "pay()"),
-            "Does `sell` call `pay()` first? If yours does by now, it was an earlier version: errors stay on record. "
-            "Once `sell` is right, run the cell with `pizza.incident` again, and then your answer.",
+            (
+                "Does `sell` call `pay()` first? If it already does, an earlier version caused this, and errors stay "
+                "on record. Once `sell` is right, run the cell with `pizza.incident` again, and then your answer."
+            ),
             _RESTART_INCIDENT,
         ),
         "other-wait": Wrong(

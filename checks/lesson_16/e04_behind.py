@@ -14,7 +14,7 @@ from .common import (
 )
 
 SAMPLE_POSITIONS, MIN_POSITIONS_PER_COMMIT = 200, 20
-"""The check inspects the newest positions of one district."""
+"""How many of one district's newest positions are inspected, and the fewest that a commit must average."""
 INSERT_TIMEOUT_SECONDS = 5.0
 """The time to wait for a new position. The scooters send several a second."""
 
@@ -70,7 +70,7 @@ pizza.deploy(scooters=save)
         ),
         "no-commit": Wrong(
             _deploy_save_code('session.execute("begin")', _FOR_EACH_POSITION, _INSERT),
-            "Does `save` begin a transaction, and never commit it? If yours commits by now, an earlier version may "
+            "Does `save` begin a transaction, and never commit it? If it already commits, an earlier version may "
             "have left one open: `pizza.deploy` keeps the connections. Once `save` is right, run the cell with "
             "`pizza.incident` again, and then your answer.",
             _RESTART_INCIDENT,

@@ -91,11 +91,11 @@ def check_lock_queue_cleared(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "still-queuing",
             "The migration is still waiting, and so is everybody behind it.",
-            "Its statement is canceled.",
+            "The migration's statement is canceled.",
             "`select pg_cancel_backend(PID)` ends a session's statement. `pizza.table(WHO)` shows the pid.",
         )
     if not count_sessions(region, REPORT_PROGRAM) or REPORT_PROGRAM in errors_by_program(region):
-        raise Mistake("report-lost", "The accountant's report was ended.", "The report goes on.")
+        raise Mistake("report-lost", "The accountant's report was ended.", "The report keeps running.")
     require_no_program_errors(region)
     has_column = query_writer(
         region,

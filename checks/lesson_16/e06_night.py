@@ -32,13 +32,13 @@ def _reset_timeout_code(target: str) -> str:
     wrong={
         "woken": Wrong(
             _set_timeout_code("role till"),
-            "Is the setting there for the user of the program that forgets, before the night begins? Is it as short "
+            "Before the night begins, is the timeout set for the user of the forgetful program? Is it as short "
             "as 2 seconds? (The tills don't need one: they never forget.)",
             _reset_timeout_code("role till"),
         ),
         "harmed": Wrong(
             _set_timeout_code("database pizza"),
-            "Does the setting apply to others, too? If you've set it for the database, take that back with `alter "
+            "Does the setting apply to other users, too? If you've set it for the database, take that back with `alter "
             "database pizza reset idle_in_transaction_session_timeout`; for another user, it's `alter role NAME "
             "reset all`. Then run your answer again.",
             _reset_timeout_code("database pizza"),
@@ -65,14 +65,14 @@ def check_idle_transaction_timeout(region: RegionView, _evidence: Evidence) -> P
         raise Mistake(
             "by-hand",
             f"The session of {incident.culprit} was ended, but not by a timeout: {incident.ended_by}",
-            "PostgreSQL ends it by itself, within a few seconds.",
+            "PostgreSQL ends the session by itself, within a few seconds.",
             "Did you end it yourself? Tonight, you're asleep.",
         )
     if not incident.ended_by:
         raise Mistake(
             "woken",
             f"The transaction of {incident.culprit} was still open when the phone rang.",
-            "PostgreSQL ends it by itself, within a few seconds.",
+            "PostgreSQL ends the transaction by itself, within a few seconds.",
         )
     require_no_program_errors(region)
     return Passed(f"PostgreSQL ended the transaction of {incident.culprit} by itself, and no other.")

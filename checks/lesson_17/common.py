@@ -10,7 +10,7 @@ from ..common import query_instance, require_available_writer, require_cluster
 CLUSTER, DATABASE = "hammer", "house"
 REPORT_READER = "hammer-3"
 """The reader that hosts both the report and the programs that keep transactions open."""
-CELL_SECONDS = 60  # a `page` that never gives up waits for 14 seconds
+CELL_SECONDS = 60  # a `page` without a timeout waits for 14 seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +71,10 @@ def latest_report(region: RegionView) -> Report:
             "no-answers",
             f"None of the {report.visitors} visitors got a page from {report.host[:100]!r}.",
             "A host name that leads to a reader.",
-            'The legend of the plot has their error. Is `VISITORS` the `"Endpoint"` of your custom endpoint, and does '
-            "that leave a reader to lead to?",
+            (
+                'The legend of the plot shows their error. Is `VISITORS` the `"Endpoint"` of your custom endpoint, '
+                "and does that endpoint still include a reader?"
+            ),
         )
     return report
 

@@ -64,4 +64,4 @@ def check_reads_from_writer(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("too-many", seen, "Only the reads that decide something.")
     if letters != WRITER_READS:
         raise Mistake("too-old", seen, "All reads that decide something.")
-    return Passed(f"{seen} The others only show something, and a moment doesn't matter.")
+    return Passed(f"{seen} The others only show something, and a moment's lag doesn't matter.")

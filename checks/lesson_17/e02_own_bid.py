@@ -9,13 +9,13 @@ from .common import CLUSTER, query_writer, require_auction_cluster
 MAX_PAGE_SECONDS = 1.5
 """A page with a 0.2 s timeout is faster than this, even on a busy machine. One that waits out the lag is slower."""
 LAGGED_BIDDERS = 5
-"""The number of bidders at the end of the evening for whom the readers are seconds behind."""
+"""The number of bidders, at the end of the evening, who bid while the readers lag by seconds."""
 TIMED_OUT_SECONDS = 0.18
 """A page that took this long has used up its 0.2 s timeout."""
 MIN_WAIT_SECONDS = 0.04
 """A page that is faster than this while the readers are far behind hasn't waited for them."""
 MAX_WRITER_SHARE = 0.5
-"""The fraction of pages that the writer may serve. It has to serve one in six."""
+"""The largest fraction of pages that the writer may serve. A correct answer sends it one in six."""
 _RUN_EVENING = '\n\nhammer.evening(page, "after")\n'
 
 
@@ -40,9 +40,11 @@ _RUN_EVENING = '\n\nhammer.evening(page, "after")\n'
             "    time.sleep(0.2)\n"
             "    return list(reader.execute(MINE, [bidder])) or list(writer.execute(MINE, [bidder]))"
             + _RUN_EVENING,
-            "Neither a pause nor a row proves that a reader has the newest bid: only its position does. Does `page` "
-            "read from it only after that same connection has reached `position`? And does it return the writer's rows "
-            "when time's up?",
+            (
+                "Neither a pause nor a row proves that a reader has the newest bid: only its position does. Does "
+                "`page` read from the reader only after that same connection has reached `position`? And does it "
+                "return the writer's rows when time's up?"
+            ),
         ),
         "everybody-waits": Wrong(
             "def page(bidder, position):\n"
@@ -50,8 +52,8 @@ _RUN_EVENING = '\n\nhammer.evening(page, "after")\n'
             "    there = reader.execute(REACHED).fetchone()[0] >= position\n"
             "    return (reader if there else writer).execute(MINE, [bidder]).fetchall()" + _RUN_EVENING,
             (
-                "The reader usually has the bid after a tenth of that time. Does `page` check the reader's position "
-                "in a loop, and return as soon as it has reached `position`?"
+                "The reader usually has the bid after a tenth of the time that these pages took. Does `page` "
+                "check the reader's position in a loop, and return as soon as it has reached `position`?"
             ),
         ),
         "never-there": Wrong(
@@ -125,8 +127,8 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
     if len(writer_durations) > MAX_WRITER_SHARE * len(pages):
         seen = f"The writer showed {len(writer_durations)} of {len(pages)} customers their bid"
         if median(writer_durations) > TIMED_OUT_SECONDS:
-            raise Mistake("never-there", f"{seen}, after they had waited.", "Mostly, a reader does.")
-        raise Mistake("all-from-the-writer", f"{seen}.", "Mostly, a reader does.")
+            raise Mistake("never-there", f"{seen}, after they had waited.", "Most pages come from a reader.")
+        raise Mistake("all-from-the-writer", f"{seen}.", "Most pages come from a reader.")
     # A page without a timeout blocks on the first lagged bidder. Any other page may be slow by chance.
     if (first_lagged := durations[-LAGGED_BIDDERS:][0]) > MAX_PAGE_SECONDS:
         raise Mistake(
@@ -138,10 +140,10 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "no-wait",
             f"When the readers fell behind, `page` turned to the writer after {lagged_median:.3f} s.",
-            "It waits for the reader for 0.2 s.",
+            "`page` waits up to 0.2 s for the reader.",
             (
-                "Does it ask `REACHED` only once? Then it also skips a reader that's only a few milliseconds behind. "
-                "Ask in a loop, until time's up."
+                "Does `page` ask `REACHED` only once? Then it also skips a reader that's only a few milliseconds "
+                "behind. Ask in a loop, until time's up."
             ),
         )
     if min(durations) > TIMED_OUT_SECONDS:

@@ -34,7 +34,7 @@ hammer.rivals(bid, catalog)
     hints=[
         "Which of the two functions decides something?",
         "In `bid`, `Routed()` sends the `select` to a reader and the `insert` to the writer. Use a session there that "
-        "knows only the writer.",
+        "connects only to the writer.",
         "Nearly all of it: `bid` begins with `with Session(ON_WRITER) as session:`, and `catalog` can stay as it is.",
     ],
     wrong={
@@ -78,7 +78,7 @@ def check_bids_use_writer(region: RegionView, _evidence: Evidence) -> Passed:
             f"Bids were made on {len(lots)} lots.",
             f"On {LOTS}, by `hammer.rivals(bid, catalog)`.",
             "Run your answer cell. If it ends with an error, fix that first. Does the error say "
-            "`read-only`? `bid` writes, which only the writer can.",
+            "`read-only`? `bid` writes, and only the writer accepts writes.",
         )
     if bo_lots:
         raise Mistake("taken", seen, "None of Bo's: they were always lower.")
@@ -93,7 +93,7 @@ def check_bids_use_writer(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "catalog-from-the-writer",
             f"{seen} The catalog came from {format_names(catalog_instances)}.",
-            "It comes from a reader.",
+            "The catalog comes from a reader.",
         )
     if (
         not catalog_instances
@@ -101,7 +101,7 @@ def check_bids_use_writer(region: RegionView, _evidence: Evidence) -> Passed:
     ):
         raise Mistake(
             "no-catalog",
-            f"{seen} But `catalog` didn't say who answered.",
+            f"{seen} But `catalog` didn't return the name of the instance that answered.",
             "Rows that end with the instance's name, as before.",
             "Does `catalog` still return the rows of `NEXT`, as they are?",
         )

@@ -80,7 +80,7 @@ def check_vacuum_unblocked(region: RegionView, _evidence: Evidence) -> Passed:
     # A later report adds a column, which also ends the guide's session.
     if "guide" not in holds_xmin and not query_writer(region, "select 1 from reports limit 1"):
         raise Mistake(
-            "harmed", f"On `{REPORT_READER}`, the program `guide` isn't connected.", "It goes on reading."
+            "harmed", f"On `{REPORT_READER}`, the program `guide` isn't connected.", "`guide` keeps reading."
         )
     ((dead_rows,),) = query_writer(
         region, "select n_dead_tup from pg_stat_user_tables where relname = 'lots'"

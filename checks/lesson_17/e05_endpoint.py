@@ -40,18 +40,20 @@ hammer.report(VISITORS)
     wrong={
         "waited": Wrong(
             _create_endpoint_code('ExcludedMembers=["hammer-2"]'),
-            "That's the very instance that the report runs on. Make an endpoint that excludes `hammer-3`. Give it "
+            "That's the very instance that the report runs on. Create an endpoint that excludes `hammer-3`. Give it "
             "another name, or delete this one first with `rds.delete_db_cluster_endpoint(...)`.",
             _DELETE_ENDPOINT,
         ),
         "reader-endpoint": Wrong(
             "VISITORS = READER\nhammer.report(VISITORS)\n",
-            "The reader endpoint leads to all readers, and so to `hammer-3`, too. Make a custom endpoint, and put its "
-            "host name into `VISITORS`.",
+            (
+                "The reader endpoint leads to all readers, and so to `hammer-3`, too. Create a custom endpoint, and "
+                "put its host name into `VISITORS`."
+            ),
         ),
         "the-writer": Wrong(
             "VISITORS = WRITER\nhammer.report(VISITORS)\n",
-            "Nobody waited, but now the writer does everything. Make a custom endpoint for the other reader.",
+            "Nobody waited, but now the writer does everything. Create a custom endpoint for the other reader.",
         ),
     },
     prediction=Prediction(
@@ -90,7 +92,7 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
             "not-custom",
             f"The visitors came through {report.host}, and the cluster has no custom endpoint.",
             "They come through a custom endpoint.",
-            "Is that the name of one instance? If it fails, nobody takes over. Make a custom endpoint, and put its "
+            "Is that the name of one instance? If it fails, nobody takes over. Create a custom endpoint, and put its "
             "host name into `VISITORS`.",
         )
     require_no_blocked_visitors(report)
@@ -99,7 +101,9 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "the-writer-too",
             f"The writer answered {report.on_writer} of {report.visitors} visitors.",
-            "Only a reader does.",
-            'Delete this endpoint, and make one with `EndpointType="READER"` that excludes only `hammer-3`.',
+            "Only a reader answers visitors.",
+            'Delete this endpoint, and create one with `EndpointType="READER"` that excludes only `hammer-3`.',
         )
-    return Passed(f"{report.answered} visitors were led past `{REPORT_READER}`, and nobody had to wait.")
+    return Passed(
+        f"{report.answered} visitors were kept away from `{REPORT_READER}`, and nobody had to wait."
+    )

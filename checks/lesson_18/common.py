@@ -18,7 +18,7 @@ def require_cluster_and_writer(region: RegionView) -> tuple[Document, str]:
             "other-engine",
             f"The engine of `{CLUSTER}` is {cluster['Engine']}.",
             "aurora-mysql.",
-            "A cluster keeps its engine. Run `school.delete()`, and do 18.1 again.",
+            "A cluster's engine can't be changed. Run `school.delete()`, and do 18.1 again.",
         )
     if not cluster["DBClusterMembers"]:
         raise Mistake(

@@ -6,7 +6,7 @@ from .common import CLUSTER, require_cluster_and_writer
 
 DAY_SECONDS = 24 * 3600
 RETRY_ADVICE = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."
-"""A fix in another cell would pass the check, but a grader may run only the answer cell."""
+"""Asks for a fix in the answer cell itself, because a grader may run only that cell."""
 
 
 def _create_cluster_code(extra_arguments: str) -> str:

@@ -9,7 +9,10 @@ VIEW_DEFINER_QUERY = """select definer, exists (select 1 from mysql.user where c
 STALE_VIEW_QUERY = """select max(if(table_name = 'averages', create_time, null))
     < min(if(table_name = 'averages', null, create_time)) from information_schema.tables
   where table_schema = 'school' and table_name in ('averages', 'students', 'grades')"""
-"""Returns whether the view is older than both tables. The dump creates it last."""
+"""Returns whether the view is older than both tables.
+
+The dump creates the view last, so an older view is left over from an earlier load.
+"""
 
 _MYSQL = 'mysql -h "$WRITER" -u teacher school'
 _DROP_TABLES = f'!{_MYSQL} -e "drop table if exists students, grades; drop view if exists averages"\n'

@@ -60,7 +60,7 @@ _RESTORE_DEFAULT_GROUP = (
         "not-rebooted": Wrong(
             _CREATE_GROUP + _SET_STRICT_MODE + _change_group_code(repr(PARAMETER_GROUP)),
             "`immediate` is about changes to a group that an instance already has. An instance only picks up a "
-            "different group when it's rebooted [12.22]. Call `rds.reboot_db_instance` for the one that writes now: "
+            "different group when it's rebooted [12.22]. Call `rds.reboot_db_instance` for the current writer: "
             "`school.writer()`.",
             _RESTORE_DEFAULT_GROUP,
         ),
@@ -100,7 +100,7 @@ def check_strict_sql_mode(region: RegionView, _evidence: Evidence) -> Passed:
     instance_group = region.instances(CLUSTER)[writer]["DBParameterGroups"][0]["DBParameterGroupName"]
     if not instance_group.startswith("default."):
         explanation += (
-            f" Or does its own DB parameter group, `{instance_group}`, set `sql_mode`? That one wins."
+            f" Or does its own DB parameter group, `{instance_group}`, set `sql_mode`? That group wins."
         )
     raise Mistake("not-applied", seen, expected, explanation)
 

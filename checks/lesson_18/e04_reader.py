@@ -43,8 +43,10 @@ def _query_variables_code(
         ),
         "not-asked": Wrong(
             _add_reader_code() + 'said = ["@@aurora_server_id @@innodb_read_only", "school-b 1"]',
-            "A program only knows the reader endpoint, not the instances behind it. Let `mysql` ask, through "
-            "`$READER`.",
+            (
+                "A program only knows the reader endpoint, not the instances behind it. Run the query with `mysql`, "
+                "through `$READER`."
+            ),
             _REMOVE_READER,
         ),
         "same-az": Wrong(
@@ -62,8 +64,8 @@ def _query_variables_code(
         ),
         "the-writer": Wrong(
             _add_reader_code() + _query_variables_code("WRITER"),
-            "Did you connect to `$WRITER`? Or did you ask before DNS knew about the new reader? Ask again through "
-            "`$READER`, without adding another one.",
+            "Did you connect to `$WRITER`? Or did you ask before DNS included the new reader? Ask again through "
+            "`$READER`, without adding another reader.",
             _REMOVE_READER,
         ),
     },

@@ -32,8 +32,10 @@ school.exam(hand_in)
     needs=("18.1", "18.4"),
     leaves="",
     hints=[
-        "DNS is right again after a moment, but the errors go on. When does a program look up a host name? And which "
-        "instance is this one connected to?",
+        (
+            "DNS is right again after a moment, but the errors continue. When does a program look up a host name? "
+            "And which instance is this program connected to?"
+        ),
         "A reader refuses a write with its own error number, and the connection stays open. Treat that error like a "
         "lost connection.",
         "Nearly all of it:\nif error.args[0] in (2006, 2013, ...):\n    session.connect()\nraise",
@@ -46,8 +48,10 @@ school.exam(hand_in)
         ),
         "not-stored": Wrong(
             _hand_in_code("session.connect()"),
-            "The student thinks that it's handed in, and doesn't try again. Does `hand_in` swallow an error, where it "
-            "should `raise` it or repeat the insert? Or does it leave the insert uncommitted?",
+            (
+                "The student thinks that the answer is handed in, and doesn't try again. Does `hand_in` swallow an "
+                "error, where it should `raise` it or repeat the insert? Or does it leave the insert uncommitted?"
+            ),
         ),
         "new-each-time": Wrong(
             _hand_in_code("raise", first_statement="session = school.connect()"),
@@ -73,7 +77,7 @@ def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> P
     if not exam:
         raise Mistake(
             "no-exam",
-            "No exam has been held to its end.",
+            "No exam has run to completion.",
             "`school.exam(hand_in)` has run.",
             "Run your answer cell, and read what it prints.",
         )

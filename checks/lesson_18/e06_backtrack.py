@@ -8,7 +8,7 @@ from .common import CLUSTER, list_tables, require_cluster_and_writer, row_ids
 EXPECTED_GRADE_IDS = set(range(1, 10))
 GRADE_9_ENTRY = "grade 9 is entered"
 LAST_ENTRY_QUERY = "select at, did from school.diary order by at desc limit 1"
-"""A backtrack rewinds the diary too, so its last entry shows the point that the cluster is at."""
+"""A backtrack also rewinds the diary, so its last entry shows how far back the cluster went."""
 
 
 def _backtrack_code(target_time: str) -> str:

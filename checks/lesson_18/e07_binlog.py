@@ -35,13 +35,13 @@ def _set_retention_code(hours: int) -> str:
         ),
         "too-short": Wrong(
             _set_retention_code(3) + _SET_ROW_FORMAT,
-            "The number is in hours. Without one, Aurora usually drops the log within a day [12.24]. Call "
+            "The number is in hours. Without this setting, Aurora usually drops the binlog within a day [12.24]. Call "
             "`mysql.rds_set_configuration` with enough for three days.",
         ),
         "writer-not-rebooted": Wrong(
             _set_retention_code(RETENTION_HOURS) + _SET_ROW_FORMAT,
             "The binlog starts when the writer is rebooted [12.24]. If you did reboot, was it the instance that "
-            "writes now, and after you had set the parameter?",
+            "writes now, and did you reboot after setting the parameter?",
         ),
     },
     prediction=Prediction(

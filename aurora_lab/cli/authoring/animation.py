@@ -26,7 +26,7 @@ from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, POSTGRESQL_ENGINE
 from aurora_lab.testing.temporary_region import aws_client, temporary_region
 
 OUTPUT_FILE = "pictures/failover.svg"
-"""Relative to the lessons folder, which every copy of the course has."""
+"""The path relative to the lessons folder, because every copy of the course has that folder."""
 LESSON, EXERCISE = "01", "01.8"
 CLUSTER = "bakery"
 FAILOVER_PATTERN = re.compile(r"(us-\w+-\d\w) failed, (\S+) took over")
@@ -64,7 +64,7 @@ def _parse_failover(card_text: str) -> tuple[str, str]:
     """Return the AZ that failed and the instance that took over."""
     match = FAILOVER_PATTERN.search(card_text)
     if match is None:
-        raise LookupError(f"the card for {EXERCISE} names no AZ that failed: {card_text}")
+        raise LookupError(f"the card for {EXERCISE} doesn't name the failed AZ: {card_text}")
     return match[1], match[2]
 
 

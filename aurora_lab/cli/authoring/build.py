@@ -110,7 +110,7 @@ def find_failed_checks(notebook: Any) -> list[str]:
             output_text = "\n".join(output.get("data", {}).get("text/plain", "") for output in cell.outputs)
             if f"{Status.PASS.value[0]} {mark['exercise']} " not in output_text:
                 problems.append(
-                    f"The solution doesn't solve {mark['exercise']}:\n{output_text or 'The check said nothing.'}"
+                    f"The solution doesn't solve {mark['exercise']}:\n{output_text or 'The check produced no output.'}"
                 )
     return problems
 
@@ -271,7 +271,7 @@ def build_lesson_files(
             solved_target: strip_outputs(notebooks.dumps(solved)),
         }
         return [
-            f"{path.name} is not what {source.path.name} gives: run `aurora-lab build {number}`."
+            f"{path.name} doesn't match {source.path.name}. Run `aurora-lab build {number}`."
             for path, text in expected.items()
             if not path.exists() or _read_for_comparison(path, executed=path == solved_target) != text
         ]

@@ -45,7 +45,7 @@ INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int | None]] = {
 def write_handout(paths: CoursePaths, target: Path) -> None:
     """Write the learners' copy of the course to a new folder. Raise CourseError or OSError."""
     if target.exists() and any(target.iterdir()):
-        raise CourseError(f"{target} is not empty. Name a new folder.")
+        raise CourseError(f"{target} is not empty. Choose a new folder.")
     if not (paths.root / "pyproject.toml").exists():
         raise CourseError("This needs a checkout of the project's repository, not the installed package.")
     target.mkdir(parents=True, exist_ok=True)
@@ -67,7 +67,7 @@ def write_handout(paths: CoursePaths, target: Path) -> None:
 def write_personal_handouts(paths: CoursePaths, target: Path, roster: Roster, seed: str) -> list[Path]:
     """Write a personalized course for each learner, and return the folders. Raise CourseError or OSError."""
     if target.exists() and any(target.iterdir()):
-        raise CourseError(f"{target} is not empty. Name a new folder.")
+        raise CourseError(f"{target} is not empty. Choose a new folder.")
     names: dict[str, int] = {}
     for number in roster.person_rows():
         name = re.sub(r"[^\w .-]", "_", roster.display_name(number)).strip(" .") or str(number)

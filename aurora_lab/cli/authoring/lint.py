@@ -23,7 +23,7 @@ from aurora_lab.course.real_aws.plan import MAGIC, magic_arguments, parse_plan
 
 MAX_CODE_LINES = 25
 MAX_CODE_WIDTH = 92
-"""The characters of a line that JupyterLab shows with its file browser open."""
+"""The number of characters per line that JupyterLab shows with its file browser open."""
 MAX_PROSE_WORDS = 120
 MIN_EXERCISES = 6
 MIN_HINTS = 3
@@ -55,7 +55,10 @@ def lint_lesson(source: LessonSource, lesson: Lesson) -> list[str]:
 
 def _lint_front_matter(name: str, front: FrontMatter) -> Iterator[str]:
     if front.minutes not in ALLOWED_MINUTES:
-        yield f"{name}: {front.minutes} minutes, at least {ALLOWED_MINUTES[0]} and at most {ALLOWED_MINUTES[-1]}."
+        yield (
+            f"{name}: {front.minutes} minutes, but must be at least {ALLOWED_MINUTES[0]} and at most "
+            f"{ALLOWED_MINUTES[-1]}."
+        )
     if not any(item.strip() for item in front.objectives):
         yield f"{name}: the front matter names no objective."
     if not front.when_late.strip():
@@ -69,12 +72,12 @@ def _lint_cells(source: LessonSource) -> Iterator[str]:
         line_count = len(visible_source.splitlines())
         word_count = len(re.findall(r"\w+", re.sub(r"`[^`]*`|\([^)]*\)|\|", " ", cell.source)))
         if cell.kind == "code" and line_count > MAX_CODE_LINES:
-            yield f"{location}: {line_count} lines of code, at most {MAX_CODE_LINES}."
+            yield f"{location}: {line_count} lines of code, but at most {MAX_CODE_LINES} are allowed."
         max_width = max(map(len, cell.source.splitlines()), default=0)
         if cell.kind == "code" and max_width > MAX_CODE_WIDTH:
-            yield f"{location}: a line of code of {max_width} characters, at most {MAX_CODE_WIDTH}."
+            yield f"{location}: a line of code of {max_width} characters, but at most {MAX_CODE_WIDTH} are allowed."
         if cell.kind == "markdown" and cell.role != INSTRUCTOR and word_count > MAX_PROSE_WORDS:
-            yield f"{location}: {word_count} words of prose, at most {MAX_PROSE_WORDS}."
+            yield f"{location}: {word_count} words of prose, but at most {MAX_PROSE_WORDS} are allowed."
         prose = (
             re.sub(r"```.*?```|`[^`]*`", "", cell.source, flags=re.DOTALL) if cell.kind == "markdown" else ""
         )
@@ -84,7 +87,7 @@ def _lint_cells(source: LessonSource) -> Iterator[str]:
             yield f"{location}: two dollar signs in a paragraph are shown as a formula; write \\$ for each."
         # Require Markdown syntax. GitHub and VS Code don't resolve attachments in <img> tags.
         if cell.picture and f"](attachment:{cell.picture})" not in cell.source:
-            yield f"{location}: the prose does not show its picture, as ![what it shows](attachment:{cell.picture})."
+            yield f"{location}: the prose does not show its picture. Add ![what it shows](attachment:{cell.picture})."
 
 
 def _lint_citations(source: LessonSource) -> Iterator[str]:
@@ -106,7 +109,7 @@ def _lint_citations(source: LessonSource) -> Iterator[str]:
             for sentence in re.split(r"(?<=[.?!])\s", paragraph):
                 quantity = QUANTITY_PATTERN.search(sentence)
                 if quantity and re.search(r"\b(?:AWS|Aurora)\b", sentence) and not has_citation:
-                    yield f"{location}: {quantity[0]!r} is a figure of AWS's and needs its citation, as [3.11]."
+                    yield f"{location}: {quantity[0]!r} is an AWS figure and needs a citation, such as [3.11]."
 
 
 def _lint_real_aws_cells(source: LessonSource) -> Iterator[str]:
@@ -120,7 +123,7 @@ def _lint_real_aws_cells(source: LessonSource) -> Iterator[str]:
             yield f"{source.path.name}: a cell tagged {REAL_AWS} must begin with {MAGIC}, or it would always run."
     lines = [line for cell in executable if (line := magic_arguments(cell.source))]
     if executable and not magic_arguments(executable[0].source):
-        yield f"{source.path.name}: the first cell on AWS does not say what it makes ({MAGIC} 05 | 1 Aurora ...)."
+        yield f"{source.path.name}: the first AWS cell must declare its resources ({MAGIC} 05 | 1 Aurora ...)."
     for line in lines:
         try:
             plan = parse_plan(line)
@@ -128,7 +131,10 @@ def _lint_real_aws_cells(source: LessonSource) -> Iterator[str]:
             yield f"{source.path.name}: {error}"
         else:
             if plan.lesson != source.front_matter.lesson:
-                yield f"{source.path.name}: a plan of lesson {plan.lesson} in lesson {source.front_matter.lesson}."
+                yield (
+                    f"{source.path.name}: the plan is for lesson {plan.lesson}, but this is lesson "
+                    f"{source.front_matter.lesson}."
+                )
 
 
 def _lint_exercise_cells(source: LessonSource, lesson: Lesson) -> Iterator[str]:
@@ -141,7 +147,7 @@ def _lint_exercise_cells(source: LessonSource, lesson: Lesson) -> Iterator[str]:
     for identifier, role in cell_counts:
         yield f"{source.path.name}: the {role} cell of {identifier} belongs to no exercise."
     if len(lesson.exercises) < MIN_EXERCISES:
-        yield f"{source.path.name}: {len(lesson.exercises)} exercises, at least {MIN_EXERCISES}."
+        yield f"{source.path.name}: {len(lesson.exercises)} exercises, but at least {MIN_EXERCISES} are required."
 
 
 def _lint_exercises(source: LessonSource, lesson: Lesson) -> Iterator[str]:
@@ -154,11 +160,14 @@ def _lint_exercises(source: LessonSource, lesson: Lesson) -> Iterator[str]:
 
 def _lint_exercise(exercise: Exercise) -> Iterator[str]:
     if len(exercise.hints) < MIN_HINTS:
-        yield f"exercise {exercise.id}: {len(exercise.hints)} hints, at least {MIN_HINTS}."
+        yield f"exercise {exercise.id}: {len(exercise.hints)} hints, but at least {MIN_HINTS} are required."
     if len({hint.strip() for hint in exercise.hints} - {""}) < len(exercise.hints):
         yield f"exercise {exercise.id}: a hint is empty or repeated."
     if len(exercise.wrong) < MIN_WRONG_ANSWERS:
-        yield f"exercise {exercise.id}: {len(exercise.wrong)} wrong answers, at least {MIN_WRONG_ANSWERS}."
+        yield (
+            f"exercise {exercise.id}: {len(exercise.wrong)} wrong answers, but at least {MIN_WRONG_ANSWERS} are "
+            "required."
+        )
     for name, wrong in exercise.wrong.items():
         if not wrong.explanation.strip():
             yield f"exercise {exercise.id}: the wrong answer {name!r} is not explained."
@@ -170,9 +179,9 @@ def _lint_structure(source: LessonSource) -> Iterator[str]:
     cells = [cell for cell in source.cells if cell.role != INSTRUCTOR]
     prose = "\n".join(cell.source for cell in cells if cell.kind == "markdown")
     if not CITATION_PATTERN.search(prose):
-        yield f"{source.path.name}: no fact is cited, as [3.11]."
+        yield f"{source.path.name}: no fact is cited. Add a citation such as [3.11]."
     if "real here" not in prose.lower() or "only on aws" not in prose.lower():
         yield f"{source.path.name}: the honesty table is missing (real here, simulated here, only on AWS)."
     last = cells[-1]
     if last.kind != "markdown" or last.role != GIVEN or "?" not in last.source:
-        yield f"{source.path.name}: the lesson does not end with a question that leads to the next."
+        yield f"{source.path.name}: the lesson does not end with a question that leads to the next lesson."

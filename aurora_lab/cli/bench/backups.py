@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import BenchRegion
 
 ROWS = 120_000
-"""Rows of the table: about 80 MB."""
+"""The number of rows in the table, which then takes about 80 MB."""
 LARGE_ROWS = 4_600_000
-"""About 3 GB."""
+"""The number of rows with `--large`: about 3 GB."""
 TIMEOUT_SECONDS = 600.0
 DISK_STABLE_SECONDS = 6.0
 """How long disk usage must stay constant. A base backup may start three or four seconds after a load."""
@@ -177,21 +177,24 @@ def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster)
             time_target,
             clone_seconds <= 2 * copy_seconds,
         ),
-        ResultRow("the same, disk of this machine", clone_mib, "MiB", size_mib, "the volume", *disk_target),
+        ResultRow("the same, local disk usage", clone_mib, "MiB", size_mib, "the volume", *disk_target),
         ResultRow("the same, as its volume reports it", volume_mib, "MiB"),
         ResultRow(
             "deleting a cluster that is being restored",
             early_delete_seconds,
             "s",
             delete_seconds,
-            "one that is restored",
+            "deleting a fully restored one",
             *delete_target,
         ),
     ]
 
 
 def _time_plain_copy(cluster: ProgramCluster) -> float:
-    """Return the seconds to copy and flush the volume's files. A restore must be durable, too."""
+    """Return the seconds to copy and flush the volume's files.
+
+    The flush is included because a restore must be durable, too.
+    """
     copy, ignore_wal = cluster.home.data / "copied", shutil.ignore_patterns("pg_wal")
     started = monotonic()
     shutil.copytree(

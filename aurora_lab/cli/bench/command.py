@@ -225,7 +225,10 @@ def _measure_volume(bench: BenchRegion) -> list[ResultRow]:
 
 
 def _measure_memory(bench: BenchRegion) -> list[ResultRow]:
-    """Measure two instance classes. The 1,802 connection slots of a db.r6g.large take 15 MiB per server."""
+    """Measure memory for two instance classes.
+
+    The class matters because a db.r6g.large has 1,802 connection slots, which take 15 MiB per server.
+    """
     label = "memory of a region with three instances (PSS)"
     rows = []
     for instance_class, has_target in (("db.t4g.medium", True), ("db.r6g.large", False)):
@@ -239,7 +242,10 @@ def _measure_memory(bench: BenchRegion) -> list[ResultRow]:
 
 
 def _measure_idle_cpu(bench: BenchRegion) -> list[ResultRow]:
-    """Measure AWS's limit of 40 clusters. CPU use should depend on changes, not on the number of clusters."""
+    """Measure idle CPU use with 40 clusters, which is AWS's limit.
+
+    CPU use should depend on activity, not on the number of clusters.
+    """
     few_region_cpu, few_servers_cpu, few_status = bench.measure_idle_cpu(4, running=1)
     region_cpu, servers_cpu, status = bench.measure_idle_cpu(40, running=10)
     label, baseline = "CPU of an idle region, 40 clusters, ten running", "4 clusters, one running"

@@ -45,8 +45,8 @@ LESSON = "05"
 DEFAULT_SUBMISSION_COUNT = 20
 STARTUP_ROUNDS = 3
 OTTER_REQUIREMENT = "otter-grader==7.0.0"
-NBGRADER_NOTE = "a region for each, as docker/grading sets it up; aws started anew"
-OTTER_NOTE = "region shared, already running; aws started anew"
+NBGRADER_NOTE = "one region per submission, as configured in docker/grading; aws not preloaded"
+OTTER_NOTE = "one shared region, already running; aws not preloaded"
 MIN_SPEEDUP = 3
 """The target: how many times as fast as each other tool our grader must be."""
 COMMAND_TIMEOUT_SECONDS = 3600.0

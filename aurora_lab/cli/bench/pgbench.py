@@ -15,11 +15,11 @@ from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.temporary_region import require_region_info
 
 REGION_RESTARTS = 5
-"""A process runs up to 10% faster or slower depending on its placement, so sample several starts."""
+"""How many region starts to sample. A process runs up to 10% faster or slower depending on its placement."""
 WARMUP_SLICE_SECONDS = 3
 SLICES = 4
 SLICE_SECONDS = 1
-"""Short, because a machine's speed changes by the second, and that must affect both routes equally."""
+"""Slices are short, so that second-to-second changes in the machine's speed affect both routes equally."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,7 +27,7 @@ USER, PASSWORD = "bench", "bench-mark-1"
 TIMEOUT_SECONDS = 60.0
 ROUNDS = 3
 PAUSE_SECONDS = 4.0
-"""The pause before each new cluster. As for a learner, the idle region uses it to prepare the next one."""
+"""The pause before creating each cluster. The idle region uses it to prepare one, as it would for a learner."""
 BECOME_IDLE_SECONDS = 60.0
 """The time until a new cluster is idle. PostgreSQL writes WAL for about 40 s, and idling starts 10 s later."""
 IDLE_SAMPLE_SECONDS = 30.0

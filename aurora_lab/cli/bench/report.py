@@ -38,7 +38,7 @@ class ResultRow:
     noise: float | None = None
     """Two standard errors of the ratio, from the slices of this run."""
     within_noise: bool = False
-    """The ratio misses its target by less than the noise, so this run is inconclusive."""
+    """Whether the ratio misses its target by less than the noise, which makes this run inconclusive."""
 
     @property
     def ratio(self) -> float | None:
@@ -48,7 +48,10 @@ class ResultRow:
 def compare_rates(
     label: str, rates: Sequence[float], baselines: Sequence[float], baseline_label: str, min_ratio: float
 ) -> ResultRow:
-    """Return the result for rates measured alternately with a baseline. The target is `min_ratio` times that."""
+    """Compare rates with baseline rates that were measured in alternating slices.
+
+    The target is `min_ratio` times the baseline.
+    """
     value, baseline = median(rates), median(baselines)
     ratios = [rate / paired_baseline for rate, paired_baseline in zip(rates, baselines, strict=True)]
     noise = 2 * stdev(ratios) / sqrt(len(ratios))

@@ -75,7 +75,7 @@ def _failover_cpu_seconds(bench: BenchRegion, cluster: ProgramCluster, failover_
     orphans = process_tree(server)[1:] if failover_kind == "killed" else []
     before = cpu_seconds(process.pid for process in process_tree(region) if process not in orphans)
     trigger_failover(cluster, failover_kind)
-    # The region holds a waiter's request open, which costs it less than polling.
+    # Poll the local process first, then use waiters. Polling the API would add to the region's CPU time.
     wait_or_raise(lambda: not server.is_running(), "the writer has exited", poll_seconds=POLL_SECONDS)
     wait_or_raise(
         lambda: _has_failed_over(bench, cluster, old_writer["DBInstanceIdentifier"]), "there is a new writer"
@@ -126,5 +126,5 @@ def _download_cpu_seconds(bench: BenchRegion, mebibytes: int) -> float:
             for portion in portions.paginate(**instance, LogFileName=log_file["LogFileName"], Marker="0")
         )
         if fetched < mebibytes * MEBIBYTE:
-            raise RuntimeError(f"only {fetched:,} bytes of a log of {mebibytes} MiB have arrived")
+            raise RuntimeError(f"only {fetched:,} bytes of a {mebibytes} MiB log were downloaded")
         return sum(region.cpu_times()[:2]) - before

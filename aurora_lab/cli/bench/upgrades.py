@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 TARGET_VERSION = "18"
 PGBENCH_SCALE = 10
-"""About 150 MB of tables."""
+"""This scale factor gives about 150 MB of tables."""
 TABLE_COUNT = 2000
 UPGRADE_TIMEOUT_SECONDS = 300.0
 POLL_SECONDS = 0.2

@@ -168,7 +168,7 @@ def measure_stock_commit_rates(bench: BenchRegion, clients: int) -> tuple[float,
     """Return the median rates of `pgbench -N` on stock PostgreSQL, with a quorum and with a local flush.
 
     This is the volume's baseline: default settings and six `pg_receivewal --synchronous`, without a region. It shows
-    how much of a quorum's cost is due to the machine's disk flushes, and its CPUs for six receivers.
+    how much of a quorum's cost comes from this machine: its disk flushes, and the CPU time of six receivers.
     """
     manual = ManualCluster(bench.home)
     runtime, root = manual.runtime, manual.folder

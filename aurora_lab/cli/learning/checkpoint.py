@@ -81,7 +81,7 @@ def checkpoint_command(
     _fill_in_answers(
         learner_workspace, selected_lesson, solved_cells, ProgressLog(home).solved_exercises().keys()
     )
-    click.echo(f"The region is where {exercise or f'lesson {selected_lesson.number}'} begins.")
+    click.echo(f"The region is now at the start of {exercise or f'lesson {selected_lesson.number}'}.")
     click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
     if exercise:
         click.echo("Answers that were filled in for you earn no points when graded, unless you change them.")
@@ -106,4 +106,4 @@ def _fill_in_answers(
     if filled_text:
         path.write_text(filled_text, encoding="utf-8")
     if backup is not None:
-        click.echo(f"Your notebook is kept as {backup}.")
+        click.echo(f"Your notebook was backed up to {backup}.")

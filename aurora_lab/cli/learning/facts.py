@@ -67,7 +67,7 @@ def _print_sections(table: FactTable) -> None:
 def _print_search_results(table: FactTable, query: str) -> None:
     matches = table.search(query)
     if not matches:
-        raise CommandError(f"No fact has all of these words: {query}. Try fewer.")
+        raise CommandError(f"No fact has all of these words: {query}. Try fewer words.")
     for fact in matches[:MAX_RESULTS]:
         click.echo(_format_summary(fact))
     if len(matches) > MAX_RESULTS:

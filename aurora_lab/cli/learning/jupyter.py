@@ -47,7 +47,7 @@ DISABLED_EXTENSIONS = {
         "@jupyter/nbgrader",
         "jupyterlab-jupytext",
         "@jupyter-notebook/lab-extension",
-        # It queries a package registry, and lessons need no extensions.
+        # The extension manager queries a package registry, and lessons need no extensions.
         "@jupyterlab/extensionmanager-extension",
     ),
 }
@@ -300,9 +300,9 @@ def reserve_port(requested_port: int | None) -> Iterator[int]:
             return
     if requested_port is None:
         raise CommandError(
-            f"No port from {FIRST_PORT} to {port} is free for JupyterLab. Name one with --port."
+            f"No port from {FIRST_PORT} to {port} is free for JupyterLab. Specify one with --port."
         )
-    reason = "is taken" if in_use else "may not be used by you"
+    reason = "is taken" if in_use else "needs privileges that you don't have"
     raise CommandError(f"Port {requested_port} {reason}. Choose another with --port, or leave --port out.")
 
 

@@ -184,7 +184,7 @@ def prepare_workspace(folder: Path | None, lessons_dir: Path) -> Workspace:
         ) from error
     for name, new_version in report.conflicts:
         click.echo(
-            f"There is a new version of {name}. Yours is as you left it; the new one is {new_version}.",
+            f"There is a new version of {name}. Your copy is unchanged, and the new one was saved as {new_version}.",
             err=True,
         )
     return workspace

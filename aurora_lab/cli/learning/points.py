@@ -42,24 +42,24 @@ from aurora_lab.grader.sandbox.base import SandboxError
 GRADING_OPTIONS = GradeOptions(sandbox="limits", use_solutions=False)
 """Learners run their own code here, so it needs no isolation and no container image."""
 PASSED_ONLY_LOCALLY_MESSAGE = (
-    "It passed in your own region. But a grader starts with nothing, and goes from top to bottom. Did it need "
-    "something that isn't in this answer: an earlier try, a terminal, a file, a cell further down, or a number "
-    "that you measured and typed in?"
+    "It passed in your own region. But a grader starts with an empty region, and runs the notebook from top to "
+    "bottom. Does your answer depend on something outside it: an earlier attempt, a terminal, a file, a cell "
+    "further down, or a number that you measured and typed in?"
 )
 NOT_IN_NOTEBOOK_MESSAGE = (
     "It passed in your own region, but only the notebook is graded. Did you solve it in a terminal? Paste the "
-    "commands into the answer cell, below a first line `%%bash`. Otherwise, is the notebook saved?"
+    "commands into the answer cell, with `%%bash` as its first line. Otherwise, is the notebook saved?"
 )
 CELL_CHANGED_MESSAGE = (
-    "You've changed the lesson's cell that begins with `{}`. A grader runs it as it was, so put your changes "
+    "You've changed the lesson's cell that begins with `{}`. A grader runs the original cell, so put your changes "
     "into a cell of your own."
 )
 TRY_AGAIN_MESSAGE = (
     "That says nothing about your answer. Try again; if it fails again, show your teacher this message."
 )
 FOLLOW_ON_FAILURE_MESSAGE = (
-    "An exercise may have failed only because an earlier one did. A grader who has the solutions tries it again "
-    "from the solved lesson, so you may get more."
+    "An exercise may have failed only because an earlier one did. A grader who has the solutions retries it with "
+    "the earlier exercises solved, so you may get more points."
 )
 
 
@@ -90,7 +90,9 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
         raise CommandError(str(error)) from error
     except PartlyGradedError as error:
         _print_cards(error.cards, html=html)
-        raise CommandError(f"{path.name} was not graded: the grader has failed, not your answer.") from error
+        raise CommandError(
+            f"{path.name} was not graded: the grader itself failed. This isn't caused by your answer."
+        ) from error
     _print_cards(cards, html=html)
 
 
@@ -108,14 +110,14 @@ def _find_notebook(name: str | None, folder: Path, paths: CoursePaths) -> Path:
         if named_file := next((path for path in (Path(name), folder / name) if path.is_file()), None):
             return named_file
         if Path(name).suffix in (".ipynb", ".py") or Path(name).is_dir():
-            raise CommandError(f"There is no notebook {name}. Name its file, or a lesson's number.")
+            raise CommandError(f"There is no notebook {name}. Specify a file or a lesson number.")
     lessons = list_lessons(paths.lessons) if name is None else [find_lesson(paths.lessons, name)]
     # `watch --text` keeps the answers in a .py file next to the notebook.
     files = [(folder / lesson.name).with_suffix(suffix) for lesson in lessons for suffix in (".ipynb", ".py")]
     if not (existing := [path for path in files if path.is_file()]):
         raise CommandError(
             f"There is no notebook of {'a' if name is None else 'this'} lesson in {folder}. "
-            "Name its file, or your folder with --workspace."
+            "Specify the file, or select your folder with --workspace."
         )
     return max(existing, key=lambda path: path.stat().st_mtime_ns)
 
@@ -135,7 +137,9 @@ def grade_to_cards(path: Path, paths: CoursePaths, solved: Collection[str]) -> l
             results,
         )
     if not (number := detect_lesson(notebook, path.name)):
-        raise CommandError(f"{path.name} is not the notebook of a lesson. Name one that is, or its number.")
+        raise CommandError(
+            f"{path.name} is not the notebook of a lesson. Specify a lesson's notebook or number."
+        )
     original, copy_name = _original_notebook(notebook, number, paths)
     exercises = load_lesson(paths.checks_path(number)).exercises
     answered = _answered_exercises(notebook, original)

@@ -56,10 +56,10 @@ class PointsHandler(APIHandler):
         body: Any = self.get_json_body()
         name = body.get("path") if isinstance(body, dict) else None
         if not isinstance(name, str):
-            raise web.HTTPError(400, 'Name the notebook, as {"path": "00_start_here.ipynb"}.')
+            raise web.HTTPError(400, 'Specify the notebook, such as {"path": "00_start_here.ipynb"}.')
         root = Path(self.contents_manager.root_dir)
         path = Path(os.path.normpath(root / name))
-        if not (path.is_relative_to(root) and os.path.isfile(path)):  # noqa: PTH113 - it never raises
+        if not (path.is_relative_to(root) and os.path.isfile(path)):  # noqa: PTH113 - unlike Path.is_file, this never raises
             raise web.HTTPError(404, "There is no such notebook in your folder.")
         return path
 
@@ -74,7 +74,10 @@ class PointsHandler(APIHandler):
                 return {"message": _read_text(stderr).rpartition("aurora-lab: ")[2]}
 
     async def _run_points(self, notebook: Path, stdout: IO[bytes], stderr: IO[bytes]) -> int:
-        """Run `aurora-lab points` and return its exit code. If JupyterLab exits, it is terminated and cleans up."""
+        """Run `aurora-lab points` and return its exit code.
+
+        If JupyterLab exits first, the subprocess gets SIGTERM, so that it can clean up.
+        """
         args = [
             sys.executable,
             "-X",

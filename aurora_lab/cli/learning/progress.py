@@ -31,17 +31,20 @@ def progress_command(learners: Path | None) -> None:
         return
     progress = ProgressLog(context.get_home())
     click.echo(repr(progress_card(read_catalog(find_places().lessons), progress)))
-    click.echo(f"Kept in {progress.path}.", err=True)
+    click.echo(f"Saved in {progress.path}.", err=True)
 
 
 def print_class_progress(folder: Path) -> None:
-    """Print each learner's number of solved exercises, and the latest. Raise CommandError if there is none."""
+    """Print each learner's number of solved exercises, and the latest one solved.
+
+    Raise CommandError if `folder` contains no learners.
+    """
     from rich.table import Table  # noqa: PLC0415 - only needed for a class
 
     homes = {home.parent.name: home for home in sorted(folder.glob("*/region")) if home.is_dir()}
     if not homes:
         raise CommandError(
-            f"There is no learner's region in {folder}: none is called {folder / '*' / 'region'}."
+            f"There is no learner's region in {folder}: no folder matches {folder / '*' / 'region'}."
         )
     shifts = {name: shift for name, home in homes.items() if (shift := load_recent_shift(Home(home)))}
     headers = ["learner", "solved", "last", "at", *(["night on call, by the minute"] if shifts else [])]

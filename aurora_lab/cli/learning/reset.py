@@ -46,14 +46,14 @@ def reset_lesson(lesson: LessonFile, workspace: Workspace) -> None:
     now = datetime.now().astimezone()
     backup = workspace.reset_lesson(lesson, now)
     if backup is not None:
-        click.echo(f"Your notebook is kept as {backup}.")
+        click.echo(f"Your notebook was backed up to {backup}.")
     home = context.get_home()
     record = LessonRecord(home, lesson.number).archive(f"{now:%Y-%m-%d-%H%M%S}")
     if record is not None:
-        click.echo(f"Your predictions and hints are kept as {record}.")
+        click.echo(f"Your predictions and hints were backed up to {record}.")
     ProgressLog(home).reset_lesson(lesson.number)
     home_page.refresh_home_page(home, workspace.folder)
-    click.echo(f"{workspace.folder / lesson.name} is as new.")
+    click.echo(f"{workspace.folder / lesson.name} was reset to the original.")
 
 
 def _reset_region(home: Home, yes: bool) -> None:
@@ -62,7 +62,7 @@ def _reset_region(home: Home, yes: bool) -> None:
         return
     if not yes:
         click.confirm(
-            f"Stop the region and move its folder {home.folder}, with all clusters, aside?",
+            f"Stop the region and move aside its folder {home.folder}, with all clusters?",
             abort=True,
             err=True,
         )
@@ -75,9 +75,9 @@ def _reset_region(home: Home, yes: bool) -> None:
         # Solved exercises stay solved.
         home.folder.mkdir(parents=True)
         shutil.copy2(progress_file, home.folder / PROGRESS)
-    print_message(f"The region's folder is now {moved[-1]}. `aurora-lab start` makes a new one.")
+    print_message(f"The region's folder was moved to {moved[-1]}. `aurora-lab start` creates a new one.")
     for data_folder in moved[:-1]:
-        click.echo(f"Its servers' files are now {data_folder}.")
+        click.echo(f"Its servers' files were moved to {data_folder}.")
 
 
 def _home_folders(home: Home) -> list[Path]:

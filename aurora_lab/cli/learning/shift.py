@@ -134,7 +134,7 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
             shop.close()
         click.echo()
         _print_report(report)
-        cluster_note = "" if shop.outage_reason() else f" The cluster {CLUSTER} stays until the next shift."
+        cluster_note = "" if shop.outage_reason() else f" The cluster {CLUSTER} is kept until the next shift."
         click.echo(f"This report is in {file}.{cluster_note}")
 
 
@@ -183,12 +183,14 @@ def _print_instructions(cluster: ProgramCluster) -> None:
     print_message('    eval "$(aurora-lab env)"')
     click.echo("".join(f"    {line}\n" for line in shell_exports(cluster)))
     _print_wrapped(
-        "When the phone rings, fix it there, and type here which program is behind it, and what is wrong:\n"
+        "When the phone rings, fix the problem in that terminal. Then type here which program caused it, and "
+        "what is wrong:\n"
     )
     for cause, meaning in CAUSES.items():
         click.echo(f"    {cause:<12} {meaning}")
     _print_wrapped(
-        f"\nThe programs are {', '.join(PROGRAMS)}. In pg_stat_activity, each has its name in application_name.\n"
+        f"\nThe programs are {', '.join(PROGRAMS)}. Their names appear in the application_name column of "
+        "pg_stat_activity.\n"
     )
 
 

@@ -74,7 +74,7 @@ def prepare_kernel(session: JupyterSession, url: str, name: str, code: Sequence[
             )
     except (TimeoutError, RuntimeError) as error:
         raise CommandError(
-            f"The notebook's kernel doesn't answer ({error}). Run the command again."
+            f"The notebook's kernel isn't responding ({error}). Run the command again."
         ) from error
     finally:
         click.echo("", err=True)
@@ -107,7 +107,9 @@ def _ensure_kernel(session: JupyterSession, url: str, name: str) -> str:
         with opener.open(request, timeout=KERNEL_READY_SECONDS) as response:
             return str(json.load(response)["kernel"]["id"])
     except (OSError, ValueError, KeyError) as error:
-        raise CommandError(f"JupyterLab didn't start a kernel ({error}). Its log: {session.log}") from error
+        raise CommandError(
+            f"JupyterLab didn't start a kernel ({error}). See its log: {session.log}"
+        ) from error
 
 
 def _print_status(message: str) -> None:

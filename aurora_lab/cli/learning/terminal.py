@@ -16,7 +16,8 @@ from pathlib import Path
 from aurora_lab.emulator.client.environment import program_folders
 
 GRADING_NOTICE = (
-    "Only your notebook is graded. Put what solves an exercise here into its cell, too, below a line %%bash."
+    "Only your notebook is graded. If you solve an exercise here, also paste the commands into its cell, under "
+    "%%bash."
 )
 _FILE_HEADER = "# Written by aurora-lab at each start; changes are lost.\n"
 _ECHO_NOTICE = f"echo '{GRADING_NOTICE}'"

@@ -94,7 +94,7 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
             show_card=print_card,
         )
         loop = WatchLoop(lesson.number, watch_context)
-        click.echo(f"Following {path}")
+        click.echo(f"Watching {path}")
         _run_loop(loop)
     except (CheckerUnavailableError, notebooks.NotebookError) as error:
         raise CommandError(str(error)) from error

@@ -31,7 +31,7 @@ from aurora_lab.cli.errors import CommandError
 BACKUP_DIR = "backups"
 
 MANIFEST_VERSION = 1
-"""Every release so far has written version 1; see `controlplane/store.py`."""
+"""The manifest's format version. Every release so far has written version 1."""
 
 
 @dataclass(slots=True)

@@ -47,7 +47,7 @@ def _print_unsupported_actions() -> None:
         actions = action_support(service)
         unsupported = sorted(name for name, is_supported in actions.items() if not is_supported)
         click.echo(
-            f"aws {service}: {len(actions) - len(unsupported)} of {len(actions)} actions are here. Not here:"
+            f"aws {service}: {len(actions) - len(unsupported)} of {len(actions)} actions are supported. Not supported:"
         )
         click.echo(_wrap(", ".join(unsupported)) + "\n")
     print_message("To see how an action's members are handled: `aurora-lab api CreateDBCluster`.")
@@ -66,7 +66,7 @@ def _resolve_action(action: str) -> tuple[str, str]:
         hint = (
             f" Did you mean {by_cli_name[suggestions[0]][1]}?"
             if suggestions
-            else " `aurora-lab api` lists those that are not here."
+            else " `aurora-lab api` lists the unsupported actions."
         )
         raise CommandError(f"Neither RDS, Application Auto Scaling nor DSQL has an action {action}.{hint}")
     return match
@@ -74,7 +74,10 @@ def _resolve_action(action: str) -> tuple[str, str]:
 
 def _print_member_support(title: str, support: ParameterSupport) -> None:
     click.echo(f"{title}\n")
-    for heading, names in (("done", support.implemented), ("recorded, and shown back", support.recorded)):
+    for heading, names in (
+        ("implemented", support.implemented),
+        ("only stored and returned", support.recorded),
+    ):
         if names:
             click.echo(f"  {heading}:\n{_wrap(', '.join(sorted(names)))}\n")
     for heading, reason_by_member in (

@@ -121,15 +121,15 @@ def check_command(**options: Any) -> None:
             click.echo(FREE_PLAN_EXPLANATION)
         elif account.is_free_plan is None:
             click.echo(
-                "AWS doesn't say whether this account is on its free plan: your user needs the permission "
+                "Can't tell whether this account is on AWS's free plan. Your user needs the permission "
                 "freetier:GetAccountPlanState for that. On the free plan, Aurora needs express configuration [8.46]."
             )
         for engine in LESSON_ENGINES:
-            click.echo(f"{engine}: version {account.engine_version(engine)} by default today")
+            click.echo(f"{engine}: the current default version is {account.engine_version(engine)}")
         inventory = account.take_inventory()
         _print_inventory(inventory)
         if inventory.mine:
-            print_message(f"Remove what is yours with `{account.teardown_command_for(inventory.mine)}`.")
+            print_message(f"Remove your resources with `{account.teardown_command_for(inventory.mine)}`.")
         for reminder in account.deployment_reminders(inventory):
             print_message(reminder)
         _report_preflight(account.run_preflight())
@@ -171,7 +171,7 @@ def plan_command(lesson: str, hours: float, budget: float, **options: Any) -> No
             click.echo(FREE_PLAN_EXPLANATION)
             for line in account.describe_price(account.adapt_plan(plan)):
                 click.echo(line)
-        click.echo(f"Versions, looked up: {', '.join(_engine_versions(account, plan))}")
+        click.echo(f"Current engine versions: {', '.join(_engine_versions(account, plan))}")
         tags = ", ".join(f"{tag['Key']}={tag['Value']}" for tag in account.tags)
         click.echo(f"Tags: {tags}")
         inventory = account.take_inventory(plan.lesson)
@@ -179,8 +179,8 @@ def plan_command(lesson: str, hours: float, budget: float, **options: Any) -> No
             _print_inventory(inventory)
         _report_preflight(account.run_preflight(plan.lesson))
     print_message(
-        "Nothing was created. The optional cells of the lesson create it, and "
-        f"`{account.teardown_command(plan.lesson, account.region)}` removes it."
+        "Nothing was created. The lesson's optional cells create these resources, and "
+        f"`{account.teardown_command(plan.lesson, account.region)}` removes them."
     )
 
 
@@ -189,7 +189,7 @@ def plan_command(lesson: str, hours: float, budget: float, **options: Any) -> No
 def prices_command(**options: Any) -> None:
     """Print a Region's current price book from the AWS Price List, for `aurora-lab bill --prices FILE`."""
     if options["on_lab"]:
-        raise CommandError("The lab's region has no price list: ask AWS, without --on-lab.")
+        raise CommandError("The lab's region has no price list. Run this without --on-lab to query AWS.")
     with as_command_errors():
         try:
             click.echo(book_to_toml(open_account(options).fetch_price_book()), nl=False)
@@ -224,9 +224,9 @@ def teardown_command(lesson: str | None, yes: bool, unnamed: bool, minutes: int,
             _print_inventory(inventory)
             for hint in account.unowned_resource_hints(inventory, unnamed, number):
                 print_message(hint)
-            scope = "what is yours and what has nobody's name on it" if unnamed else "what is yours"
+            scope = "your resources and those without an owner" if unnamed else "your resources"
             if not yes and not click.confirm(f"Delete {scope}, without a snapshot?"):
-                raise CommandError("Nothing was removed, so it is still billed.")
+                raise CommandError("Nothing was removed, so these resources are still billed.")
         account.remove_resources(inventory, unnamed, number, minutes * 60)
 
 
@@ -251,9 +251,7 @@ def _engine_versions(account: RealAws, plan: LessonPlan) -> list[str]:
 
 def _print_account(account: RealAws, options: Mapping[str, Any]) -> None:
     caller = account.get_caller_identity()
-    region_label = (
-        f"{account.region} of the lab on this machine, not of AWS" if options["on_lab"] else account.region
-    )
+    region_label = f"{account.region} (the local lab, not AWS)" if options["on_lab"] else account.region
     profile = f"; profile {account.profile}" if account.profile else ""
     click.echo(f"Account {caller.account}, as {caller.arn}; Region {region_label}{profile}")
 
@@ -265,9 +263,9 @@ def _report_preflight(findings: PreflightFindings) -> None:
     if findings.errors:
         raise CommandError(" ".join(findings.errors))
     if not findings.warnings:
-        click.echo("Checked: the network and your permissions allow the cells.")
+        click.echo("Checked: the cells can run with this network and your permissions.")
 
 
 def _print_inventory(inventory: Inventory) -> None:
-    for line in inventory.format_lines() or [f"Nothing tagged {TAG_KEY}={TAG_VALUE} is there."]:
+    for line in inventory.format_lines() or [f"Nothing tagged {TAG_KEY}={TAG_VALUE} was found."]:
         click.echo(line)

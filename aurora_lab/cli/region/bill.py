@@ -27,7 +27,7 @@ from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBook, PriceBookError, parse_price_book, price_book
 
 MAX_FILE_BYTES = 1 << 20
-NOT_UTF8_MESSAGE = "{} is not in UTF-8, as TOML is. Save it again with this encoding."
+NOT_UTF8_MESSAGE = "{} is not in UTF-8, which TOML requires. Save it as UTF-8."
 
 
 @click.command("bill")
@@ -61,13 +61,13 @@ def bill_command(
     listed but not billed. `--example` prints a plan with every available setting.
     """
     if sum((cluster is not None, config is not None, example)) != 1:
-        raise click.UsageError("Name a CLUSTER, or a plan with --config FILE, or --example.")
+        raise click.UsageError("Specify exactly one of CLUSTER, --config FILE and --example.")
     if cluster is None and (since is not None or last is not None):
         raise click.UsageError("--since and --last are for a CLUSTER. A plan specifies its own hours.")
     if since is not None and last is not None:
         raise click.UsageError("Give --since or --last, not both.")
     if plot is not None and plot.suffix.lower() != ".svg":
-        raise click.UsageError("--plot draws SVG: name a file that ends in .svg.")
+        raise click.UsageError("--plot writes SVG, so the file name must end in .svg.")
     if example:
         click.echo(EXAMPLE_PLAN, nl=False)
         return
@@ -118,8 +118,8 @@ def _bill_cluster(
     metered = result.metered
     speed = " and ".join(f"{scale:g}" for scale in metered.scales) or "no"
     assumptions = [
-        f"Hours are of the lab clock, which passes {speed} times as fast as yours.",
-        f"The cluster is in the lab's {info.region}; on AWS it would cost what is billed here at the prices of "
+        f"Hours are measured on the lab clock, which runs {speed} times as fast as real time.",
+        f"The cluster is in the lab's {info.region}. This bill shows what it would cost on AWS, at the prices for "
         f"{book.region}.",
         *metered.assumptions,
     ]
@@ -141,7 +141,7 @@ def _output_bills(
             plot.write_text(bill_svg(bills, comparison), encoding="utf-8")
         except OSError as error:
             reason = (error.strerror or "no reason given").lower()
-            raise CommandError(f"{plot} cannot be written ({reason}). Name another file.") from error
+            raise CommandError(f"{plot} cannot be written ({reason}). Choose another file.") from error
     if as_json:
         document = {**metadata, "bills": [item.to_json() for item in bills]}
         if comparison is not None:
@@ -163,7 +163,7 @@ def _output_bills(
         console.print(assumption)
     print_price_sources(bills, console)
     if plot is not None:
-        console.print(f"Drawn: {plot}")
+        console.print(f"Saved the plot to {plot}")
 
 
 def _read_toml_text(file: Path) -> str:
@@ -177,12 +177,12 @@ def _read_toml_text(file: Path) -> str:
     except FileNotFoundError as error:
         raise CommandError(f"There is no file {file}. Check the path.") from error
     except IsADirectoryError as error:
-        raise CommandError(f"{file} is a folder. Name a TOML file.") from error
+        raise CommandError(f"{file} is a folder. Specify a TOML file.") from error
     except UnicodeDecodeError as error:
         raise CommandError(NOT_UTF8_MESSAGE.format(file)) from error
     except OSError as error:
         reason = (error.strerror or "no reason given").lower()
-        raise CommandError(f"{file} cannot be read ({reason}). Name another file.") from error
+        raise CommandError(f"{file} cannot be read ({reason}). Choose another file.") from error
 
 
 def _parse_since(text: str | None) -> datetime | None:

@@ -45,7 +45,10 @@ def print_price_sources(bills: Iterable[Bill], console: Console) -> None:
     regions = ", ".join(sorted({bill.region for bill in bills}))
     if dates:
         console.print(
-            Text(f"Prices of {regions}, on demand, without tax, read {dates}. Check them today.", "dim")
+            Text(
+                f"On-demand prices for {regions}, without tax, as of {dates}. They may have changed since.",
+                "dim",
+            )
         )
 
 
@@ -57,23 +60,24 @@ def print_break_even(comparison: BreakEven, console: Console) -> None:
     rows.add_row("  I/O-Optimized", format_money(comparison.io_optimized.total, precise))
     console.print(rows)
     if not comparison.io_spend:
-        console.print("  There is nothing whose price differs.")
+        console.print("  Nothing on this bill is priced differently.")
         return
     terms = " + ".join(f"{format_money(cost, precise)} {name}" for name, cost in comparison.terms.items())
     console.print(
-        f"  I/O-Optimized is dearer by {terms} = {format_money(comparison.io_spend, precise)}, and has no "
+        f"  I/O-Optimized costs more by {terms} = {format_money(comparison.io_spend, precise)}, and has no "
         "charge for I/O."
     )
     console.print(
         f"  Both cost the same at {format_io_count(comparison.ios)} I/Os "
         f"({float(comparison.ios_per_second):,.3g} a second), when I/O is "
-        f"{float(comparison.share):.1%} of compute, storage and I/O [8.37]. Most of that: {comparison.largest_term}."
+        f"{float(comparison.share):.1%} of compute, storage and I/O [8.37]. Largest extra cost: "
+        f"{comparison.largest_term}."
     )
     for note in comparison.io_optimized.notes:
         if note not in comparison.standard.notes:
             console.print(Text(f"  note  {note}", "dim"))
     if comparison.standard.not_measured:
-        console.print("  Which is cheaper here cannot be said: not everything was measured.")
+        console.print("  Can't tell which is cheaper here, because not everything was measured.")
     elif comparison.savings:
         cheaper = "I/O-Optimized" if comparison.savings > 0 else "Standard"
         console.print(f"  Here {cheaper} is cheaper, by {format_money(abs(comparison.savings), precise)}.")
@@ -86,7 +90,7 @@ def print_comparison(bills: Sequence[Bill], console: Console) -> None:
     max_total = max(item.total for item in bills) or Fraction(1)
     rows = Table.grid(padding=(0, 2))
     for item in bills:
-        caveat = " and what was not measured" if item.not_measured else ""
+        caveat = " plus unmeasured usage" if item.not_measured else ""
         rows.add_row(f"  {item.title}", format_bar(item.total / max_total), format_money(item.total) + caveat)
     console.print(rows)
 

@@ -73,7 +73,7 @@ def psql_command(
     engine = get_engine(str(target.get("engine_version")))
     if engine.client_program != "psql":
         raise CommandError(
-            f"{target['id']} is {engine.display_name}, and psql speaks to PostgreSQL. "
+            f"{target['id']} is {engine.display_name}, and psql only works with PostgreSQL. "
             f"Try: aurora-lab {engine.client_program} {target['id']}"
         )
     username = username or str(target["master_username"])
@@ -132,7 +132,8 @@ def endpoint_host(cluster: Mapping[str, Any], endpoint: str) -> str:
             return str(item["endpoint"])
     raise CommandError(
         f"The cluster {cluster['id']} has no instance or endpoint {endpoint!r}. "
-        f"There are: {', '.join((*CLUSTER_ENDPOINTS, *(str(item['id']) for item in (*instances, *custom_endpoints))))}."
+        "Choose from: "
+        f"{', '.join((*CLUSTER_ENDPOINTS, *(str(item['id']) for item in (*instances, *custom_endpoints))))}."
     )
 
 
@@ -142,7 +143,7 @@ def _single_endpoint_host(target: Mapping[str, Any], endpoint: str) -> str:
         kind = "an RDS DB instance" if "class" in target else "an Aurora DSQL cluster"
         raise CommandError(
             f"{target['id']} is {kind} and has one endpoint: leave {endpoint!r} out. "
-            "A read replica is an instance of its own."
+            "To connect to a read replica, use its own identifier."
         )
     if not target.get("endpoint"):
         raise CommandError(

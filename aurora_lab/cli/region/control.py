@@ -42,7 +42,7 @@ def stop_command() -> None:
     """Stop the region. Clusters and their data are kept for the next start."""
     home = context.get_home()
     if home.folder.is_dir() and client.stop_region(home):
-        print_message("The region has stopped. Its clusters come back with `aurora-lab start`.")
+        print_message("The region has stopped. Its clusters are kept, and resume with `aurora-lab start`.")
     else:
         click.echo("The region is not running.")
 

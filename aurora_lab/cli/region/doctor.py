@@ -129,7 +129,7 @@ def check_aws_cli(environ: Mapping[str, str]) -> Finding:
     if not cli_version:
         return _note_finding(
             f"{selected_cli} did not report its version",
-            f"Run `{selected_cli} --version`. Only 1.46, 2.13 and later send their commands to the lab.",
+            f"Run `{selected_cli} --version`. The lab needs v1.46 or later, or v2.13 or later.",
         )
     text = f"{'.'.join(map(str, cli_version))} ({'your own, ' if user_cli else ''}{selected_cli})"
     if not _supports_endpoint_url(cli_version):
@@ -139,8 +139,9 @@ def check_aws_cli(environ: Mapping[str, str]) -> Finding:
         )
     if shell_cli not in (None, selected_cli, bundled_cli) and not is_lab_environment(environ):
         return _note_finding(
-            f"{text}; in this shell `aws` means another one, {shell_cli}",
-            'Run eval "$(aurora-lab env)" in this shell: it puts the right one first, and points it at the region.',
+            f"{text}; in this shell `aws` is a different program, {shell_cli}",
+            'Run eval "$(aurora-lab env)" in this shell: it puts the right `aws` first on the PATH, and points '
+            "it at the region.",
         )
     return _ok_finding(text)
 
@@ -148,7 +149,7 @@ def check_aws_cli(environ: Mapping[str, str]) -> Finding:
 def check_psql() -> Finding:
     psql_folder = find_psql_folder()
     if psql_folder is None:
-        return _note_finding("not found", "It comes with PostgreSQL; see that row.")
+        return _note_finding("not found", "psql comes with PostgreSQL. See the PostgreSQL check above.")
     output = _command_output(str(psql_folder / "psql"), "--version")
     if "PostgreSQL" not in output:
         return _note_finding(f"{psql_folder / 'psql'} does not run", "Lessons can use psycopg instead.")
@@ -176,7 +177,7 @@ def check_disk(home: Home) -> Finding:
     if free["region"] < context.MIN_FREE_BYTES:
         return _missing_finding(text, "Free 200 MB, or choose a home on another disk with --home.")
     if min(free.values()) < GIGABYTE:
-        return _note_finding(text, "A cluster takes about 30 MB an instance, and grows with its data.")
+        return _note_finding(text, "A cluster takes about 30 MB per instance, and grows with its data.")
     return _ok_finding(text)
 
 
@@ -185,7 +186,7 @@ def check_memory(available: int | None = None) -> Finding:
     free_bytes = psutil.virtual_memory().available if available is None else available
     text = f"{free_bytes / GIGABYTE:.1f} GB available"
     if free_bytes < MIN_MEMORY_BYTES:
-        return _note_finding(text, "Close other programs: the lab and a browser want 1 GB.")
+        return _note_finding(text, "Close other programs: the lab and a browser need 1 GB.")
     return _ok_finding(text)
 
 
@@ -195,18 +196,18 @@ def check_ports(home: Home) -> Finding:
         _try_bind(0)
     except OSError as error:
         return _missing_finding(
-            f"no port of 127.0.0.1 can be listened on ({(error.strerror or '').lower()})",
+            f"can't listen on any port of 127.0.0.1 ({(error.strerror or '').lower()})",
             "A firewall or a sandbox forbids it. Allow it, or use another machine.",
         )
     info = client.find_running_region(home)
     if info is not None and (info.address, info.port) == ("127.0.0.1", 5432):
-        return _ok_finding("the region has 127.0.0.1:5432")
+        return _ok_finding("the region listens on 127.0.0.1:5432")
     try:
         _try_bind(5432)
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            return _ok_finding("127.0.0.1:5432 is in use; a region that starts takes another one")
-    return _ok_finding("127.0.0.1 can be listened on")
+            return _ok_finding("127.0.0.1:5432 is in use, so the region will use another address or port")
+    return _ok_finding("ports on 127.0.0.1 are available")
 
 
 def check_region(home: Home) -> Finding:
@@ -229,7 +230,8 @@ def check_clock(home: Home, now: datetime) -> Finding:
     text = f"{now:%Y-%m-%d %H:%M} UTC"
     if (now - max(file_times)).total_seconds() < -60:
         return _note_finding(
-            f"{text}, which is before the lab was installed", "Set it: TLS needs the right date."
+            f"{text}, which is before the lab was installed",
+            "Set the system clock, because TLS needs the right date.",
         )
     return _ok_finding(text)
 

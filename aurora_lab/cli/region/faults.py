@@ -55,7 +55,7 @@ def fault_command(
     click.echo(format_fault_result(result))
     if result["action"] == "undo":
         return
-    print_message("See what that means with `aurora-lab status`.")
+    print_message("See the effect with `aurora-lab status`.")
     if (result["kind"], result["action"]) != ("instance", "kill"):
         scope_options = (f" --cluster {cluster}" if cluster else "") + (
             f" --region {region}" if region else ""
@@ -72,7 +72,9 @@ def lag_command(milliseconds: int | None, between_regions: bool) -> None:
     home = context.get_home()
     context.require_running_region(home)
     kind = "global" if between_regions else "replica"
-    description = "a commit arrives in another Region" if between_regions else "readers show a commit"
+    description = (
+        "a commit arrives in another Region" if between_regions else "a commit is visible on readers"
+    )
     if milliseconds is None:
         lag_ms = client.region_status(home)[f"{kind}_lag_ms"]
         click.echo(f"{description[0].upper()}{description[1:]} {lag_ms} ms after it was made.")

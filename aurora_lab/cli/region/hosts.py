@@ -85,21 +85,19 @@ def _update_hosts_file(file: Path, entries: list[str], yes: bool, home: Home) ->
             return
         if not os.access(file if file.exists() else file.parent, os.W_OK):
             raise PermissionError
-        question = (
-            f"Put these lines into {file}?" if entries else f"Take the lines of aurora-lab out of {file}?"
-        )
+        question = f"Put these lines into {file}?" if entries else f"Remove aurora-lab's entries from {file}?"
         context.confirm(question, f"This would change {file}.", yes, entries)
         hosts_file.write_hosts(file, new_text)
     except hosts_file.MarkerError as error:
         raise CommandError(
-            f"In {file}, {error}. Nothing was changed: remove the lines of aurora-lab there yourself."
+            f"In {file}, {error}. Nothing was changed. Remove aurora-lab's entries from that file manually."
         ) from error
     except PermissionError as error:
         raise CommandError(
             f"Only root may change {file}. Nothing was changed: run {_sudo_command(file, entries, home)}"
         ) from error
-    summary = f"{len(entries)} endpoints of the region" if entries else "no line of aurora-lab"
-    click.echo(f"{file} has {summary} now.")
+    summary = f"entries for {len(entries)} endpoints" if entries else "no aurora-lab entries"
+    click.echo(f"{file} now has {summary}.")
 
 
 def _sudo_command(file: Path, entries: list[str], home: Home) -> str:

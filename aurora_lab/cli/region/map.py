@@ -40,7 +40,7 @@ def map_command(*, cluster: str | None, once: bool, region: str | None) -> None:
     map_data = client.fetch_live_state(home)
     if cluster is not None and not any(item["id"] == cluster for item in map_data["clusters"]):
         available = ", ".join(item["id"] for item in map_data["clusters"]) or "none"
-        raise CommandError(f"There is no cluster {cluster} in the region. There are: {available}.")
+        raise CommandError(f"There is no cluster {cluster} in the region. The clusters are: {available}.")
     from aurora_lab.course.views.map_frames import FrameSequence  # noqa: PLC0415 - only needed if there is a map to show
     from aurora_lab.course.views.terminal_map import render_terminal_map  # noqa: PLC0415 - slow import
 

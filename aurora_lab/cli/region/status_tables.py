@@ -30,7 +30,9 @@ def print_status(state: Mapping[str, Any], console: Console) -> None:
     clusters, rds_instances = state.get("clusters") or [], state.get("databases") or []
     dsql = state.get("dsql") or []
     if not clusters and not rds_instances and not dsql:
-        console.print("There is no cluster yet. Make one with `aws rds create-db-cluster`, or open a lesson.")
+        console.print(
+            "There is no cluster yet. Create one with `aws rds create-db-cluster`, or open a lesson."
+        )
     for cluster in clusters:
         console.print()
         _print_cluster(cluster, console)
@@ -140,11 +142,13 @@ def _print_volume(volume: Mapping[str, Any], console: Console) -> None:
     idle = all(node.get("state") == "idle" for node in nodes)
     in_sync = sum(node.get("state") == "in-sync" for node in nodes)
     if idle:
-        summary = Text("no writer runs; the storage nodes keep the WAL", "yellow")
+        summary = Text("no writer is running; the storage nodes keep the WAL", "yellow")
     elif volume.get("write_quorum"):
         summary = Text(f"{in_sync} of {len(nodes)} storage nodes in sync, commits go on", "green")
     else:
-        summary = Text(f"{in_sync} of {len(nodes)} storage nodes in sync, 4 are needed: commits wait", "red")
+        summary = Text(
+            f"{in_sync} of {len(nodes)} storage nodes in sync, but 4 are needed, so commits wait", "red"
+        )
     if not volume.get("read_quorum"):
         summary.append("; no read quorum: a writer that fails now cannot be replaced", "red")
     console.print(Text.assemble("  volume  ", summary, f", epoch {volume.get('epoch')}"))

@@ -88,7 +88,9 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
     from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip  # noqa: PLC0415
 
     if bool(roster_file) != bool(seed):
-        raise CommandError("--roster and --seed go together: they decide which names each learner gets.")
+        raise CommandError(
+            "--roster and --seed must be used together, because they determine which names each learner gets."
+        )
     if like and not roster_file:
         raise CommandError("--like needs the class roster, too: --roster FILE.")
     folder = folder.expanduser()
@@ -105,7 +107,8 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
                     folder / "upload.zip",
                 )
                 click.echo(
-                    f"{folder / 'upload.zip'} has {len(upload_paths)} of them, to upload to the platform that "
+                    f"{folder / 'upload.zip'} contains {len(upload_paths)} of these courses. Upload it to the "
+                    "platform that "
                     f"exported {like.name}."
                 )
             return
@@ -122,10 +125,10 @@ def _resolve_lesson_numbers(paths: CoursePaths, names: tuple[str, ...]) -> list[
     if not available:
         raise CommandError(
             "This needs the lessons' sources, which are in the project's repository and are not installed with "
-            f"aurora-lab: there are none in {paths.solutions}."
+            f"aurora-lab. None were found in {paths.solutions}."
         )
     if unknown := [name for name, number in zip(names, numbers, strict=True) if number not in available]:
         raise CommandError(
-            f"There is no source of lesson {', '.join(unknown)}. There are: {', '.join(available)}."
+            f"There is no source of lesson {', '.join(unknown)}. The lessons are: {', '.join(available)}."
         )
     return numbers or available

@@ -123,7 +123,7 @@ def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> No
         write_attendance(file, homes, entries, include_shift=not lesson)
     except OSError as error:
         raise CommandError(f"{file} cannot be written ({error.strerror}). Choose another path.") from error
-    click.echo(f"Who took part ({len(homes)}), and what they solved, is in {file}.", err=True)
+    click.echo(f"Wrote attendance and solved exercises to {file} (learners: {len(homes)}).", err=True)
 
 
 def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> RenderableType:
@@ -144,7 +144,7 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Rende
             else:
                 cells.append(Text(f"✗{attempts.failures} {attempts.last_mistake}", "red"))
         minutes = None if learner.idle_seconds is None else int(learner.idle_seconds // 60)
-        last_activity = "not begun" if minutes is None else f"{minutes} min ago" if minutes else "now"
+        last_activity = "not started" if minutes is None else f"{minutes} min ago" if minutes else "now"
         table.add_row(
             Text(learner.name, "bold yellow" if learner.is_stuck else ""),
             *cells,
@@ -171,7 +171,7 @@ def _checkpoint_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> 
     lesson = find_lesson(find_places().lessons, goal.partition(".")[0])
     question = (
         "Have the learners saved their notebooks? This removes the clusters of all "
-        f"{len(names)}, and begins {goal} ({lesson.path.stem}). Go on?"
+        f"{len(names)} learners, and moves them to the start of {goal} ({lesson.path.stem}). Continue?"
     )
     context.confirm(question, "This would remove the clusters of every learner.", yes)
     # The learners must not use the instructor's workspace.
@@ -199,4 +199,4 @@ def _checkpoint_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> 
         )
     from aurora_lab.course.checkpoint import reload_instructions  # noqa: PLC0415 - boto3 is slow to import
 
-    click.echo(f"Tell them: {reload_instructions(goal if '.' in goal else '')}")
+    click.echo(f"Tell the learners: {reload_instructions(goal if '.' in goal else '')}")

@@ -229,13 +229,13 @@ def grade_command(
         raise CommandError(f"That sandbox can't be used: {error}.") from error
     except KeyboardInterrupt:
         resume_hint = (
-            f" The grades so far are in {report}; the same command goes on from there." if report else ""
+            f" The grades so far are in {report}; run the same command again to resume." if report else ""
         )
         click.echo(f"Stopped.{resume_hint}", err=True)
         sys.exit(EXIT_INTERRUPTED)
     if not graded.submissions and not graded.skipped and not platform:
         raise CommandError(
-            f"In {notebooks[0]} there is no notebook of a lesson, such as 05_hands_on_psql.ipynb."
+            f"{notebooks[0]} contains no notebook of a lesson, such as 05_hands_on_psql.ipynb."
         )
     _print_notes(*(f"Left out: {name}: {reason}." for name, reason in graded.skipped.items()))
     is_complete = not graded.skipped and not any(item.trouble for item in graded.submissions)
@@ -272,7 +272,9 @@ def grade_command(
         )
     if platform:
         _write_platform_results(platform, graded)
-        is_complete = True  # the file lists what is missing, and is only read after exit code 0
+        is_complete = (
+            True  # the results file lists what is missing, and the platform reads it only after exit code 0
+        )
     below_pass_mark = [item for item in graded.submissions if need.format_shortfall(item)]
     _print_notes(*(need.format_shortfall(item) for item in below_pass_mark if item.results))
     if below_pass_mark or not is_complete:
@@ -282,7 +284,8 @@ def grade_command(
 def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
     """Return a note for each earlier submission whose grade was withdrawn because a check had crashed."""
     return [
-        f"{item.name} has no grade any more: an earlier release counted a crashed check as 0 points. Grade it again."
+        f"{item.name} no longer has a grade, because an earlier release counted a crashed check as 0 points. "
+        "Grade it again."
         for item in grades.all_submissions()
         if item.partial and item.name not in current
     ]
@@ -292,7 +295,7 @@ def _validate_option_dependencies(
     report: Path | None, roster: Path | None, adjustments: Path | None, *, needs_roster: bool
 ) -> None:
     if (roster or adjustments) and not report:
-        raise CommandError("Name a folder with --report, too: the gradebook and the feedback go there.")
+        raise CommandError("Also specify a folder with --report, for the gradebook and the feedback.")
     if needs_roster and not roster:
         raise CommandError(
             "--seed, --teams, --column and --overwrite need the class roster, too: --roster FILE."
@@ -326,7 +329,7 @@ def _write_reports(
             remarks=remarks,
         )
     except TableError as error:
-        raise CommandError(f"{error} The grades are kept: the same command goes on from there.") from error
+        raise CommandError(f"{error} The grades are saved. Run the same command again to resume.") from error
     _print_notes(*result.notes, *result.errors, f"The grades are in {folder}.")
     return not result.errors
 
@@ -356,7 +359,10 @@ def _report_similar_submissions(
             find_similar_submissions(lesson, by_author, graded.fingerprints) if len(by_author) > 1 else []
         )
         text = "\n".join(
-            [*similarities, "That proves nothing, and changes no points: read them side by side."]
+            [
+                *similarities,
+                "Similarity proves nothing, and no points were changed. Compare these submissions side by side.",
+            ]
         )
         if similarities:
             click.echo(text, err=True)
@@ -371,7 +377,8 @@ def _write_platform_results(platform: str, graded: GradingSummary) -> None:
     if graded.failed:
         autograder_results_path(platform).unlink(missing_ok=True)
         raise CommandError(
-            f"{platform} gets no results: the grader has failed on {', '.join(graded.failed)}, and that would count "
+            f"No results were written for {platform}, because the grader has failed on "
+            f"{', '.join(graded.failed)}, and that would count "
             "as no points. Run the autograder again."
         )
     path = write_autograder_results(platform, graded.submissions)

@@ -76,7 +76,7 @@ class ForkingSpawner(SimpleLocalProcessSpawner):  # type: ignore[misc]
         try:
             child = await asyncio.to_thread(fork_program, server, command, home, environment, output_fds)
         except ForkServerError as error:
-            self.log.warning("The fork server does not answer (%s). Starting a new process instead.", error)
+            self.log.warning("The fork server isn't responding (%s). Starting a new process instead.", error)
             return await self._start_subprocess()
         child.detach()
         # `poll` and `stop` work without a Popen, as for servers that outlive a restart of the hub.

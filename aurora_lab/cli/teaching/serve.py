@@ -59,7 +59,7 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
         # Use a single stream, because a container's log may interleave two.
         click.echo(f"The region {info.region} is ready. Open this address in your browser:")
         click.echo(address)
-        click.echo("Ctrl-C ends JupyterLab and the region; your notebooks and clusters stay.")
+        click.echo("Ctrl-C stops JupyterLab and the region. Your notebooks and clusters are kept.")
 
     try:
         session.write_config()
@@ -82,7 +82,7 @@ def serve_for_jupyterhub(session: jupyter.JupyterSession, notebook: str | None) 
     except ImportError as error:
         raise CommandError(
             "JupyterHub started this command, but the package jupyterhub is not installed with aurora-lab. "
-            "Install it there, in the hub's version."
+            "Install the hub's version of it in aurora-lab's environment."
         ) from error
     jupyter.import_lab_app()
     arguments = jupyter.common_server_arguments(session, notebook, "jupyterhub")

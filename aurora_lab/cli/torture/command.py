@@ -104,14 +104,16 @@ class TortureReport:
         kinds = ", ".join(f"{count} {kind}" for kind, count in self.faults.most_common())
         reads = ", ".join(f"{name} {count} times" for name, count in sorted(self.reads.items()))
         lines = [
-            f"seed {seed}: {self.faults.total()} faults, {self.writer_kills} of them took the writer ({kinds})",
+            f"seed {seed}: {self.faults.total()} faults, {self.writer_kills} of them took down the writer ({kinds})",
             f"{self.acknowledged} of {self.sent} writes were acknowledged, on {self.timelines} timelines",
             f"longest write downtime: {self.longest_downtime.real:.0f} s",
             f"read: {reads or 'nothing'}",
             f"restored: {', '.join(self.restores) or 'nothing'}",
         ]
         if self.vanished_rows:
-            lines.append(f"{self.vanished_rows} unacknowledged rows were seen on a reader, and then gone")
+            lines.append(
+                f"{self.vanished_rows} unacknowledged rows were seen on a reader, and later disappeared"
+            )
         if self.interrupted:
             lines.append("interrupted: the faults since the last check do not count")
         lines += [f"VIOLATION: {violation}" for violation in self.violations] or ["no violation"]
@@ -154,7 +156,7 @@ class TortureRun:
                 round_number += 1
                 with self._target.check_restore_window(report.violations):
                     self._run_round(round_number)
-                # Also after the last round, so that a short run has them, too.
+                # Also check after the last round, so that even a short run covers offline recovery.
                 if self._check_restores and (
                     round_number % ROUNDS_PER_RESTORE == ROUNDS_PER_RESTORE - 1 or self._should_stop(report)
                 ):
@@ -245,7 +247,8 @@ class TortureRun:
         with self._running_workload(table) as history:
             middle = history.current_point()
             target.wait_for(
-                lambda: len(history.acknowledged) > middle.acknowledged + MIN_WRITES, "more is written"
+                lambda: len(history.acknowledged) > middle.acknowledged + MIN_WRITES,
+                "more writes are acknowledged",
             )
         for point in (middle, history.current_point()):
             title = f"by a backtrack to {point.at:%H:%M:%S.%f}"[:-3]
@@ -370,7 +373,9 @@ def torture_command(
     faults = DEFAULT_FAULTS if faults is None and minutes is None else faults
     console = Console(stderr=True)
     if client.find_running_region(Home(default_home())) is not None:
-        console.print("Your own region runs too. It is not touched, but both share this machine.")
+        console.print(
+            "Your own region is also running. It won't be touched, but both share this machine's resources."
+        )
     with (
         console.status(f"seed {seed}: creating a cluster") as status,
         running_target(TARGET_CLASSES[engine], memory=not disk) as target,
@@ -385,7 +390,7 @@ def torture_command(
 
         def progress(report: TortureReport) -> None:
             message = (
-                f"seed {seed}: {report.faults.total()} faults, {report.writer_kills} took the writer, "
+                f"seed {seed}: {report.faults.total()} faults, {report.writer_kills} took down the writer, "
                 f"{report.acknowledged} writes checked"
             )
             status.update(message)
@@ -400,6 +405,6 @@ def torture_command(
         report = TortureRun(target, seed, should_stop, progress, upgrades=upgrades, check_restores=True).run()
         target.keep_files = keep and bool(report.violations)
         if target.keep_files:
-            console.print(f"The region's files stay in {target.home.folder}.")
+            console.print(f"The region's files are kept in {target.home.folder}.")
     click.echo(report.format_summary(seed))
     sys.exit(1 if report.violations else 0)

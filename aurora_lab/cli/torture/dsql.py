@@ -69,7 +69,7 @@ class DsqlTarget(SinglePrimaryTarget):
                 return {CLUSTER_NAME: pid_file.port}
         return {}
 
-    def apply_fault(self, kind: str, name: str, action: str) -> bool:  # noqa: ARG002 - a kill is the only server fault
+    def apply_fault(self, kind: str, name: str, action: str) -> bool:  # noqa: ARG002 - every DSQL server fault is a kill
         return self.kill_server(name)
 
     def connect(self, host: str = "", **options: Any) -> Any:

@@ -178,7 +178,7 @@ class History:
                 number for number in visible.missing_up_to(previous.newest) if previous.contains(number)
             ]:
                 self.early_violations.append(
-                    f"on {server} {len(disappeared)} rows disappeared, such as {min(disappeared)}"
+                    f"{len(disappeared)} rows disappeared on {server}, such as {min(disappeared)}"
                 )
             if (
                 started_at - self._recovered_at < MAX_STALENESS_SECONDS
@@ -230,17 +230,17 @@ class History:
             violations.append(f"{len(missing)} acknowledged writes are missing, such as {min(missing)}")
         else:  # Lost writes would make every reader look stale.
             violations += [
-                f"{reader} was stale: it served without {writes} writes, acknowledged up to {seconds:.0f} s before"
+                f"{reader} was stale: its reads lacked {writes} writes, acknowledged up to {seconds:.0f} s earlier"
                 for reader, (seconds, writes) in self.stale_readers.items()
             ]
         violations += self._find_invalid_rows(rows)
         for timeline, names in self.writers.items():
             if len(names) > 1:
                 violations.append(
-                    f"several writers acknowledged in timeline {timeline}: {', '.join(sorted(names))}"
+                    f"several writers acknowledged writes in timeline {timeline}: {', '.join(sorted(names))}"
                 )
         if self.longest_downtime.adjusted > MAX_DOWNTIME_SECONDS:
-            violations.append(f"for {self.longest_downtime.real:.0f} s nobody could write")
+            violations.append(f"nobody could write for {self.longest_downtime.real:.0f} s")
         return violations
 
     def find_restore_violations(
@@ -251,10 +251,12 @@ class History:
         violations = self._find_invalid_rows(rows)
         if missing := set(islice(self.acknowledged, since.acknowledged)) - present:
             violations.append(
-                f"{len(missing)} writes acknowledged before are missing, such as {min(missing)}"
+                f"{len(missing)} writes acknowledged before the recovery target are missing, such as {min(missing)}"
             )
         if later := [number for number in present if until.sent < number <= self.sent]:
-            violations.append(f"{len(later)} writes are there that were sent after it, such as {min(later)}")
+            violations.append(
+                f"{len(later)} writes sent after the recovery target are present, such as {min(later)}"
+            )
         return violations
 
     def _find_invalid_rows(self, rows: Sequence[int]) -> list[str]:

@@ -111,7 +111,7 @@ class Nemesis:
 
         if not wait_until(try_inject, INJECTION_RETRY_SECONDS, POLL_SECONDS):
             self.undo_faults()  # The fault's target may already be down.
-            self._target.wait_for(try_inject, f"there is something to break again ({kind})")
+            self._target.wait_for(try_inject, f"a fault can be injected again ({kind})")
         self.fault_counts[kind] += 1
         return kind
 

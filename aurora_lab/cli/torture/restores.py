@@ -31,7 +31,7 @@ MAX_SAMPLE_INTERVAL_SECONDS = 0.2
 """The longest time between two candidates for the recovery target."""
 RETRY_DELAY_SECONDS = 0.3
 ALREADY_EXISTS, NOT_FOUND = "AlreadyExists", "NotFound"
-"""Parts of the error codes which show that an earlier request succeeded, though its response was lost."""
+"""Substrings of the error codes that mean an earlier request succeeded, though its response was lost."""
 FAILED_STATUSES = frozenset({"failed", "incompatible-restore"})
 
 
@@ -132,7 +132,7 @@ class RestoreCheck:
         return point, point
 
     def _restore_stopped_source(self) -> tuple[HistoryPoint, HistoryPoint]:
-        """Restore the latest state. The source has been stopped, and its clients after it."""
+        """Restore the latest state. By now the source has stopped, and so have its clients."""
         latest, now = self._retry(self._target.stopped_recovery_target), self._history.current_point()
         self._retry(lambda: self._request_restore(latest))
         return now if latest is None else self._history.point_at(latest), now

@@ -62,7 +62,7 @@ class TortureTarget(ProgramCluster):
     stopped_label = "stopped"
     """The word with which reports describe the state after `stop_source`."""
     backtrack_window = 0
-    """In lab seconds, or 0 if the target can't be backtracked."""
+    """The backtrack window in lab seconds, or 0 if the target can't be backtracked."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(Home(folder), CLUSTER_NAME, Login(USER, PASSWORD))

@@ -229,7 +229,7 @@ class RealAws:
         self._lesson = lesson
         self._record_deployment(lesson)
         self._print(
-            "To remove it, run the last cell of this part, or "
+            "To remove these resources, run the last cell of this part, or "
             f"`{self.teardown_command(lesson, self.region)}` in a terminal."
         )
 
@@ -240,7 +240,7 @@ class RealAws:
         if got_response and self._lesson is None:
             return (
                 "The cell failed. No lesson has been started on AWS in this kernel: run the first cell of this part. "
-                f"What an earlier run has left is removed by `{self.teardown_command(None, self.region)}`."
+                f"To remove resources left by an earlier run, use `{self.teardown_command(None, self.region)}`."
             )
         if got_response:
             with suppress(RealAwsError, BotoCoreError, ClientError):
@@ -310,7 +310,7 @@ class RealAws:
             ]
         if not versions:
             raise RealAwsError(
-                f"AWS has no default version of {engine} in {self.region}: take another Region."
+                f"AWS has no default version of {engine} in {self.region}: choose another Region."
             )
         return str(versions[0]["EngineVersion"])
 
@@ -325,7 +325,7 @@ class RealAws:
 
     @cached_property
     def is_free_plan(self) -> bool | None:
-        """Whether the account is on AWS's free plan, or None if AWS doesn't say."""
+        """Whether the account is on AWS's free plan, or None if that can't be determined."""
         return False if self._on_lab else is_on_free_plan(self._client)
 
     @property
@@ -336,7 +336,9 @@ class RealAws:
     def take_inventory(self, lesson: str | None = None) -> Inventory:
         """Find the resources that one lesson (or any) has left in the account, by owner. Raise RealAwsError."""
         if len(self._rds_clients) > 1 and not self._has_scanned:
-            self._print(f"Looking in {len(self._rds_clients)} Regions for what lessons have made …")
+            self._print(
+                f"Looking in {len(self._rds_clients)} Regions for resources that lessons have created …"
+            )
         self._has_scanned = True
         with translate_aws_errors():
             return scan_account(
@@ -377,9 +379,9 @@ class RealAws:
         self._previewed_keys = keys
         for line in (*inventory.format_lines(), *self.unowned_resource_hints(inventory, unnamed, lesson)):
             self._print(line)
-        scope = "what is yours and what has nobody's name on it" if unnamed else "what is yours"
+        scope = "your resources and those without an owner" if unnamed else "your resources"
         self._print(
-            f"Nothing has been deleted yet, and it is still billed. Run this cell again to delete {scope}."
+            f"Nothing has been deleted yet, and billing continues. Run this cell again to delete {scope}."
         )
 
     def remove_resources(
@@ -405,7 +407,11 @@ class RealAws:
         if inventory.mine:
             return
         if outstanding := self._prune_deployments(inventory, lesson):
-            prefix = f"Removed from {self._account_label}, but there is more. " if to_delete else ""
+            prefix = (
+                f"Removed from {self._account_label}, but resources may remain elsewhere. "
+                if to_delete
+                else ""
+            )
             raise RealAwsError(prefix + " ".join(deployment.format_reminder() for deployment in outstanding))
         other_profiles = [name for name in self._session.available_profiles if name != self.profile]
         if other_profiles and not (to_delete or self._on_lab or self._is_profile_explicit):
@@ -443,7 +449,10 @@ class RealAws:
         try:
             Deployment(lesson, self._caller.account, self.profile, self.region, self._owner.tag).save()
         except OSError as error:
-            self._print(f"The lab can't record which profile you use ({error}): keep the following command.")
+            self._print(
+                f"The lab can't record which profile you use ({error}): save the following command, so that you "
+                "can remove the resources later."
+            )
 
     def _prune_deployments(self, inventory: Inventory, lesson: str | None) -> list[Deployment]:
         """Delete the records of deployments that the inventory shows to be gone, and return the others."""
@@ -489,7 +498,8 @@ class RealAws:
         """The lesson whose price has been shown. Raise RealAwsError if there is none."""
         if self._lesson is None:
             raise RealAwsError(
-                "Nothing is created on AWS before you have seen its price: run the first cell of the part on AWS."
+                "Nothing is created on AWS before you have seen its price: run the first cell of the lesson's "
+                "AWS section."
             )
         return self._lesson
 

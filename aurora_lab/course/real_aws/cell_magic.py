@@ -26,7 +26,7 @@ class RealAwsMagic:
     def aws(self) -> RealAws:
         """The enabled account. Raise RealAwsError if there is none."""
         if self._aws is None:
-            raise RealAwsError(f"This needs a real AWS account: ask for it with {OPT_IN_HINT}.")
+            raise RealAwsError(f"This needs a real AWS account: enable one with {OPT_IN_HINT}.")
         return self._aws
 
     def enable_account(self, aws: RealAws) -> None:
@@ -42,7 +42,7 @@ class RealAwsMagic:
         if self._aws is None:
             price = "" if plan is None else f" and cost {plan.price_summary}"
             self._print(
-                f"Skipped: this cell would use a real AWS account{price}. It runs after {OPT_IN_HINT}."
+                f"Skipped: this cell would use a real AWS account{price}. To run it, first call {OPT_IN_HINT}."
             )
             return
         if plan is not None:
@@ -58,6 +58,6 @@ class RealAwsMagic:
                 self._aws.is_free_plan = True
                 adapt_to_free_plan(self._plan)
                 raise RealAwsError(
-                    f"{FREE_PLAN_EXPLANATION} Run this cell again: it then asks for one."
+                    f"{FREE_PLAN_EXPLANATION} Run this cell again to create such a cluster."
                 ) from error
             raise RealAwsError(self._aws.describe_failure(error)) from error

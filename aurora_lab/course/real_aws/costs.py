@@ -57,7 +57,7 @@ def format_total_cost(costs: Iterable[Cost]) -> str:
     dollars = f"${sum(item.hourly for item in costs):.2f} an hour"
     if all(item.is_known for item in costs):
         return f"up to {dollars} (prices of {PRICE_REGION})"
-    return f"{dollars} (prices of {PRICE_REGION}) and more: the lessons don't know every price"
+    return f"{dollars} (prices of {PRICE_REGION}) plus resources whose prices are unknown"
 
 
 def _instance_cost(item: Mapping[str, Any], max_acus: float) -> Cost:

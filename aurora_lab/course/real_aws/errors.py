@@ -69,7 +69,7 @@ def to_real_aws_error(error: BotoCoreError | ClientError) -> RealAwsError:
     # Drop botocore's advice, which may not fit the installed version of the AWS CLI.
     summary = _one_line_message(error).partition(". ")[0]
     if isinstance(error, NETWORK_ERRORS):
-        return RealAwsError(f"AWS could not be reached ({summary}): look at your network, and try again.")
+        return RealAwsError(f"AWS could not be reached ({summary}): check your network, and try again.")
     if advice := _explain_credentials_error(error, summary):
         return CredentialsError(advice)
     return RealAwsError(
@@ -84,9 +84,9 @@ def _explain_credentials_error(error: BotoCoreError, summary: str) -> str:
         return f"Your sign-in has expired ({summary}): {_sign_in_advice(command)}."
     if isinstance(error, exceptions.RefreshWithMFAUnsupportedError):
         return (
-            "The keys of your role have expired, and new ones need a new code of your MFA device: open the account "
-            "again, and type one. (With `duration_seconds = 43200` in the profile they last for twelve hours, if "
-            "the role allows it.)"
+            "The keys of your role have expired, and renewing them needs a new code from your MFA device: open "
+            "the account again, and enter a code. (With `duration_seconds = 43200` in the profile, the keys last "
+            "for twelve hours, if the role allows it.)"
         )
     if isinstance(error, exceptions.MissingDependencyException):
         return (
@@ -96,13 +96,13 @@ def _explain_credentials_error(error: BotoCoreError, summary: str) -> str:
         )
     if isinstance(error, exceptions.CredentialRetrievalError) and error.kwargs["provider"] == "Environment":
         return (
-            "Your profile has `credential_source = Environment`, and there are no keys of yours in the environment (a "
-            "notebook never gets them): give the profile a `source_profile` instead."
+            "Your profile has `credential_source = Environment`, but your keys aren't in the environment (they "
+            "are never passed to a notebook): give the profile a `source_profile` instead."
         )
     if isinstance(error, CREDENTIALS_ERRORS):
         return (
-            f"Your AWS credentials cannot be used ({summary}): look at them with `aws configure list`, in a shell of "
-            "your own."
+            f"Your AWS credentials cannot be used ({summary}): check them with `aws configure list`, in a shell "
+            "of your own."
         )
     return ""
 
@@ -138,10 +138,10 @@ def _convert_client_error(error: ClientError) -> RealAwsError:
         )
     if code in ACCESS_DENIED_CODES:
         return RealAwsError(
-            f"Your AWS user may not do {error.operation_name} ({code}): "
+            f"Your AWS user isn't allowed to call {error.operation_name} ({code}): "
             f"ask the account's administrator for that permission, or name another profile. AWS says: {message}."
         )
-    return RealAwsError(f"AWS refused {error.operation_name} ({code}): {message or 'without a reason'}.")
+    return RealAwsError(f"AWS refused {error.operation_name} ({code}): {message or 'no reason given'}.")
 
 
 def _one_line_message(error: Exception) -> str:

@@ -43,7 +43,7 @@ def adapt_to_free_plan(plan: LessonPlan) -> LessonPlan:
     needs = " and ".join(str(item) for item in plan.items)
     raise RealAwsError(
         f"Nothing was created: lesson {plan.lesson} needs {needs} in a VPC, and your account is on AWS's free plan, "
-        "which has only serverless Aurora clusters with express configuration [8.46]. Skip these cells, or upgrade "
+        "which allows only serverless Aurora clusters with express configuration [8.46]. Skip these cells, or upgrade "
         "the account to AWS's paid plan, which bills what you use."
     )
 

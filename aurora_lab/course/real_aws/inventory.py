@@ -29,7 +29,7 @@ from aurora_lab.course.real_aws.teardown import is_transient_error
 MAX_PARALLEL_REGIONS = 16
 MAX_SCAN_ATTEMPTS = 4
 MAX_LISTED_REGIONS = 4
-"""Messages give only the number of Regions if there are more."""
+"""Messages name up to this many Regions. If there are more, they give only the count."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,14 +58,15 @@ class Inventory:
         if include_unowned or not self.unowned:
             return []
         return [
-            "What has nobody's name on it stays, unless you ask for it: remove_everything(unnamed=True) in a notebook, "
+            "Resources without an owner are kept. To delete them too, run remove_everything(unnamed=True) in a "
+            "notebook, or "
             f"`{command} --unnamed` in a terminal."
         ]
 
     def require_complete(self) -> None:
         """Raise RealAwsError if clusters or instances couldn't be listed."""
         if self.is_incomplete:
-            raise RealAwsError(f"Something of yours may be left. {' '.join(self.warnings)}")
+            raise RealAwsError(f"Some of your resources may be left. {' '.join(self.warnings)}")
 
     def format_lines(self, now: datetime | None = None) -> list[str]:
         """Return a readable list of the resources and their costs."""
@@ -74,7 +75,7 @@ class Inventory:
         for title, resources in (
             ("Yours", self.mine),
             ("Other people's (not touched)", self.others),
-            ("Nobody's name on it", self.unowned),
+            ("Without an owner", self.unowned),
         ):
             if resources:
                 lines.append(f"{title}, {format_total_cost(resource.cost for resource in resources)}:")
@@ -151,14 +152,14 @@ def _permission_warnings(scans: Mapping[str, RegionScan]) -> Iterator[str]:
     if denied_regions := [region for region, scan in scans.items() if _is_region_denied(scan)]:
         yield (
             f"You have no access to RDS in {_format_regions(denied_regions)}. "
-            "If you have ever used it there, ask your administrator."
+            "If you have ever used RDS there, ask your administrator to check for leftover resources."
         )
     regions_by_denial: dict[str, list[str]] = {}
     for region, scan in scans.items():
         for denial in () if _is_region_denied(scan) else scan.denied:
             regions_by_denial.setdefault(f"{denial.kind.title}s ({denial.reason})", []).append(region)
     for label, regions in regions_by_denial.items():
-        yield f"You aren't allowed to list {label} in {_format_regions(regions)}, so there may be some."
+        yield f"You aren't allowed to list {label} in {_format_regions(regions)}, so some may be left there."
 
 
 def _failed_region_warnings(

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 MAX_TAG_VALUE_CHARS: Final = 256
-"""From the RDS API reference, type Tag."""
+"""The limit that the RDS API reference gives for the type Tag."""
 INVALID_TAG_CHARS: Final = re.compile(r"[^A-Za-z0-9_.:/=+\-@ ]")
 """Tags allow fewer characters than IAM user names and paths do: no commas, for example."""
 IDENTITY_CENTER_PREFIX: Final = "AWSReservedSSO_"

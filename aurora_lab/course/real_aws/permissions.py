@@ -41,7 +41,11 @@ ACTIONS_BY_LESSON: Final[Mapping[str, tuple[str, ...]]] = {
         "secretsmanager:TagResource",
     ),
 }
-"""Listed here instead of in the cells' first line, so that they also apply to notebooks that were already copied."""
+"""The additional actions that each lesson needs.
+
+They are listed here instead of in the cells' first line, so that they also apply to notebooks that were already
+copied.
+"""
 SIMULATOR_UNAVAILABLE_CODES: Final = ACCESS_DENIED_CODES | {"NoSuchEntity", "InvalidInput"}
 
 

@@ -135,31 +135,32 @@ class LessonPlan:
 
     def format_lines(self, region: str, hours: float) -> list[str]:
         """Return lines that list the resources and their prices."""
-        lines = [f"Lesson {self.lesson} makes, in {region}:"]
+        lines = [f"Lesson {self.lesson} creates these resources in {region}:"]
         for item in self.items:
             dates = "; ".join(f"[{number}], {load_facts().get(number).date}" for number in item.fact_numbers)
             lines.append(f"  {item}: ${item.hourly_cost:.3f} an hour (price of {PRICE_REGION}: {dates})")
         lines.append(
-            f"Together ${self.hourly_cost:.2f} an hour, at most ${self.hourly_cost * hours:.2f} until it "
+            f"In total ${self.hourly_cost:.2f} an hour, at most ${self.hourly_cost * hours:.2f} until it "
             f"expires in {hours:g} h. "
-            "An instance is billed for at least 10 minutes [8.34]; Aurora's storage and I/O by use [8.1] [8.4]."
+            "An instance is billed for at least 10 minutes [8.34]; Aurora's storage and I/O are billed by use "
+            "[8.1] [8.4]."
         )
         if EXPRESS_ITEM in self.items:
             lines.append("AWS's free plan pays for it from your credits [8.46].")
         if region != PRICE_REGION:
             lines.append(
-                f"The lessons know the prices of {PRICE_REGION} only; those of {region} may be higher [8.25]."
+                f"The lessons only have prices for {PRICE_REGION}; prices in {region} may be higher [8.25]."
             )
         return lines
 
     def require_within_budget(self, hours: float, budget: float) -> None:
         """Raise RealAwsError if the plan costs more than `budget` dollars in `hours`."""
         if not hours > 0:
-            raise RealAwsError(f"The resources' lifetime must be above 0 hours, and is {hours:g} h.")
+            raise RealAwsError(f"The resources' lifetime must be above 0 hours, but is {hours:g} h.")
         if not (cost := self.hourly_cost * hours) <= budget:  # a NaN budget allows nothing
             raise RealAwsError(
                 f"Lesson {self.lesson} would cost up to ${cost:.2f} in {hours:g} h, more than the budget of "
-                f"${budget:.2f}, so nothing is made: allow more, or fewer hours."
+                f"${budget:.2f}, so nothing was created: raise the budget, or choose fewer hours."
             )
 
 
@@ -201,6 +202,6 @@ def _parse_item(text: str) -> PlanItem:
     prices = AURORA_PRICES if item.product == "Aurora" else RDS_PRICES
     if item.instance_class not in prices:
         raise RealAwsError(
-            f"The lessons know no price of {item.product} {item.instance_class}: they know {', '.join(prices)}."
+            f"The lessons have no price for {item.product} {item.instance_class}, only for {', '.join(prices)}."
         )
     return item

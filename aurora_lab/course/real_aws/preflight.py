@@ -42,7 +42,7 @@ def check_default_vpc(
             raise
         return PreflightFindings(
             warnings=(
-                f"Not checked: whether the default VPC of {region} can be used, since you may not call "
+                f"Not checked: whether the default VPC of {region} can be used, since you aren't allowed to call "
                 f"{error.operation_name}.",
             )
         )
@@ -56,8 +56,8 @@ def _find_vpc_problem(create_client: Callable[[str], Any], region: str, options:
     vpcs = ec2.describe_vpcs(Filters=[{"Name": "is-default", "Values": ["true"]}])["Vpcs"]
     if not vpcs:
         return (
-            f"This account has no default VPC in {region}, and the cells need one [8.47]: take another Region, "
-            f"or create it with `aws ec2 create-default-vpc {options}`, {shell_hint}."
+            f"This account has no default VPC in {region}, and the cells need one [8.47]: choose another Region, "
+            f"or create one with `aws ec2 create-default-vpc {options}`, {shell_hint}."
         )
     vpc = vpcs[0]["VpcId"]
     subnets = ec2.describe_subnets(Filters=[{"Name": "vpc-id", "Values": [vpc]}])["Subnets"]
@@ -77,7 +77,7 @@ def _find_vpc_problem(create_client: Callable[[str], Any], region: str, options:
     if stale := [group["VpcId"] for group in groups if group["VpcId"] != vpc]:
         return (
             f"The DB subnet group `default` of {region} belongs to {stale[0]}, which is not the default VPC any more "
-            f"[8.47]: take another Region, or delete the group with `aws rds delete-db-subnet-group "
+            f"[8.47]: choose another Region, or delete the group with `aws rds delete-db-subnet-group "
             f"--db-subnet-group-name default {options}`, {shell_hint}."
         )
     return ""
@@ -93,6 +93,6 @@ def permission_findings(access: AccessReport, actions: Collection[str], subject:
     )
     warning = (
         f"Not checked: whether you may call {unverified}. {subject} needs them, but IAM's policy simulator "
-        "(iam:SimulatePrincipalPolicy) doesn't tell."
+        "(iam:SimulatePrincipalPolicy) couldn't confirm them."
     )
     return PreflightFindings((error,) if denied else (), (warning,) if unverified else ())

@@ -94,7 +94,8 @@ def validate_keys_for_endpoint(session: boto3.Session, endpoint_url: str | None)
         raise RealAwsError("The lab's dummy keys are not sent to AWS: name a profile of your own.")
     if endpoint_url is not None and not (is_dummy and urlsplit(endpoint_url).hostname in LOOPBACK_HOSTS):
         raise RealAwsError(
-            f"Keys are not sent to {endpoint_url}: real keys go only to AWS, and the lab's only to this machine."
+            f"Keys are not sent to {endpoint_url}: real keys go only to AWS, and the lab's dummy keys only to "
+            "this machine."
         )
 
 
@@ -103,7 +104,8 @@ def _validate_profile(session: botocore.session.Session, profile: str | None) ->
     if profile is not None and profile not in profiles:
         hint = f"there are {', '.join(map(repr, profiles))}" if profiles else "there is none yet"
         raise CredentialsError(
-            f"The AWS profile {profile!r} could not be found: {hint}. `aws configure`, in a shell of your own, makes "
+            f"The AWS profile {profile!r} could not be found: {hint}. Run `aws configure` in a shell of your "
+            "own to create "
             "one."
         )
 
@@ -115,7 +117,7 @@ def _validate_region(session: botocore.session.Session, region: str) -> None:
         hint = (
             f"did you mean {similar[0]!r}?"
             if similar
-            else f"take {PRICE_REGION!r}, whose prices the lessons know."
+            else f"try {PRICE_REGION!r}, for which the lessons have prices."
         )
         raise RealAwsError(f"There is no AWS Region {region!r} with RDS: {hint}")
 

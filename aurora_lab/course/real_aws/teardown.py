@@ -152,7 +152,7 @@ class Teardown:
         failed = False
         for resource in remaining:
             if resource.is_protected and resource.tags:
-                self._print_once(f"taking the deletion protection off {resource}")
+                self._print_once(f"turning off deletion protection for {resource}")
                 apply_now = {} if resource.kind is GLOBAL_CLUSTER else {"ApplyImmediately": True}
                 modify_params = {
                     resource.kind.id_field: resource.name,
@@ -226,7 +226,9 @@ class Teardown:
         self, remaining: Collection[Resource], error: BotoCoreError | ClientError
     ) -> RealAwsError:
         converted = to_real_aws_error(error)
-        return type(converted)(f"{converted} {self._format_remaining(remaining)} Then run the same again.")
+        return type(converted)(
+            f"{converted} {self._format_remaining(remaining)} Once that is fixed, run the teardown again."
+        )
 
     def _format_failure(self, remaining: Collection[Resource]) -> str:
         reasons = list(
@@ -237,7 +239,7 @@ class Teardown:
         return " ".join(
             [
                 self._format_remaining(remaining),
-                "Run the same again; if that doesn't help, delete it in the AWS console.",
+                "Run the teardown again; if that doesn't help, delete these resources in the AWS console.",
                 *reasons[:3],
             ]
         )

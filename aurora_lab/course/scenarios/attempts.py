@@ -28,7 +28,7 @@ class Attempts(list[tuple[float, str]]):
     @property
     def gap(self) -> float:
         """The downtime: the longest time without a successful attempt, in seconds."""
-        from aurora_lab.testing.write_probe import longest_gap  # noqa: PLC0415 - it imports psycopg
+        from aurora_lab.testing.write_probe import longest_gap  # noqa: PLC0415 - that module imports psycopg, which is slow
 
         success_times = [at for at, error in self if not error]
         return round(

@@ -28,7 +28,7 @@ TRANSIENT_ERRORS = (
     "starting up",
     "closed",
 )
-"""Parts of the errors from an endpoint that resolves to a dead instance or to a former writer."""
+"""Substrings of the errors from an endpoint that resolves to a dead instance or a former writer."""
 STOPPED_STATUSES = ("stopped", "inaccessible-encryption-credentials-recoverable")
 """Statuses that a cluster keeps until it is started."""
 STOPPED_GRACE_SECONDS = 5.0
@@ -36,7 +36,7 @@ STOPPED_GRACE_SECONDS = 5.0
 STATUS_SECONDS = 60.0
 """Stall timeout for a status change. A cell shouldn't stay silent for longer."""
 METRIC_WAIT_MINUTES = 15.0
-"""Lab minutes to wait for a metric's next value. The slowest metrics are published every five."""
+"""Lab minutes to wait for a metric's next value. The slowest metrics appear every five minutes."""
 
 
 class LabCluster:
@@ -190,13 +190,16 @@ class LabCluster:
                 psycopg.connect(host=host, target_session_attrs="primary").close()
             except psycopg.OperationalError as error:
                 if any(fragment in str(error) for fragment in TRANSIENT_ERRORS):
-                    return f"{self.name} has no writer yet that can be reached."
+                    return f"{self.name} has no reachable writer yet."
             return ""
 
         poll_while_pending(pending_reason, QUERY_RETRY_SECONDS, cluster_progress_probe(self.rds, self.name))
 
     def wait_for_status(self, status: str) -> str:
-        """Wait until the cluster's status starts with `status`, or for a minute without progress. Return the status."""
+        """Wait until the cluster's status starts with `status`, and return the last status seen.
+
+        Give up after a minute without progress.
+        """
         current = self.describe()["Status"]
         print_line(f"{self.name} is {current}. Waiting until it's {status} ...")
         stopped_timeout = StallTimeout(STOPPED_GRACE_SECONDS)
@@ -212,7 +215,7 @@ class LabCluster:
             print_line(f"{self.name} is {current}.")
         elif current in STOPPED_STATUSES:
             print_line(
-                f"{self.name} is {current}, and stays so until you start it: rds.start_db_cluster(...)"
+                f"{self.name} is {current}, and will stay that way until you start it: rds.start_db_cluster(...)"
             )
         else:
             print_line(f"{self.name} is still {current}. To wait longer, run this again.")
@@ -246,8 +249,9 @@ class LabCluster:
         return [item["Maximum"] for item in sorted(points, key=lambda item: item["Timestamp"])]
 
     def fail_over(self, to: str) -> None:
-        """Make an instance the writer with FailoverDBCluster if necessary, and wait until all instances are
-        available.
+        """Fail over to the instance `to`, unless it is already the writer.
+
+        Call FailoverDBCluster, and wait until all instances are available.
         """
         self.wait_until_available()
         if self.writer() != to:
@@ -279,7 +283,7 @@ class LabCluster:
             leave_global_database(self.rds, clusters[0])
             self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
         progress = cluster_progress_probe(self.rds, self.name)
-        upgrading = f"{self.name} is being upgraded. It's deleted as soon as that's done."
+        upgrading = f"{self.name} is being upgraded. It will be deleted as soon as the upgrade finishes."
         wait_while(lambda: upgrading if self._status() == "upgrading" else "", CREATE_SECONDS, progress)
         instances, writer = self.instances(), self.writer()
         # Delete the writer last, to avoid a failover.
@@ -320,7 +324,10 @@ class LabCluster:
         )
 
     def managed_password_params(self, cluster: Document) -> dict[str, Any]:
-        """Return `{"password": …}` if RDS manages the password of `$PGUSER`, or else `{}`, so `$PGPASSWORD` applies."""
+        """Return `{"password": …}` if RDS manages the password of `$PGUSER`.
+
+        Otherwise return `{}`, so that `$PGPASSWORD` applies.
+        """
         if "MasterUserSecret" not in cluster or cluster["MasterUsername"] != os.environ.get("PGUSER"):
             return {}
         secret = self.client("secretsmanager").get_secret_value(

@@ -38,14 +38,16 @@ class DrillScenario(Scenario):
         self._record_cuts(cuts)
         register_replay(lambda seed: self._replay_drill(program, seed))
         if failed_seeds := [seed for seed, passed in cuts.passed_by_seed.items() if not passed]:
-            print_line(f"\nThat was seed {failed_seeds[0]}. Replay it: lab.replay({failed_seeds[0]})")
+            print_line(
+                f"\nThe failure happened with seed {failed_seeds[0]}. Replay it: lab.replay({failed_seeds[0]})"
+            )
 
     def _replay_drill(self, program: str, seed: int) -> None:
         if cuts := self._run_drill(program, REPLAY_DATABASE, (), [seed]):
             print_line(f"\n{format_steps(cuts.steps)}")
 
     def _record_cuts(self, cuts: RandomCuts) -> None:
-        """Record for the check whether the program recovered from each cut. Its own rows don't show that."""
+        """Record whether the program recovered from each cut. The check can't tell from the program's rows."""
         import psycopg  # noqa: PLC0415
 
         query = "insert into trials (seed, ended) values (%s, case when %s then clock_timestamp() end)"
@@ -71,14 +73,14 @@ class DrillScenario(Scenario):
 
         if not (incidents or seeds) or not ALLOWED_INCIDENTS.keys() >= set(incidents):
             print_line(
-                f"What should happen to {self.cluster.name}? One or more of: {', '.join(ALLOWED_INCIDENTS)}."
+                f"What should happen to {self.cluster.name}? Name one or more of: {', '.join(ALLOWED_INCIDENTS)}."
             )
             return None
         self.cluster.wait_until_available()
         if len(self.cluster.instances()) < 2:
             print_line(
                 f"{self.cluster.name} needs a second instance that can take over. Add one, and run this cell again:\n"
-                f'lab.cluster("{self.cluster.name}").add_instance("{self.cluster.name}-9", "us-west-2b")'
+                f'lab.cluster("{self.cluster.name}").add("{self.cluster.name}-9", "us-west-2b")'
             )
             return None
         self.cluster.query(f"drop database if exists {database} with (force)")
@@ -100,6 +102,8 @@ def build_drill_magic(get_cluster: Callable[[str], LabCluster]) -> Callable[[str
         if name:
             DrillScenario(get_cluster(name)).run_drill(program, *incidents)
         else:
-            print_line("The first line names a cluster, and what happens to it, as in: %%drill toll crash")
+            print_line(
+                "The first line must name a cluster and the incidents to run, as in: %%drill toll crash"
+            )
 
     return drill

@@ -46,7 +46,7 @@ CLI_ONLY_ADVICE = re.compile(r" If something starts it again in production.*--re
 
 
 class NotebookCluster(ProgramCluster):
-    """A learner's cluster, usable also from a notebook that is being graded.
+    """A learner's cluster, which can also be used from a notebook that is being graded.
 
     Such a notebook can't administer the region or reach all of its addresses. It uses the learner's login and the
     region's first address instead.
@@ -72,7 +72,7 @@ class NotebookCluster(ProgramCluster):
             return [list(row) for row in cursor] if cursor.description else []
 
     def wait_until_healthy(self, seconds: float = READY_TIMEOUT_SECONDS) -> None:
-        """Wait until there is a writer, but not for the old one to come back. Raise TimeoutError."""
+        """Wait until there is a writer, without waiting for the old writer to recover. Raise TimeoutError."""
         wait_or_raise(self._has_writer, f"{self.name} has a writer", seconds)
 
     def _has_writer(self) -> bool:
@@ -92,8 +92,10 @@ def run_cell_drill(
     program didn't get that far.
     """
     if not cluster.is_healthy():
-        print_line(f"Waiting until all of {cluster.name} is back.")
-        wait_or_raise(cluster.is_healthy, f"all of {cluster.name} is back", READY_TIMEOUT_SECONDS)
+        print_line(f"Waiting until all instances of {cluster.name} have recovered.")
+        wait_or_raise(
+            cluster.is_healthy, f"all instances of {cluster.name} have recovered", READY_TIMEOUT_SECONDS
+        )
     factor = 1.0 if require_region_info(cluster.home).token else GRADING_TIMEOUT_FACTOR
     started_at = time.monotonic()
     with ExitStack() as stack:
@@ -130,7 +132,7 @@ def run_cell_drill(
     report.print_report(
         outcomes,
         Console(file=text, width=REPORT_WIDTH, soft_wrap=True, highlight=False, force_jupyter=False),
-        examples=False,  # writing them is the exercise
+        examples=False,  # writing the fix is the learner's exercise
     )
     print_line("\n" + CLI_ONLY_ADVICE.sub("", text.getvalue().rstrip()))
     return cuts if cuts and cuts.passed_by_seed else None

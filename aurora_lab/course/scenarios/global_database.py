@@ -34,7 +34,7 @@ def wait_for_global_sync(rds: Any, cluster: Document) -> bool:
             item for item in global_cluster["GlobalClusterMembers"] if _is_same_cluster(item, cluster)
         )
         is_connected = member["SynchronizationStatus"] == "connected"
-        return "" if is_connected else f"{name} isn't following its global database yet."
+        return "" if is_connected else f"{name} isn't in sync with its global database yet."
 
     advice = "If the writer's Region is down, waiting won't help: fail over first. If not, run this again."
     wait_while(pending_reason, SWITCHOVER_SECONDS, cluster_progress_probe(rds, name), advice)
@@ -82,7 +82,7 @@ def wait_for_global_switchovers(region: str) -> None:
                 states.extend(item["DBInstanceStatus"] for item in instances)
             if set(states) != {"available"}:
                 name = global_cluster["GlobalClusterIdentifier"]
-                return f"The global database {name} is still being changed. After that, {region} goes down."
+                return f"The global database {name} is still being changed. {region} will go down once that's done."
         return ""
 
     poll_while_pending(pending_reason, SWITCHOVER_SECONDS, lambda: str(states))

@@ -107,8 +107,9 @@ class LabHelpers:
     dns_ttl: Callable[..., float]
 
     def query(self, host: str, query: str, *values: Any) -> list[tuple[Any, ...]]:
-        """Run a query on a host as `$PGUSER`, and return its rows. Retry for 30 seconds while the host is
-        unreachable.
+        """Run a query on a host as `$PGUSER`, and return its rows.
+
+        Retry for 30 seconds while the host is unreachable.
         """
         return query_with_retry(lambda: {"host": host}, query, values, QUERY_RETRY_SECONDS) or []
 
@@ -145,11 +146,10 @@ class LabHelpers:
         fault: str = "",
         patience: float = ORDER_RETRY_SECONDS,
     ) -> float | None:
-        """Insert orders into the table `orders` one at a time, like a cash register. Return the longest wait in
-        seconds.
+        """Insert orders into the table `orders` one at a time, like a cash register.
 
         If the connection breaks, reconnect and resend the same order until it is confirmed. Halfway through, call
-        `half_way`, or inject a `fault` such as "instance shop-1".
+        `half_way`, or inject a `fault` such as "instance shop-1". Return the longest wait in seconds.
         """
         import psycopg  # noqa: PLC0415
 
@@ -218,7 +218,7 @@ class LabHelpers:
             ((lagging, min_scl),) = self.query(host, NODE_SYNC_SQL)
             return f"{lagging} of the six storage nodes are still catching up." if lagging else ""
 
-        wait_while(pending_reason, CHANGE_SECONDS, lambda: min_scl, "Call `lab.restore_storage` again.")
+        wait_while(pending_reason, CHANGE_SECONDS, lambda: min_scl, "Call `lab.mend` again.")
         print_line("All six storage nodes are in sync.")
 
     @contextmanager
@@ -261,11 +261,11 @@ def wait_until_available(rds: Any, name: str) -> None:
             return message
         zone = instance_zone if instance_zone in failed_zones else failed_zones[0]
         return (
-            f'{message} Is it waiting for {zone}, which is out? `lab.fault("az", "{zone}", "undo")` brings that '
-            "back."
+            f'{message} Is it waiting for {zone}, which is down? `lab.fault("az", "{zone}", "undo")` brings '
+            "that AZ back."
         )
 
-    advice = "To wait longer, call `lab.wait_until_available` with its name."
+    advice = "To wait longer, call `lab.wait_for` with the instance's name."
     wait_while(pending_reason, CREATE_SECONDS if is_new else CHANGE_SECONDS, then=advice)
 
 
@@ -294,12 +294,12 @@ def _find_fault_error(fault: str) -> str:
     """Return why a fault's text is invalid, or "". Call it before the first order, since orders can't be repeated."""
     kind, _, name = fault.partition(" ")
     if not name:
-        return f'A fault says what kind of thing breaks, and which: "instance shop-1", not "{fault}".'
+        return f'A fault needs both a kind and a name, such as "instance shop-1", not "{fault}".'
     instances = [
         item["DBInstanceIdentifier"] for item in _rds_client().describe_db_instances()["DBInstances"]
     ]
     if kind == "instance" and name.split()[0] not in instances:
-        return f"There is no instance {name}. There are: {', '.join(instances)}."
+        return f"There is no instance {name}. The instances are: {', '.join(instances)}."
     return ""
 
 

@@ -21,7 +21,7 @@ PAUSED_EVENT = "Successfully paused"
 
 
 class ServerlessScenario(Scenario):
-    """Loads a Serverless v2 cluster, and shows how its capacity follows."""
+    """Puts load on a Serverless v2 cluster, and shows how its capacity responds."""
 
     def metric_points(
         self,
@@ -37,7 +37,7 @@ class ServerlessScenario(Scenario):
             Dimensions=[{"Name": "DBInstanceIdentifier", "Value": name}],
             StartTime=since,
             EndTime=datetime.now(UTC) + timedelta(seconds=2),
-            Period=1,  # would be 60 on AWS, where a minute isn't accelerated
+            Period=1,  # would be 60 on AWS, but a lab minute is shorter than a real one
             Statistics=[statistic],
         )["Datapoints"]
         return sorted(
@@ -57,7 +57,7 @@ class ServerlessScenario(Scenario):
                 for name in self.cluster.instances()
                 for _, value in self.metric_points(name, started_at)
             ]
-            return "" if max(acus, default=0) > MIN_ACUS else "Nothing has grown yet."
+            return "" if max(acus, default=0) > MIN_ACUS else "No instance has scaled up yet."
 
         time.sleep(seconds)
         poll_while_pending(pending_reason, SCALE_UP_SECONDS)

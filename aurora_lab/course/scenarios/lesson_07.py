@@ -54,10 +54,11 @@ class AutoScalingScenario(Scenario):
         }
 
     def watch_readers(self, number: int, riding: Mapping[str, int], minutes: float = 20.0) -> float:
-        """Wait until auto scaling reaches `number` readers, and plot the changes. Return the minute of the last one.
+        """Wait until auto scaling reaches `number` readers, and plot the changes.
 
-        `riding` maps each instance to its number of connections. After `minutes`, the wait ends as soon as no scaling
-        activity is in progress, because adding a reader takes longer on a busy machine.
+        Return the minute of the last change. `riding` maps each instance to its number of connections. After
+        `minutes`, the wait ends as soon as no scaling activity is in progress, because adding a reader takes longer
+        on a busy machine.
         """
         samples, stable_polls, minute, alarms = list[ReaderSample](), 0, 0.0, dict[str, Document]()
         started_at, minute_seconds = (
@@ -107,7 +108,7 @@ class AutoScalingScenario(Scenario):
 def _explain_unfinished_scaling(count: int, expected: int) -> str:
     if count == expected:  # the last activity ends some time after the last reader was added or removed
         return "auto scaling is still busy. Watch again."
-    return f"there aren't {expected}: not yet, or never."
+    return f"the number of readers isn't {expected}. It may get there later, or not at all."
 
 
 def _plot_readers(samples: list[ReaderSample], target: float | None) -> None:

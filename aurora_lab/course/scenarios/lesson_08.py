@@ -23,7 +23,7 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout
 NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
 """How long a watch lasts if no attempt fails, and its stall timeout while attempts are failing."""
 INCIDENT_STALL_SECONDS = 10.0
-"""Stall timeout for an incident that outlasts the watch. One that waits for a failed AZ never ends."""
+"""Stall timeout for an incident that outlasts the watch, such as one that is stuck on a failed AZ."""
 QUORUM_BLOCKING_NODES = ("a1", "b1", "c1")
 """One storage node in each AZ. Without these three, no commit reaches its quorum."""
 COMMIT_STORED_SECONDS = 10.0

@@ -27,7 +27,7 @@ Sell = Callable[[str, str], int]
 
 GLOBAL_CLUSTER, HOME_CLUSTER, HOME_REGION = "tickets", "oregon", "us-west-2"
 HIGH_LAG_MS = 1000
-"""The replication lag to the other Region on a slow day."""
+"""The replication lag to the other Region while a scenario simulates high lag."""
 MIN_ATTEMPTS, ATTEMPT_PAUSE_SECONDS = 5, 0.08
 """Each office attempts this many sales before a switchover and after it, with this pause in between."""
 COLUMN_SECONDS, MAX_COLUMNS = 0.2, 80
@@ -47,7 +47,10 @@ class ScenarioError(Exception):
 def run_fan_visits(
     fans: Sequence[str], buy: Callable[[str], Any], my_seats: Callable[[str], Any]
 ) -> dict[str, Any]:
-    """Under high replication lag, let all fans view their pages. Then each buys a ticket and reloads at once."""
+    """Simulate fans' visits under high replication lag.
+
+    All fans view their pages first. Then each buys a ticket and immediately reloads the page.
+    """
 
     def visit(fan: str) -> dict[str, Any]:
         visit_started_at = time.monotonic()
@@ -97,7 +100,9 @@ def sell_during_switchover(
     Raise ScenarioError or StillWaitingError.
     """
     if not callable(change):
-        raise ScenarioError("`offices` makes the move itself, so give it a function: `lambda: move(...)`.")
+        raise ScenarioError(
+            "`offices` runs the switchover itself, so give it a function: `lambda: move(...)`."
+        )
     if not hosts or not all(isinstance(host, str) for host in hosts.values()):
         raise ScenarioError("Each office needs a host name, as in `bend=OREGON, cork=WORLD`.")
     _wait_until_all_available(clusters)
@@ -157,9 +162,9 @@ def sell_until_region_outage(cluster: LabCluster, sell: Sell) -> dict[int, str]:
     global_cluster, home = _describe_global_cluster(cluster), Home(default_home())
     if _primary_cluster_name(global_cluster) != HOME_CLUSTER:
         raise ScenarioError(
-            f"Saturday begins with the writer in Oregon, but `{_primary_cluster_name(global_cluster)}` writes. "
-            "Is the move back in 10.3 still "
-            "missing? Run `move(oregon)`, then this cell again. If Oregon is dark already, just go on."
+            f"Saturday begins with the writer in Oregon, but the writer is `{_primary_cluster_name(global_cluster)}`. "
+            "Did you skip the move back in "
+            "10.3? Run `move(oregon)`, then this cell again. If Oregon is already down, just continue."
         )
     receipts = {}
     with _high_replication_lag():
@@ -216,7 +221,7 @@ def _high_replication_lag() -> Iterator[None]:
 
 
 def _wait_until_all_available(clusters: Sequence[LabCluster]) -> None:
-    """Wait for every cluster, including the old primary. Until it replicates again, a switchover is refused."""
+    """Wait for every cluster, because a switchover is refused until the old primary replicates again."""
     for cluster in clusters:
         cluster.wait_until_available()
 

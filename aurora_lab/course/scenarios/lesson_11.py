@@ -20,16 +20,16 @@ Sell = Callable[[Any, Sale, str], object]
 SEEDS = range(1, 21)
 MAX_CONFLICTS = 5
 MAX_TRIALS_SECONDS = 15.0
-"""No sale starts after this time, which matters if `sell` has long backoffs.
+"""No sale starts after this many seconds, which matters if `sell` has long backoffs.
 
-It limits the total time, so a sale doesn't count as progress. It is still stretched on a busy machine.
+This limits the total time, so a finished sale doesn't restart the timeout. A busy machine still extends it.
 """
 CREATE_TRIAL_SQL = """create table if not exists trial (
   id uuid primary key default gen_random_uuid(), customer text, seat int, buyer text)"""
 SAVE_RESULTS_SQL = """insert into trial (customer, seat, buyer)
   select customer, seat, (select buyer from seat where number = payment.seat) from payment
   where customer like 'trial %'"""
-"""Saves each customer's paid seats and their owners, because the lesson's rush then empties those tables."""
+"""Saves each customer's paid seats and their owners before the lesson's rush empties those tables."""
 UNDO_SALES_SQL = (
     "delete from payment where customer like 'trial %'",
     "update seat set buyer = null where buyer like 'trial %'",
@@ -76,7 +76,7 @@ class ConflictTrials:
                 nonlocal conflicts_left, attempts_left
                 if not attempts_left:
                     raise EndlessRetryError(
-                        "`sell` goes on after its commit, and would never end. Is a `return` missing?"
+                        "`sell` keeps retrying after its commit, and would never end. Is a `return` missing?"
                     )
                 attempts_left -= 1
                 self._sale(session, customer)
@@ -91,7 +91,7 @@ class ConflictTrials:
             try:
                 self._sell(session, attempt, customer)
             except Exception as error:
-                self.steps.append(f"`sell` ended with an error: {str(error).partition(chr(10))[0]}")
+                self.steps.append(f"`sell` raised an error: {str(error).partition(chr(10))[0]}")
             session.rollback()
             rival.execute("update seat set buyer = null where buyer = %s", [RIVAL])
             paid_seats = rival.execute("select seat from payment where customer = %s", [customer]).fetchall()

@@ -24,14 +24,14 @@ from aurora_lab.course.waiting import wait_while
 CUSTOMERS, CONCURRENT_CUSTOMERS = 42, 7
 """The number of customers in a rush, and how many of them order concurrently."""
 CUSTOMERS_AFTER_FAILOVER = 4
-"""Fewer than the pool has connections, because each of these customers makes the pool replace one."""
+"""Fewer than the pool's size, because each of these customers makes the pool replace a connection."""
 PAUSE_SECONDS = 0.1
 POOL_BACKOFF_SECONDS = 5.0
 """Long enough for the pool to retry. It doubles its backoff after each refused connection."""
 CLIENTS, WRITES_PER_CLIENT, THINK_SECONDS = 20, 10, 0.05
 """The workload that compares direct connections with the proxy."""
 MAX_CONCURRENT_WRITERS = 4
-"""Enforced, because on a slow machine the think time alone wouldn't limit concurrency."""
+"""Enforced with a semaphore, because on a slow machine the think time alone wouldn't limit concurrency."""
 PROXY_SECONDS = 30.0
 PROXY_ROLE_ARN = "arn:aws:iam::123456789012:role/reads-the-secret"
 """On AWS, a proxy needs an IAM role to read its secret."""
@@ -75,11 +75,13 @@ class FlowerShopScenario(Scenario):
             )
             self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
             self.cluster.rds.get_waiter("db_instance_available").wait(Filters=self.cluster.filters)
-            print_line(f"The writer is {new_writer} now, but on this machine, DNS still says {old_writer}.")
+            print_line(
+                f"The writer is {new_writer} now, but on this machine, DNS still resolves to {old_writer}."
+            )
             self._send_customers(sell, f"{name}, right after the failover", CUSTOMERS_AFTER_FAILOVER)
         finally:
             self.cluster.inject_fault("dns", self.cluster.name, "undo")
-        print_line("DNS is right again. The next rush begins in a few seconds.")
+        print_line("DNS is up to date again. The next rush begins in a few seconds.")
         time.sleep(POOL_BACKOFF_SECONDS)
         self._send_customers(sell, name, CUSTOMERS, new_writer)
 
@@ -147,7 +149,7 @@ class FlowerShopScenario(Scenario):
                             session.execute(insert, [name, number, host])
                         time.sleep(THINK_SECONDS)
             except psycopg.Error:
-                all_connected.abort()  # the others need not wait
+                all_connected.abort()  # release the clients that are waiting at the barrier
                 raise
 
         self.cluster.query("delete from visits where name = %s", name)
@@ -171,7 +173,9 @@ class FlowerShopScenario(Scenario):
         errors: Counter[str] = Counter()
         distinct = {id(session): session for session in sessions}.values()
         if any(session.closed and not session.broken for session in distinct):
-            print_line("Your program has closed some of them itself. A `with` block does that when it ends.")
+            print_line(
+                "Your program has closed some of these connections itself. A `with` block does that when it ends."
+            )
         for session in distinct:
             try:
                 session.execute("select 1")
@@ -192,10 +196,12 @@ class FlowerShopScenario(Scenario):
             try:
                 params = login()
             except Exception as error:
-                print_line(f"`{login.__name__}()` ended with an error. {type(error).__name__}: {error}")
+                print_line(f"`{login.__name__}()` raised an error. {type(error).__name__}: {error}")
                 return attempt - 1
             if not isinstance(params, dict):
-                print_line(f"The function must return a dictionary, and this is a {type(params).__name__}.")
+                print_line(
+                    f"The function must return a dictionary, but it returned a {type(params).__name__}."
+                )
                 return attempt - 1
             try:
                 with psycopg.connect(**params, autocommit=True) as session:

@@ -27,7 +27,7 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout
 CHANGE_SECONDS = 110.0
 """Stall timeout for a change to the cluster or to its blue/green deployment."""
 SHORT_STALL_SECONDS = 20.0
-"""Stall timeout when no change is in progress, and only one that was just requested can end the wait."""
+"""Stall timeout while no change is in progress. It only allows for a change that was just requested."""
 TRANSITIONAL_STATUSES = ("PROVISIONING", "SWITCHOVER_IN_PROGRESS", "DELETING")
 """The statuses of a blue/green deployment during a change."""
 FINAL_STATUSES = ("INVALID_CONFIGURATION", "SWITCHOVER_COMPLETED", GONE := "gone")
@@ -86,10 +86,9 @@ class ParcelDepotScenario(Scenario):
             self._execute("customs", statement)
 
     def scan_parcels_during(self, belt: str, change: Callable[[], object] | object) -> Attempts:
-        """Scan parcels one by one while `change()` runs, and until everything is available again. Return the
-        attempts.
+        """Scan parcels one by one while `change()` runs, and until everything is available again.
 
-        After an error, the scanner opens a new connection and continues with the next parcel.
+        After an error, the scanner opens a new connection and continues with the next parcel. Return the attempts.
         """
         import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
@@ -184,7 +183,7 @@ class ParcelDepotScenario(Scenario):
             )
             if timeout.expired(f"{status} {deployment.get('Tasks')}") or status in FINAL_STATUSES:
                 advice = f'To wait longer: deployment = {self.cluster.name}.deployment("{until}")'
-                print_line(f"It isn't {until}. {deployment.get('StatusDetails') or advice}")
+                print_line(f"The deployment isn't {until}. {deployment.get('StatusDetails') or advice}")
                 return deployment
             time.sleep(0.2)
 

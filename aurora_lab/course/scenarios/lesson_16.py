@@ -31,15 +31,18 @@ from aurora_lab.emulator.runtime.timeouts import load_factor, wait_until
 from aurora_lab.moved import keep_old_names
 
 CALL_DELAY_SECONDS = 8.0
-"""How long an incident runs before the call. Performance Insights samples once a second, and a plot needs data."""
+"""How long an incident runs before the phone rings, so that the load plot has data.
+
+Performance Insights takes one sample a second.
+"""
 READY_SECONDS = 15.0
 DEPLOYED_CALLS = 3
-"""How often each program must have run its new version before `deploy` returns."""
+"""How many times each program must have run its new version before `deploy` returns."""
 NIGHT_SECONDS = 10.0
 COMPLAINT_SECONDS = 1.0
 """How long a disconnected program needs to reconnect and record its complaint."""
 MAX_TABLE_CHARS = 90
-"""JupyterLab wraps longer lines."""
+"""The maximum width of a printed table, because JupyterLab wraps longer lines."""
 TERMINATE_SESSIONS_SQL = """select pg_terminate_backend(pid, 5000) from pg_stat_activity
   where application_name = any(%s) and pid <> pg_backend_pid()"""
 IDLE_IN_TRANSACTION_SQL = """select exists (select from pg_stat_activity
@@ -76,17 +79,17 @@ class PizzeriaScenario(Scenario):
             for program in self._start_programs(2, seed, {}, keep_settings=True)
             if not program.reconnects
         )
-        print_line(f"Good night. {blocker.program} forgets its transaction, and all the tills wait.")
+        print_line(f"Good night. {blocker.program} leaves its transaction open, and all the tills wait.")
         started_at = time.monotonic()
         ended = wait_until(lambda: not blocker.is_alive(), NIGHT_SECONDS, 0.05)
         blocked_seconds = time.monotonic() - started_at
         time.sleep(COMPLAINT_SECONDS * load_factor())
         self.cluster.query("update incidents set ended_by = %s", blocker.error)
         if ended:
-            print_line(f"After {blocked_seconds:.0f} seconds, they're selling again. PostgreSQL says:")
+            print_line(f"After {blocked_seconds:.0f} seconds, the tills are selling again. PostgreSQL says:")
             print_line(blocker.error)
         else:
-            print_line(f"After {blocked_seconds:.0f} seconds, they still wait. The phone rings.")
+            print_line(f"After {blocked_seconds:.0f} seconds, the tills are still waiting. The phone rings.")
 
     def deploy(self, **functions: Callable[..., Any]) -> None:
         """Replace a running program's function: `till=sell` or `scooters=save`. The program keeps its connections."""
@@ -100,13 +103,15 @@ class PizzeriaScenario(Scenario):
                 if isinstance(program.work, (CheckoutWork, ScooterTrackingWork))
             ]
             if not workloads:
-                print_line(f"No program named {name} takes new software now. Start the incident first.")
+                print_line(
+                    f"No running program named {name} accepts a new version. Start the incident first."
+                )
                 continue
             try:
                 with psycopg.connect(host=self._host, autocommit=True) as session:
                     dry_run_work(type(workloads[0])(function, Random(0)), session)
             except Exception as error:  # the learner's function may raise anything
-                print_line(f"{name}: the old version stays, because the new one fails.")
+                print_line(f"{name}: the old version keeps running, because the new one fails.")
                 print_line(f"{type(error).__name__}: {error}")
                 continue
             for workload in workloads:
@@ -197,7 +202,11 @@ class PizzeriaScenario(Scenario):
                 self.cluster.query(IDLE_IN_TRANSACTION_SQL, program.program) == [(True,)]
                 or not program.is_alive()
             )
-            return "" if has_begun else f"The program {program.program} hasn't begun. {program.error}".strip()
+            return (
+                ""
+                if has_begun
+                else f"The program {program.program} hasn't opened its transaction yet. {program.error}".strip()
+            )
 
         wait_while(pending_reason, READY_SECONDS, then="Run this cell again.")
 

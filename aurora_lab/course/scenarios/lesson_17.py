@@ -24,7 +24,7 @@ LOTS = 5000
 BIDDERS, BIDDERS_WITHOUT_LAG = 30, 25
 """The number of bidders in an evening, and how many of them bid before the readers fall far behind."""
 ROUNDS, LAGGING_ROUNDS = 10, 2
-"""The number of lots that Ann and Bo bid on, and for how many of the last ones the readers are far behind."""
+"""The number of lots that Ann and Bo bid on, and how many of the last lots have lagging readers."""
 STANDBY_DELAY_PARAMETER = "max_standby_streaming_delay"
 STANDBY_DELAY_MS = "3000"
 """Shorter than Aurora's 14 seconds, which is too long to wait in a lesson (FACTS 7.53)."""
@@ -32,13 +32,16 @@ FEEDBACK_SECONDS, FEEDBACK_INTERVAL_SECONDS = 15.0, 1.2
 REPORT_SECONDS, CHANGE_DELAY_SECONDS, VISIT_INTERVAL_SECONDS = 6.0, 0.7, 0.15
 """The report's duration, the time from its start to the schema change, and the time between visitors."""
 PRICE, OLD_PRICE = 100, 90
-"""The last bidders raise an earlier bid. A lagging reader then has a row for them, and only LSNs reveal the lag."""
+"""The last bidders raise an earlier bid from OLD_PRICE to PRICE.
+
+A lagging reader then returns an outdated row instead of none, so only comparing LSNs reveals the lag.
+"""
 MAX_FRESH_READ_SHARE = 0.2
 """On an idle machine, at most this share of customers see their bid on a page that doesn't wait for replication."""
 CUSTOMERS = 100
 BUSY_MACHINE_MESSAGE = (
-    "That hardly shows the bug. This machine is busy, so the readers often caught up before the page got its turn. "
-    "Once more, with readers that are held back:"
+    "That hardly shows the bug. This machine is busy, so the readers often caught up before the page was loaded. "
+    "Trying again, with the readers held back:"
 )
 DURABLE_LSN_SQL = "select durable_lsn from aurora_replica_status() where session_id = 'MASTER_SESSION_ID'"
 AUCTION_SCHEMA_SQL = (
@@ -55,7 +58,7 @@ AUCTION_SCHEMA_SQL = (
     "create table visits (report bigint, host text, at float8, seconds float8, by text)",
 )
 _screen_sessions: dict[str, list[Any]] = {}
-"""The screens' open sessions, by cluster name. They outlive the object that `lab.cluster()` returns."""
+"""The open sessions from `start_idle_transactions`, by cluster name. They outlive the scenario object."""
 
 
 class PageView(NamedTuple):
@@ -161,7 +164,7 @@ class AuctionScenario(Scenario):
         durations = sorted(view.seconds for view in views)
         answers = ", ".join(f"{instance} {count}" for instance, count in fresh_by_instance.items())
         print_line(
-            f"{fresh_by_instance.total()} of {BIDDERS} bidders saw their own bid. Answers: {answers or 'none'}.\n"
+            f"{fresh_by_instance.total()} of {BIDDERS} bidders saw their own bid. Served by: {answers or 'none'}.\n"
             f"The page took {durations[BIDDERS // 2]:.3f} s for most of them, and {durations[-1]:.3f} s for the "
             "slowest."
         )
@@ -212,7 +215,7 @@ class AuctionScenario(Scenario):
             lambda: "" if self.cluster.query(feedback_query, last_instance) == [(1,)] else reason,
             FEEDBACK_SECONDS,
         ):
-            print_line(f"{reason} VACUUM won't notice them. Run this cell again.")
+            print_line(f"{reason} VACUUM won't take their transactions into account. Run this cell again.")
 
     def update_and_vacuum(self) -> None:
         """Update every lot's price, run VACUUM on the writer, and print its message about dead rows."""
@@ -232,14 +235,16 @@ class AuctionScenario(Scenario):
             writer.add_notice_handler(lambda notice: notices.append(notice.message_primary or ""))
             writer.execute("vacuum (verbose) lots")
         lines = [line for text in notices if ".lots" in text for line in text.splitlines() if "dead" in line]
-        print_line(lines[0] if lines else "VACUUM said nothing about dead rows.")
+        print_line(lines[0] if lines else "VACUUM reported nothing about dead rows.")
 
     def run_report_during_ddl(self, host: str | dict[str, Any]) -> None:
         """Run a report on the last instance, while a column is added and visitors connect to `host`."""
         if not isinstance(host, str):
             print_line(
-                'That\'s not a host name. `create_db_cluster_endpoint` returns it in a dictionary, as "Endpoint". '
-                "The endpoint itself exists now: delete it before you run the cell again, or choose another name."
+                "That's not a host name. `create_db_cluster_endpoint` returns a dictionary, with the host "
+                'name under "Endpoint". '
+                "The endpoint has already been created, so delete it before you run the cell again, or choose "
+                "another name."
             )
             return
         self.cluster.wait_until_available()
@@ -267,7 +272,7 @@ class AuctionScenario(Scenario):
         print_line(f"The report {'is finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
 
     def tear_down(self) -> None:
-        """Close the screens' sessions, and delete the cluster with its instances, endpoints and parameter group."""
+        """Close the idle sessions, and delete the cluster with its instances, endpoints and parameter group."""
         for session in _screen_sessions.pop(self.cluster.name, []):
             session.close()
         groups = [

@@ -53,7 +53,7 @@ ANSWERS_BEFORE_FAILOVER, TOTAL_ANSWERS = 5, 10
 STALE_DNS_ATTEMPTS, MAX_ATTEMPTS = 2, 5
 """A student's attempts while DNS still resolves to the old writer, and in total."""
 MAX_STALE_DNS_SECONDS = 4.0
-"""DNS is corrected after this time at the latest, in case the learner's function waits for that."""
+"""DNS is corrected after this many seconds at the latest, in case the learner's function waits for it."""
 TIMEOUT_MESSAGE = f"no answer after {MAX_CALL_SECONDS:.0f} seconds"
 MISTAKE_MARGIN_SECONDS = 2.0
 """The time between the accidental `delete` and the grades that are entered before and after it."""
@@ -132,21 +132,24 @@ class SchoolScenario(Scenario):
         finished = Event()
 
         def expire_stale_dns() -> None:
-            # Use a stall timeout, like the call's time limit. Otherwise a load spike could make this one the longer.
+            # Use a stall timeout, as the call's time limit does, so that a load spike can't change which expires
+            # first.
             if not wait_until(finished.is_set, MAX_STALE_DNS_SECONDS, 0.05):
                 self.cluster.inject_fault("dns", self.cluster.name, "undo")
 
         expiry = Thread(target=expire_stale_dns, daemon=True)
         try:
             self.cluster.fail_over(new_writer)
-            print_line(f"-- Failover: {new_writer} is the writer. For a moment, DNS still says {old_writer}.")
+            print_line(
+                f"-- Failover: {new_writer} is the writer. For a moment, DNS still resolves to {old_writer}."
+            )
             expiry.start()
             error = _hand_in_with_retries(hand_in, number, STALE_DNS_ATTEMPTS)
         finally:
             finished.set()
             self.cluster.inject_fault("dns", self.cluster.name, "undo")
         time.sleep(self.cluster.dns_ttl())
-        print_line(f"-- DNS says {new_writer} now.")
+        print_line(f"-- DNS now resolves to {new_writer}.")
         return (
             _hand_in_with_retries(hand_in, number, MAX_ATTEMPTS - STALE_DNS_ATTEMPTS)
             if error not in ("", TIMEOUT_MESSAGE)
@@ -185,7 +188,7 @@ class SchoolScenario(Scenario):
 
     def _connect_mysql(self, host: str = "") -> Any:
         """Connect as the master user with `$MYSQL_PWD`. The default host is the writer's instance endpoint."""
-        import pymysql  # noqa: PLC0415 - only MySQL users pay for the import
+        import pymysql  # noqa: PLC0415 - slow to import, and only MySQL lessons need it
 
         cluster = self.cluster.describe()
         return pymysql.connect(

@@ -10,7 +10,7 @@ from aurora_lab.course.output import print_line
 MAX_WAIT_EVENTS, MAX_STATEMENTS = 6, 5
 MAX_STATEMENT_CHARS = 90
 LONG_PLOT_SECONDS = 300.0
-"""A longer plot is labeled in minutes."""
+"""A plot that covers more than this many seconds is labeled in minutes."""
 CPU = "CPU"
 COLORS_BY_WAIT_TYPE = {
     CPU: ("#2f7d32",),
@@ -49,7 +49,7 @@ def show_database_load(instance: str, minutes: float) -> None:
     waits = {"Metric": "db.load.avg", "GroupBy": {"Group": "db.wait_event", "Limit": MAX_WAIT_EVENTS}}
     _, *by_wait = pi.get_resource_metrics(**params, MetricQueries=[waits], PeriodInSeconds=1)["MetricList"]
     if not by_wait:
-        print_line(f"{name} had nothing to do in the last {minutes * 60:.0f} seconds.")
+        print_line(f"{name} had no load in the last {minutes * 60:.0f} seconds.")
         return
     _plot_load(name, by_wait, end)
     response = pi.describe_dimension_keys(

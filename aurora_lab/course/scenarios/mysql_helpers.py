@@ -14,7 +14,10 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.moved import old_names
 
 DOWNLOAD_NOTICE_SECONDS = 3.0
-"""A request that takes longer is downloading MySQL. Finding it installed, or having no network, is faster."""
+"""A request that takes longer than this must be downloading MySQL, so a notice is printed.
+
+The request returns sooner if MySQL is already installed or there is no network.
+"""
 DOWNLOAD_TIMEOUT_SECONDS = 600.0
 DOWNLOADING_MESSAGE = "Downloading MySQL, about 60 MB. This happens only once."
 MYSQL_OPTIONAL_MESSAGE = (
@@ -22,7 +25,7 @@ MYSQL_OPTIONAL_MESSAGE = (
     "needs them."
 )
 """For lesson 13 of earlier releases, in which MySQL is optional."""
-MYSQL_REQUIRED_MESSAGE = "Every exercise of this lesson needs it, and no other lesson does."
+MYSQL_REQUIRED_MESSAGE = "Every exercise of this lesson needs MySQL, but no other lesson does."
 
 
 @old_names(mysql="ensure_mysql")
@@ -36,12 +39,12 @@ class MySqlHelpers:
 
         With `needed`, a failure prints its cause.
         """
-        import pymysql  # noqa: PLC0415 - only MySQL users pay for the import
+        import pymysql  # noqa: PLC0415 - slow to import, and only MySQL lessons need it
 
         shorten_tracebacks(pymysql.Error)
         info = self._home.info()
         if info is not None and not info.token:
-            # A submission is being graded. The grader has downloaded MySQL exactly if the lesson needs it.
+            # A submission is being graded. The grader downloads MySQL only for lessons that need it.
             return needed
         notice = Timer(DOWNLOAD_NOTICE_SECONDS, print_line, [DOWNLOADING_MESSAGE])
         notice.start()

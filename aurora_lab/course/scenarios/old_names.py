@@ -93,7 +93,10 @@ OLD_NAMES = (*RENAMED_METHODS, *(name for methods in SCENARIO_METHODS.values() f
 
 
 def resolve_old_name(cluster: object, name: str) -> Any:
-    """Return the method of `cluster`, or of a scenario on it, that used to be called `name`. Raise AttributeError."""
+    """Return the method of `cluster`, or of one of its scenarios, that used to be called `name`.
+
+    Raise AttributeError if there is none.
+    """
     if name in RENAMED_METHODS:
         return getattr(cluster, RENAMED_METHODS[name])
     for scenario, methods in SCENARIO_METHODS.items():

@@ -1,6 +1,6 @@
 """The pizzeria's five incidents, and the programs that run during each.
 
-A seed selects the culprit, where there are several candidates, and the customers' orders.
+A seed determines the customers' orders and, if an incident has several candidates, the culprit.
 """
 
 from __future__ import annotations
@@ -86,13 +86,16 @@ INCIDENTS = {
 def find_incident_error(number: int, functions: Collection[str]) -> str:
     """Return why an incident can't start with these notebook functions, or "" if it can."""
     if number not in INCIDENTS:
-        return f"There is no incident {number}. There are {', '.join(map(str, INCIDENTS))}."
+        return f"There is no incident {number}. The incidents are {', '.join(map(str, INCIDENTS))}."
     updated_program = INCIDENTS[number].updated_program
     if set(functions) == ({updated_program} if updated_program else set()):
         return ""
     if updated_program:
-        return f"Incident {number} comes with new software: pizza.incident({number}, seed=16, {updated_program}=...)"
-    return f"Incident {number} comes without new software."
+        return (
+            f"Incident {number} needs a function from your notebook: pizza.incident({number}, seed=16, "
+            f"{updated_program}=...)"
+        )
+    return f"Incident {number} doesn't take a function from your notebook."
 
 
 def choose_culprit(number: int, seed: int) -> str:

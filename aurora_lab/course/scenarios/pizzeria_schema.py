@@ -6,14 +6,14 @@ TILLS = 6
 PRODUCTS = 60
 """Enough that two tills rarely sell the same product at the same time."""
 ORDERS = 60_000
-"""Each incident rewrites the orders, and each storage node keeps a copy of that WAL."""
+"""Kept small, because each incident rewrites the orders, and each storage node stores that WAL."""
 LOOKUP_COLUMNS = {"loyalty": "customer", "delivery": "phone", "vouchers": "voucher"}
 """The programs that look up orders, and the column that each filters on."""
 IDLE_TRANSACTION_PROGRAMS = ("stocktake", "refunds", "recipes")
 """The programs that leave a transaction open. In an incident, two of them block nobody."""
 PROGRAM_USERS = ("till", *LOOKUP_COLUMNS, *IDLE_TRANSACTION_PROGRAMS, "scooters", "accountant")
 MIGRATION_PROGRAM = "migration"
-"""It connects as the master user, who owns the tables."""
+"""This program connects as the master user, who owns the tables."""
 CREATE_USERS_SQL = f"""
 do $$ declare program text; begin
   foreach program in array '{{{",".join(PROGRAM_USERS)}}}'::text[] loop

@@ -101,7 +101,7 @@ class CheckoutWork:
 
         self.function(session, self._rng.randrange(5, 25), pay)
         if not paid.is_set():
-            raise UnpaidError("`pay()` wasn't called: somebody left with a pizza, and without paying.")
+            raise UnpaidError("`pay()` wasn't called: somebody left with a pizza without paying.")
         if order_before_payment is not None and order_before_payment == _last_order_id(session):
             raise UnpaidError(PAID_LATE_MESSAGE)
 
@@ -112,7 +112,7 @@ def _last_order_id(session: Session) -> int | None:
 
     try:
         ((order_id,),) = session.execute("select lastval()").fetchall()
-    except psycopg.errors.ObjectNotInPrerequisiteState:  # none yet
+    except psycopg.errors.ObjectNotInPrerequisiteState:  # this session hasn't inserted an order yet
         return None
     return int(order_id)
 
@@ -186,6 +186,7 @@ def dry_run_work(work: Any, session: Session) -> None:
             else:
                 work.function(session, [(0, 0, 0)] * 3)
     except psycopg.ProgrammingError as error:
-        # Without a SQLSTATE, psycopg has refused the function's own commit, which is only forbidden in a dry run.
+        # An error without a SQLSTATE means that psycopg rejected the function's own commit. That is only forbidden in
+        # a dry run, so ignore it.
         if error.sqlstate:
             raise

@@ -17,11 +17,11 @@ from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.temporary_region import require_region_info
 
 CUT_WINDOW_STATEMENTS = 3
-"""A cut happens within this many statements, which a program may need for one transaction."""
+"""A cut happens within this many statements, which is enough to cover one transaction."""
 RECOVERED_STATEMENTS = 2
 """A program has recovered once this many consecutive statements were answered."""
 MAX_CUTS_SECONDS = 15.0
-"""No cut starts after this time, which matters for programs with long backoffs."""
+"""No cut starts after this many seconds, which matters for programs with long backoffs."""
 POLL_SECONDS = 0.005
 LATEST_TRANSACTION_SQL = "SELECT transaction::text FROM aurora_lab_drill.notes ORDER BY at DESC LIMIT 1"
 LATEST_WRITE_TIME_SQL = "SELECT coalesce(max(at), now())::text FROM aurora_lab_drill.notes"

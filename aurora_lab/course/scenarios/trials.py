@@ -1,4 +1,4 @@
-"""`toll.trials(...)`: calls a learner's function repeatedly, and cuts its connections at random times.
+"""Calls a learner's function repeatedly, and cuts its connections at random times.
 
 A failover takes seconds, and tests a single point in time. Here a relay between the function and the region cuts a
 connection within milliseconds, at a point that a seed selects. The table `trials` records each call's number, so that
@@ -30,7 +30,7 @@ MAX_CALL_SECONDS = 11.0
 Statements don't count as progress, because a function that never returns also sends them.
 """
 MAX_TRIALS_SECONDS = 8.0
-"""No call starts after this time. Like MAX_CALL_SECONDS, it is stretched on a busy machine."""
+"""No call starts after this many seconds. Like MAX_CALL_SECONDS, it is extended on a busy machine."""
 CREATE_TRIALS_SQL = """create table if not exists trials (
   number int generated always as identity primary key, seed int, run timestamptz, ended timestamptz)"""
 FINISH_TRIAL_SQL = "update trials set ended = clock_timestamp() where number = %s returning number"
@@ -78,7 +78,7 @@ class TrialResult:
     @property
     def error_suffix(self) -> str:
         """A sentence with the call's error, or "" if there was none."""
-        return f" It said: {self.error}" if self.error else ""
+        return f" The error was: {self.error}" if self.error else ""
 
     @property
     def final_state(self) -> str:
@@ -105,7 +105,9 @@ class ConnectionCutScenario(Scenario):
             ((started_at,),) = runner.fetch_rows("select clock_timestamp()")
             baseline = runner.run_baseline(started_at)
             if not baseline.passed:
-                print_line(f"Even before that, {baseline.final_state}.{baseline.error_suffix}")
+                print_line(
+                    f"The call failed even without a broken connection: {baseline.final_state}.{baseline.error_suffix}"
+                )
                 return
             timeout = StallTimeout(MAX_TRIALS_SECONDS)
             for seed in seeds:
@@ -118,7 +120,11 @@ class ConnectionCutScenario(Scenario):
                 overwrite_line(f"{passed} of {total} held.")
                 if result.is_stuck or timeout.expired():
                     break
-        print_line("" if total else "It waits so long before it tries again that nobody can say how it ends.")
+        print_line(
+            ""
+            if total
+            else "Your function waits so long before retrying that the trial timed out without a result."
+        )
         if first_failure:
             seed, result = first_failure
             print_line(

@@ -58,7 +58,7 @@ def find_collateral_damage(
         elif name not in final_instances:
             damage.append(f"{name} was deleted")
         elif final_instances[name] != baseline.instances[name]:
-            damage.append(f"{name} was {baseline.instances[name]}, and is {final_instances[name]}")
+            damage.append(f"{name} was {baseline.instances[name]}, and is now {final_instances[name]}")
     if column := LOOKUP_COLUMNS.get(culprit):
         damage += [
             f"nobody could sell while {index} was built"

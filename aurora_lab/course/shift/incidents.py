@@ -41,12 +41,12 @@ MENU_CHANGE_SECONDS = 2.0
 """How often the kitchen alters the menu table, which briefly takes an exclusive lock."""
 
 CAUSES = {
-    "lock": "others wait for a lock because of it",
+    "lock": "it makes other programs wait for a lock",
     "index": "it reads far too much, because an index is missing",
     "vacuum": "it keeps vacuum from removing dead rows",
     "password": "its password isn't accepted any more",
     "connections": "it has taken the connections that others need",
-    "reader": "it tries to write, and is connected to a reader",
+    "reader": "it tries to write, but is connected to a reader",
     "setting": "a setting keeps it from writing",
 }
 """The possible diagnoses, by the keyword that the learner types."""
@@ -142,7 +142,7 @@ def inject_connection_exhaustion(shop: Shop, program: str) -> Iterator[None]:
             shop.terminate_sessions(name)
         shop.wait_until(
             lambda: all(len(seller.disconnects) > count for seller, count in disconnect_counts.items()),
-            "everybody is cut off",
+            "all sellers are disconnected",
         )
         yield
     finally:
@@ -176,7 +176,7 @@ def inject_open_transaction(shop: Shop, program: str) -> Iterator[None]:
       where application_name = %s and backend_xid is not null and state = 'idle in transaction')"""
     try:
         shop.wait_until(
-            lambda: shop.admin_query(holds_rows_sql, program) == [[True]], f"{program} holds the rows"
+            lambda: shop.admin_query(holds_rows_sql, program) == [[True]], f"{program} has locked the rows"
         )
         yield
     finally:
@@ -200,7 +200,8 @@ def inject_missing_index(shop: Shop, program: str) -> Iterator[None]:
 @contextmanager
 def inject_table_bloat(shop: Shop, program: str) -> Iterator[None]:
     """A program holds an old snapshot on the reader, while rows of the menu are inserted and deleted on the writer."""
-    # The writer's clients would hardly notice, because it marks dead rows as such when a query first visits them.
+    # The snapshot is on the reader, because clients of the writer would hardly slow down: the writer marks dead rows
+    # when a query first visits them.
     shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
     snapshot_sql = "set transaction isolation level repeatable read; select sum(price) from menu"
     culprit = ShopClient(
@@ -213,7 +214,8 @@ def inject_table_bloat(shop: Shop, program: str) -> Iterator[None]:
     has_feedback_sql = "select exists (select from aurora_replica_status() where feedback_xmin::text <> '0')"
     try:
         shop.wait_until(
-            lambda: shop.admin_query(has_feedback_sql) == [[True]], "the writer knows what the reader needs"
+            lambda: shop.admin_query(has_feedback_sql) == [[True]],
+            "the writer has the reader's hot standby feedback",
         )
         shop.admin_query(f"insert into menu select -n, 0 from generate_series(1, {DEAD_ROWS}) n")
         shop.admin_query("delete from menu where dish < 0")
@@ -242,7 +244,8 @@ def inject_blocked_migration(shop: Shop, program: str) -> Iterator[None]:
     is_blocked_sql = "select exists (select from pg_locks where not granted and mode = 'AccessExclusiveLock')"
     try:
         shop.wait_until(
-            lambda: shop.admin_query(is_blocked_sql) == [[True]], f"{program} waits for the orders"
+            lambda: shop.admin_query(is_blocked_sql) == [[True]],
+            f"{program} waits for its lock on the orders",
         )
         yield
     finally:
@@ -290,7 +293,9 @@ def _ensure_tablets_on_reader(shop: Shop) -> bool:
         return True
     now = time.monotonic()
     shop.terminate_sessions(TABLETS)
-    shop.wait_until(lambda: shop.sellers_named(TABLETS)[0].sale_times[-1:] > [now], "the tablets are back")
+    shop.wait_until(
+        lambda: shop.sellers_named(TABLETS)[0].sale_times[-1:] > [now], "the tablets have reconnected"
+    )
     return False
 
 
@@ -326,7 +331,7 @@ INCIDENTS = (
         "08",
         True,
         "There was a failover, and some orders don't come in any more. Is the new writer too small?",
-        "{} has an endpoint of its own, which led to the old writer",
+        "{} used a custom endpoint that still pointed to the old writer",
         "reader",
         (*LOOKUP_COLUMNS,),
         inject_stale_endpoint,
@@ -355,7 +360,7 @@ INCIDENTS = (
         "migration",
         "15",
         False,
-        "Everything stands still, and all we wanted was a new column. Is the accountant's report to blame?",
+        "Everything has ground to a halt, and all we wanted was a new column. Is the accountant's report to blame?",
         "{} waited to add a column, and everybody waited behind it",
         "lock",
         IDLE_TRANSACTION_PROGRAMS,

@@ -22,10 +22,10 @@ def render_shift_report(shift: ShiftRecord, *, is_graded: bool = False) -> str:
     total = shift.planned
     early_end_note = ""
     if shift.closed:
-        early_end_note = f". **It ended early, and nobody could sell any more: {shift.closed}.**"
+        early_end_note = f". **It ended early, because sales stopped for good: {shift.closed}.**"
     elif len(outcomes) < total:
         early_end_note = f". **It was cut short after {len(outcomes)} of {total} incidents.**"
-    description = "what was missed before" if shift.again else f"seed {shift.seed}"
+    description = "a replay of missed incidents" if shift.again else f"seed {shift.seed}"
     lines = [
         "# A night on call",
         "",
@@ -43,7 +43,7 @@ def render_shift_report(shift: ShiftRecord, *, is_graded: bool = False) -> str:
     if not is_graded:
         lines += _remedy_section([outcome for outcome in outcomes if outcome.is_missed])
     if shift.missed_incidents():
-        lines += ["", "`aurora-lab shift --missed` plays a night of only what you missed."]
+        lines += ["", "`aurora-lab shift --missed` replays only the incidents that you missed."]
     return "\n".join(lines) + "\n"
 
 

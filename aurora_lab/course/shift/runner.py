@@ -90,7 +90,9 @@ class ShiftRunner:
         except KeyboardInterrupt:
             if self._paged_at < math.inf:
                 self._outcomes.append(
-                    self._abandoned_outcome(planned, ["it was left as it was"], time.monotonic(), 0)
+                    self._abandoned_outcome(
+                        planned, ["the incident was left unresolved"], time.monotonic(), 0
+                    )
                 )
             raise
         except Exception as error:
@@ -99,7 +101,7 @@ class ShiftRunner:
                 log.info("incident %s could not be started", planned.incident.name, exc_info=True)
                 self._planned_count -= 1
                 self._print_line(
-                    "(The pizzeria wasn't ready for the next incident, which is left out. The night goes on.)"
+                    "(The pizzeria wasn't ready for the next incident, so it is skipped. The night continues.)"
                 )
                 return []
             if not self._outage_reason:
@@ -136,7 +138,7 @@ class ShiftRunner:
         shop, program = self.shop, planned.program
         if shop.restore_cluster():
             self._print_line(
-                "(A transaction of yours was still open. It was ended, to get on with the night.)"
+                "(A transaction of yours was still open. It was terminated, so that the night can continue.)"
             )
         self._diagnosis = None
         with planned.incident.inject(shop, program):
@@ -165,7 +167,7 @@ class ShiftRunner:
             0 if fixed_at else ESCALATION_DOLLARS,
         )
         end = f"after {format_elapsed(outcome.lasted)}" if fixed_at else "because a colleague got out of bed"
-        self._print_line(f"Everybody sells again, {end}. That cost ${outcome.cost:,}.")
+        self._print_line(f"Everybody is selling again, {end}. That cost ${outcome.cost:,}.")
         return outcome
 
     def _wait_for_impact(self) -> None:
@@ -194,7 +196,9 @@ class ShiftRunner:
                 continue
             if self._diagnosis is None and prompted_for != fixed_at:
                 prompted_for = fixed_at
-                self._print_line("Everybody sells again. What was it? Type the program, and what was wrong.")
+                self._print_line(
+                    "Everybody is selling again. What was the cause? Type the program, and what was wrong."
+                )
             if self._diagnosis or now > fixed_at + DIAGNOSIS_TIMEOUT_SECONDS:
                 break
         return fixed_at and fixed_at - SALES_WINDOW_SECONDS

@@ -39,7 +39,10 @@ RECOVERY_TIMEOUT_SECONDS = 30.0
 """The stall timeout while the cluster or its programs recover."""
 SALES_WINDOW_SECONDS = 6.0
 MIN_SERVED_FRACTION = 0.6
-"""The share of customers that a healthy seller serves. A busy machine loses some, and an incident over half."""
+"""The share of its customers that a seller must serve to count as healthy.
+
+A busy machine loses some customers, but an incident loses over half.
+"""
 SCAN_SAMPLES, SLOW_SALE_SECONDS = 5, 1.0
 MIN_GUESTS, MAX_GUESTS = 200, 1000
 
@@ -257,10 +260,12 @@ class Shop:
         other_sellers = [client for client in self.sellers if client.program != program]
         self.wait_until(
             lambda: all(client.sale_times[-1:] > [recovered_at] for client in other_sellers),
-            "the others sell again",
+            "the other programs are selling again",
         )
         for client in self.bystanders:
-            self.wait_until(partial(self._ensure_on_writer, client.program), f"{client.program} is back")
+            self.wait_until(
+                partial(self._ensure_on_writer, client.program), f"{client.program} has reconnected"
+            )
 
     def _ensure_on_writer(self, program: str) -> bool:
         """Return whether a program is on the writer. If stale DNS sent it to a reader, disconnect it there."""

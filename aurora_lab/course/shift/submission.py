@@ -17,8 +17,8 @@ INCIDENT_COUNT = 5
 ANSWER_PLACEHOLDER = "# PROGRAM WORD\n"
 INTRO_TEMPLATE = """# A night on call
 
-This is how you hand in your night, seed {seed}. Put into each cell what fixed the incident, and in its first line,
-after the `#`, what you typed in the shift, such as `refunds lock`: one program, and one of these words.
+Use this notebook to hand in your night, seed {seed}. In each cell, write the code that fixed the incident. In its first
+line, after the `#`, write the diagnosis that you typed, such as `refunds lock`: one program and one of these words.
 
 | word | what is wrong with the program |
 |---|---|
@@ -26,9 +26,9 @@ after the `#`, what you typed in the shift, such as `refunds lock`: one program,
 
 The programs are {programs}.
 
-A grader plays the same night with a new cluster, and runs your cells: each as soon as the phone rings. So look for
-sessions by what they do, not by the number that they had (`pid`). To try it yourself, type
-`aurora-lab grade` and this file's name."""
+A grader replays the same night on a new cluster, and runs each of your cells as soon as its phone call comes in. So
+find sessions by what they do, not by their `pid`, which will be different. To try it yourself, run
+`aurora-lab grade` with this file's name."""
 SETUP_TEMPLATE = '''import os
 
 import boto3

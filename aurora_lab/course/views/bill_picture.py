@@ -64,9 +64,7 @@ def bill_image(bills: Sequence[Bill], comparison: BreakEven | None = None) -> st
 
 def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
     hours = float(bills[0].hours)
-    yield svg_text(
-        LEFT_MARGIN, 26, f"Dollars in {hours:,.4g} h, by what they are for", 14, TEXT_COLOR, bold=True
-    )
+    yield svg_text(LEFT_MARGIN, 26, f"Dollars in {hours:,.4g} h, by category", 14, TEXT_COLOR, bold=True)
     max_total = max((item.total for item in bills), default=Fraction(0)) or Fraction(1)
     plot_width = WIDTH - LEFT_MARGIN - RIGHT_MARGIN
     top = 44.0
@@ -100,7 +98,10 @@ def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
 
 
 def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
-    """Draw Standard's cost, which rises with I/Os, I/O-Optimized's, which doesn't, and their intersection."""
+    """Draw the cost lines of Standard and I/O-Optimized, and their intersection.
+
+    Standard's cost rises with the number of I/Os, while I/O-Optimized's is constant.
+    """
     optimized_cost, spent = comparison.io_optimized.total, comparison.standard_io_cost
     fixed = comparison.standard.total - spent
     max_spend = max(comparison.io_spend * X_AXIS_FACTOR, spent * Fraction(11, 10))
@@ -112,7 +113,9 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
             cost / max_cost
         ) * CHART_HEIGHT
 
-    yield svg_text(LEFT_MARGIN, 14, "Standard or I/O-Optimized, over the I/Os", 14, TEXT_COLOR, bold=True)
+    yield svg_text(
+        LEFT_MARGIN, 14, "Standard or I/O-Optimized: cost by number of I/Os", 14, TEXT_COLOR, bold=True
+    )
     yield (
         f"<path d='M{LEFT_MARGIN} {axis_y - CHART_HEIGHT:g} V{axis_y:g} H{WIDTH - RIGHT_MARGIN}' "
         f"fill='none' stroke='{DIM_TEXT_COLOR}'/>"
@@ -146,7 +149,12 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
         f"stroke='{DIM_TEXT_COLOR}' stroke-dasharray='2 3'/>"
     )
     yield svg_text(
-        x, axis_y + 18, f"the same at {format_io_count(comparison.ios)} I/Os", 12, TEXT_COLOR, anchor="middle"
+        x,
+        axis_y + 18,
+        f"same cost at {format_io_count(comparison.ios)} I/Os",
+        12,
+        TEXT_COLOR,
+        anchor="middle",
     )
     if spent:
         x, y = to_point(spent, fixed + spent)

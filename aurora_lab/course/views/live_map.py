@@ -47,7 +47,7 @@ class MapUpdater(threading.Thread):
                 self._poll_once()
             except Exception as error:
                 with suppress(Exception):
-                    self.stop(f"it could not go on ({type(error).__name__}: {error})")
+                    self.stop(f"an update failed ({type(error).__name__}: {error})")
 
     def stop(self, reason: str = "") -> None:
         """Stop updating. If `reason` is given, send a last frame that shows it to the learner."""

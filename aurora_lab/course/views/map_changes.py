@@ -31,7 +31,7 @@ def describe_changes(before: MapResources, after: MapResources) -> list[str]:
     for cluster in after[0]:
         old = old_by_id.pop(cluster["id"], None)
         if old is None:
-            clauses.append(f"cluster {cluster['id']} is there")
+            clauses.append(f"cluster {cluster['id']} was created")
         else:
             clauses += _cluster_changes(old, cluster)
     clauses += [f"cluster {name} is gone" for name in old_by_id]

@@ -57,8 +57,8 @@ class FrameSequence:
         if state is None:
             if last.state != UNREACHABLE:
                 status_line = (
-                    f"The region hasn't answered since {_format_time(now)}. The map shows what was seen last; "
-                    "`aurora-lab start` starts it."
+                    f"The region hasn't answered since {_format_time(now)}. The map shows its last known state. "
+                    "`aurora-lab start` starts the region."
                 )
                 self.last = replace(
                     last,

@@ -272,4 +272,4 @@ def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
 def format_standby_state(standby: LiveState) -> str:
     if standby.get("server", "running") != "running":
         return f"server {standby['server']}"
-    return "synchronous" if standby["synchronous"] else "being made"
+    return "synchronous" if standby["synchronous"] else "being created"

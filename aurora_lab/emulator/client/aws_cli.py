@@ -24,14 +24,14 @@ from urllib.parse import urlsplit
 ENDPOINT_VARIABLE = "AWS_ENDPOINT_URL"
 LOOKUP_AUDIT_EVENTS = ("socket.getaddrinfo", "socket.gethostbyname")
 CONNECT_AUDIT_EVENTS = ("socket.connect", "socket.sendto")
-"""Audit events of `socket`. A lookup has the host as its first argument, and the other events have the address
+"""Audit events of `socket`. Lookups have the host as their first argument; the other events have the address as their
 second.
 """
 
 TOKEN_COMMANDS = {
-    "generate-db-connect-admin-auth-token": "Generates a token with which user admin connects to a DSQL cluster.",
+    "generate-db-connect-admin-auth-token": "Generates a token for connecting to a DSQL cluster as admin.",
     "generate-db-connect-auth-token": (
-        "Generates a token with which a user other than admin connects to a DSQL cluster."
+        "Generates a token for connecting to a DSQL cluster as a user other than admin."
     ),
 }
 TOKEN_OPTIONS = [

@@ -18,7 +18,7 @@ from aurora_lab.emulator.runtime import ownership, package_cache
 HOSTS_FILE_NAME, HOSTS_BACKUP_NAME = "hosts", "before"
 """File names in the folder of a program that resolves endpoints by name.
 
-The first is the program's hosts file. The second is a backup of the machine's, if that had to be overwritten.
+The first is the program's hosts file. The second is a backup of the system's hosts file, if it was overwritten.
 """
 
 

@@ -38,7 +38,7 @@ STOP_TIMEOUT_SECONDS = 90.0
 KILL_TIMEOUT_SECONDS = 10.0
 PROBE_TIMEOUT_SECONDS = 15.0
 EXIT_ALREADY_RUNNING = 3
-"""The exit code of a region whose home is locked by another one."""
+"""The exit code of a region whose home is locked by another region."""
 NOT_RUNNING_MESSAGE = "The region is not running. Start it with `aurora-lab start`."
 ProgressCallback = Callable[[str], None]
 
@@ -46,8 +46,8 @@ LIVE_STATE_TIMEOUT_SECONDS = 2.0
 """Short, because a healthy region responds in milliseconds."""
 
 LATER_RELEASE_MESSAGE = (
-    "This region runs a later release of aurora-lab than this one. To switch it to this release, run `aurora-lab "
-    "stop` and then `aurora-lab start`."
+    "This region runs a later release of aurora-lab than the one you are using. To switch it to your release, "
+    "run `aurora-lab stop` and then `aurora-lab start`."
 )
 
 
@@ -86,8 +86,8 @@ class RegionUnresponsiveError(RegionError):
     def __init__(self, pid: int, *, connection_refused: bool) -> None:
         """`connection_refused` is usually true while a region starts or stops."""
         super().__init__(
-            f"The region runs (process {pid}) and does not answer. It may be busy, starting or stopping: try again "
-            "in a moment. `aurora-lab stop` still stops it, and keeps its clusters and data."
+            f"The region is running (process {pid}) but is not responding. It may be busy, starting or stopping. Retry "
+            "in a moment. You can still stop it with `aurora-lab stop`, which keeps its clusters and data."
         )
         self.connection_refused = connection_refused
 
@@ -177,7 +177,7 @@ def start_region(
         # Another process is starting or stopping the region on this home: wait for the result.
         progress("waiting for a region that is being started")
         sleep(0.05)
-    raise RegionError(f"The region was not ready and stopped making progress; {home.log} says why.")
+    raise RegionError(f"The region stalled before it was ready. See {home.log} for details.")
 
 
 def stop_region(home: Home) -> bool:
@@ -189,7 +189,7 @@ def stop_region(home: Home) -> bool:
     try:
         _send_request(info, "stop", {}, seconds=PROBE_TIMEOUT_SECONDS)
     except (OSError, HTTPException, ValueError):
-        # A signal also stops it cleanly; a suspended process has to be resumed for that.
+        # SIGTERM also stops the region cleanly, but a suspended process must be resumed first.
         with contextlib.suppress(psutil.NoSuchProcess):
             process.resume()
             process.terminate()
@@ -198,7 +198,7 @@ def stop_region(home: Home) -> bool:
             process.kill()
         if not _wait_for_exit(process, KILL_TIMEOUT_SECONDS):
             raise RegionError(
-                f"The region (process {info.pid}) could not be stopped; {home.log} may say why."
+                f"The region (process {info.pid}) could not be stopped. See {home.log} for details."
             )
         stop_orphans(home, (info.runtime,))
     with contextlib.suppress(psutil.Error):
@@ -207,7 +207,7 @@ def stop_region(home: Home) -> bool:
 
 
 def _wait_for_exit(process: psutil.Process, seconds: float) -> bool:
-    # A JupyterLab that started the region may not reap its process, which then keeps its id.
+    # If JupyterLab started the region, it may not reap the process, which then remains a zombie.
     return wait_until(lambda: not is_alive(process), seconds, 0.01)
 
 
@@ -222,7 +222,7 @@ def fetch_clock_scale(home: Home) -> float:
     """Return the number of lab seconds per real second. Raise RegionError if no region is running."""
     try:
         return float(call_lab_api(home, "clock")["scale"])
-    except RegionError:  # The region may run an earlier release.
+    except RegionError:  # An earlier release may not have the `clock` route.
         return float(region_status(home)["scale"])
 
 
@@ -255,7 +255,7 @@ def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, sec
         data=None if body is None else json.dumps(body).encode(),
         headers={TOKEN_HEADER: info.token or info.fault_key, "Content-Type": "application/json"},
     )
-    # A learner's HTTP proxy must not come between two processes of one machine.
+    # Bypass the learner's HTTP proxy, because this request is local.
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
         with opener.open(request, timeout=seconds) as response:
@@ -265,7 +265,7 @@ def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, sec
             try:
                 message = json.load(error)["error"]
             except (ValueError, KeyError, TypeError):
-                message = f"The region answered with HTTP {error.code}."
+                message = f"The region responded with HTTP {error.code}."
         is_server_error = error.code >= HTTPStatus.INTERNAL_SERVER_ERROR
         raise (RegionUnhealthyError if is_server_error else RegionError)(message) from None
 
@@ -310,7 +310,7 @@ def _launch_and_wait(
 ) -> bool:
     """Start the process and wait until it is ready. Return False if the home is locked. Raise RegionError."""
     environment = internal_environment(os.environ)
-    # With a memory arena for each of its many threads, glibc would keep several times the memory in use.
+    # By default, glibc gives threads separate memory arenas, which would multiply the region's memory use.
     environment.setdefault("MALLOC_ARENA_MAX", "1")
     # Without this, glibc would also keep free memory at the end of the heap, more of it after each large response.
     environment.setdefault("MALLOC_TRIM_THRESHOLD_", "131072")
@@ -357,7 +357,7 @@ def _launch_and_wait(
     with contextlib.suppress(OSError):
         last_line = (home.folder / "region.stderr").read_text(errors="replace").strip().rsplit("\n", 1)[-1]
     raise RegionError(
-        f"The region ended before it was ready. {last_line} See {home.log} for details.".replace("  ", " ")
+        f"The region exited before it was ready. {last_line} See {home.log} for details.".replace("  ", " ")
     )
 
 
@@ -430,13 +430,13 @@ def upgrade_region(home: Home, progress: ProgressCallback = lambda _step: None) 
             if region is None:
                 return start_region(home, progress=progress)
             if region.age is ReleaseAge.EARLIER:
-                progress("stopping the region of the earlier release")
+                progress("stopping the region, which runs an earlier release")
                 stop_region(home)
                 return start_region(home, region.info.runtime, region.scale, progress)
             return region.info
     except Timeout as error:
         raise RegionError(
-            f"Timed out waiting for another process that is upgrading the region; {home.log} says why."
+            f"Timed out waiting for another process that is upgrading the region. See {home.log} for details."
         ) from error
 
 

@@ -47,11 +47,11 @@ AWS_ISOLATION_SETTINGS = {
 }
 """Further settings that keep AWS clients in the lab."""
 NODE_CA_VARIABLE = "NODE_EXTRA_CA_CERTS"
-"""Names a file of CAs that Node.js trusts in addition to its built-in list, which lacks the region's."""
+"""Names a file of CAs that Node.js trusts in addition to its built-in list, which lacks the region's CA."""
 ACTIVE_ENV_VARIABLES = ("VIRTUAL_ENV", "CONDA_PREFIX")
 """The variables that name an activated Python environment."""
 UNREACHABLE_REGION = RegionInfo(0, 1, "127.0.0.1", 1, "", DEFAULT_REGION, "")
-"""A placeholder for a region that no client can reach. Nothing listens on port 1, and only root could."""
+"""A placeholder for a region that no client can reach. Port 1 is unused, and only root could listen on it."""
 OFFLINE_PROGRAMS = Path(__file__).with_name("offline")
 """Stubs of `aws`, `psql`, `mysql` and `mysqldump` that report that the kernel isn't connected yet."""
 
@@ -86,7 +86,7 @@ def activation_change(
     """Return the change that points a process with the environment `environ` at the region.
 
     `tools` is the folder with the PostgreSQL client programs. The previous values are saved in the environment for
-    `deactivation_change`, but a real account's keys only with `save_secrets`.
+    `deactivation_change`, except that a real account's keys are saved only with `save_secrets`.
     """
     values = {**home.environment(info), **AWS_ISOLATION_SETTINGS, **no_proxy_for_loopback(environ)}
     if NODE_CA_VARIABLE not in environ or _node_uses_rds_bundle(home, environ):
@@ -227,14 +227,14 @@ def _program_path(environ: Mapping[str, str]) -> list[str]:
     path = (
         _split(environ.get("PATH", "")) if environ.get("VIRTUAL_ENV") == sys.prefix else _shell_path(environ)
     )
-    # `aurora-lab env` puts the lab's Python before that of an environment which was activated earlier.
+    # `aurora-lab env` puts the lab's Python ahead of a previously activated environment's, so undo that.
     activated = [str(Path(environ[name], "bin")) for name in ACTIVE_ENV_VARIABLES if environ.get(name)][:1]
     index = next((index for index, folder in enumerate(path) if folder in lab_bin_folders()), len(path))
     return [*path[:index], *activated, *path[index:]]
 
 
 def _remove_folders(path: list[str], folders: Iterable[str]) -> list[str]:
-    """Return `path` without the first occurrence of each folder. A later occurrence is the user's."""
+    """Return `path` without the first occurrence of each folder. Any later occurrence was added by the user."""
     remaining = list(path)
     for folder in folders:
         if folder in remaining:

@@ -30,23 +30,24 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 MYSQL_PROGRAMS = ("mysql", "mysqldump")
 MYSQL_CLIENT_MODULE = "aurora_lab.testing.mysql_client"
 MIN_AWS_CLI_VERSION = (2, 13)
-"""The first version 2 that honors AWS_ENDPOINT_URL. With earlier ones, commands would reach real AWS."""
+"""The earliest AWS CLI v2 release that honors AWS_ENDPOINT_URL. With older ones, commands would reach real AWS."""
 VERSION_TIMEOUT_SECONDS = 20.0
 """How long `aws --version` may take on an idle machine."""
 VERSION_CACHE_NAME = "versions.json"
 AWS_CLI_PLUGIN = "aurora_lab.emulator.client.aws_cli"
 PLUGINS_SECTION = f"""\
 [plugins]
-# Keeps version 1 of the AWS CLI in the lab. One of another Python cannot load it, and would call AWS without it.
+# Keeps version 1 of the AWS CLI in the lab. A v1 installed under another Python can't load this plugin.
+# Without the plugin, it would call real AWS.
 aurora_lab = {AWS_CLI_PLUGIN}
 """
 LEGACY_PLUGIN_ENTRY = re.compile(
     r"^(# Keeps version 1 .*\n)?aurora_lab *= *aurora_lab\.region\.aws_cli\b.*\n?", re.MULTILINE
 )
-"""The entry that earlier releases wrote. It must go, because no AWS client reads a file with a duplicate key."""
+"""The entry that earlier releases wrote. It must be removed, because AWS clients reject duplicate keys."""
 DEFAULT_PROFILE_SECTION = f"""\
 [default]
-# For programs that name this profile: with a profile, they take no keys from the environment.
+# For programs that select this profile explicitly, which makes them ignore the keys in the environment.
 aws_access_key_id = {DUMMY_KEY}
 aws_secret_access_key = {DUMMY_SECRET}
 """
@@ -56,10 +57,10 @@ def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, 
     """Write the launchers and the AWS config file for lab shells. Raise OSError.
 
     `aws` becomes the first version 2 on the PATH of `environ`, or else the lab's version 1. The config file makes
-    version 1 load our plugin, without which it calls AWS for some services and Regions, and has the lab's keys in its
-    default profile. The learner's other settings in that file are kept.
+    version 1 load our plugin, without which it would call AWS for some services and Regions. It also puts the lab's
+    keys in the default profile. The learner's other settings in that file are kept.
 
-    Do nothing if the home belongs to another user, who has done all this when starting the region.
+    Do nothing if the home belongs to another user, because these files were written when that user started the region.
     """
     file = Path(home.environment(info)["AWS_CONFIG_FILE"])
     with suppress(PermissionError):
@@ -87,7 +88,7 @@ def _merge_section(text: str, header: str, lines: str) -> str:
 
 def write_mysql_launchers(folder: Path) -> None:
     """Write the launchers into an existing folder, if MySQL is installed. Raise OSError."""
-    from aurora_lab.emulator.runtime.mysql.binaries import is_installed  # noqa: PLC0415 - few commands need it
+    from aurora_lab.emulator.runtime.mysql.binaries import is_installed  # noqa: PLC0415 - imported late to keep startup fast
 
     if not is_installed(DEFAULT_VERSION):
         return

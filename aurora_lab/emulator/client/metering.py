@@ -8,7 +8,7 @@ Metrics come from a `MetricSource`. If the region hasn't published one of these,
     BackupRetentionPeriodStorageUsed  gauge, bytes               automated backups (FACTS 8.36)
     ServerlessDatabaseCapacity        gauge, ACU per instance    serverless (FACTS 5.21)
 
-Hours are counted on the lab clock from the cluster's creation. None pass while the region is stopped.
+Hours are counted on the lab clock from the cluster's creation. The count pauses while the region is stopped.
 """
 
 from __future__ import annotations
@@ -117,7 +117,7 @@ class MeteredUsage:
 
 
 class UnknownClusterError(Exception):
-    """The region has never had a cluster of this name; the message lists those that it has had."""
+    """The region has never had a cluster of this name; the message lists the known clusters."""
 
 
 def measure_cluster_usage(
@@ -261,13 +261,14 @@ class _MetricCurves:
         if delay_hours > SAMPLE_PERIOD_HOURS:
             self.assumptions.append(
                 f"{metric} was first seen {float(delay_hours) * 60:.0f} lab minutes after the start, and is "
-                "assumed to have been the same before."
+                "assumed to have had the same value until then."
             )
 
     def _record_unmeasured(self, label: str, hours: Fraction) -> None:
         if hours > 2 * SAMPLE_PERIOD_HOURS:
             self.unmeasured.append(
-                f"{label} in {float(hours) * 60:.0f} lab minutes (no instance ran then, or the region was stopped)"
+                f"{label} during {float(hours) * 60:.0f} lab minutes (no instance was running, or the region "
+                "was stopped)"
             )
 
 

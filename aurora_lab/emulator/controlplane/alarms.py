@@ -49,7 +49,7 @@ COMPARISON_PHRASES: Final = {
 
 RETRY_SECONDS = 1.0
 MAX_POLL_SECONDS = 5.0
-"""The maximum time between two evaluations, because the lab clock's scale may change in between."""
+"""The maximum time between evaluations. The sleep is capped because the lab clock's scale may change meanwhile."""
 
 
 def user_alarms(backend: Any) -> list[Any]:
@@ -96,7 +96,7 @@ class Datapoint:
 
 
 def lab_minute_duration(clock: LabClock) -> timedelta:
-    """Return the real length of a lab minute, but at least the second between two measurements."""
+    """Return the real length of a lab minute, but no less than the minimum sampling interval (1 s)."""
     return timedelta(seconds=max(clock.to_real_seconds(60), MIN_SAMPLE_INTERVAL_SECONDS))
 
 
@@ -114,7 +114,7 @@ def alarm_datapoints(
     if not samples:
         return [None] * count
     end = max(item.timestamp for item in samples) + minute / 2
-    # Allow for one sample that is still to arrive. Earlier periods without a sample have no datapoint.
+    # Tolerate one late sample. After that, each period without a sample counts as a missing datapoint.
     end += period * max(0, (now - end - minute) // period)
     starts = [end - period * number for number in range(count, 0, -1)]
     return [

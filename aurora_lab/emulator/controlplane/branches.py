@@ -55,7 +55,10 @@ FIELDS_FROM_CLUSTER = (
 """The fields of the backing cluster that a branch's description includes."""
 
 BUSY_POLL_SECONDS, POLL_SECONDS = 0.1, 5.0
-"""The delay between passes while a branch is in transition, and otherwise (the lab clock's scale may change)."""
+"""The delay between passes while a branch is in transition, and the delay at other times.
+
+Stable branches are polled too, because a change of the lab clock's scale moves their expiry times.
+"""
 FAILED_STATUSES = ("failed", "incompatible-restore")
 SERVERLESS_CLASS = "db.serverless"
 
@@ -250,15 +253,15 @@ class BranchActions(Actions):
             if len(siblings) >= MAX_BRANCHES_PER_CLUSTER:
                 raise aws_error(
                     "BranchQuotaExceededFault",
-                    f"A DB cluster can have {MAX_BRANCHES_PER_CLUSTER} branches at most.",
+                    f"A DB cluster can have at most {MAX_BRANCHES_PER_CLUSTER} branches.",
                 )
             if BranchName.lower() in {branch["BranchName"].lower() for branch in siblings}:
                 raise aws_error(
                     "BranchAlreadyExistsFault",
-                    f"DB cluster {root['DBClusterIdentifier']} has a branch {BranchName} already.",
+                    f"DB cluster {root['DBClusterIdentifier']} already has a branch named {BranchName}.",
                 )
             ttl = TtlSeconds or DAY_SECONDS
-            if source is not None:  # It expires together with its source.
+            if source is not None:  # The new branch expires together with its source.
                 now = datetime.now(UTC)
                 ttl = round((branch_expiry_time(region, source) - now).total_seconds() * region.clock.scale)
             resource = root["DbClusterResourceId"]
@@ -336,7 +339,7 @@ class BranchActions(Actions):
         cluster = get_cluster(region, identifier)
         name = cluster["DBClusterIdentifier"]
         if is_branch_cluster(region.store, name):
-            objection = "it's the DB cluster of a branch"
+            objection = "it is itself the DB cluster of a branch"
         elif reason := get_engine(cluster).unsupported_locally.get("a branch"):
             objection = reason
         elif int(cluster["EngineVersion"].partition(".")[0]) < MIN_MAJOR_VERSION:
@@ -374,7 +377,7 @@ class BranchActions(Actions):
                 root and branch["BranchName"].lower() == name.lower()
             ):
                 return branch
-        raise aws_error("BranchNotFoundFault", f"There is no branch {name}.")
+        raise aws_error("BranchNotFoundFault", f"There is no branch named {name}.")
 
     def _list_branches(self, root: Cluster) -> list[Branch]:
         resource = root["DbClusterResourceId"]

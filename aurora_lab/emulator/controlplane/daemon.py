@@ -48,7 +48,7 @@ log = logging.getLogger(__name__)
 if __name__ == "__main__":
     gc.disable()  # until the region is ready, because almost all startup objects are long-lived
 MIN_FREE_BYTES = 64 << 20
-"""A cluster volume takes about 30 MB, and each instance another 30 MB."""
+"""Roughly what one cluster needs: about 30 MB for its volume, and another 30 MB per instance."""
 MAX_LOG_BYTES, LOG_BACKUP_COUNT = 5_000_000, 2
 HOME_CHECK_SECONDS = 1.0
 """The interval between checks that the region still owns its home."""
@@ -97,7 +97,7 @@ def main(arguments: list[str] | None = None) -> int:
         if not is_owner_alive():
             _remove_home(home)
     except HomeLockedError:
-        report_to_parent(error=f"A region already runs on {home.folder}.", running=True)
+        report_to_parent(error=f"A region is already running in {home.folder}.", running=True)
         return 3
     except (
         StateFileError,
@@ -185,14 +185,14 @@ def run_region(
         log.info("ready: %s, router on %s:%d, %s", info.url, info.address, info.port, reason)
         report_to_parent(ready=True)
         gc.enable()
-        release_version()  # Cache it now, while no client waits. An update may change the source later.
+        release_version()  # Cache the version now: no client is waiting, and the source may change later.
         if short_lived:  # The caller is about to create a cluster.
             _preload_rds_api()
         while home_lock.refresh(info) and is_owner_alive() and not stopping.wait(HOME_CHECK_SECONDS):
             pass
         log.info(
             "stopping%s",
-            "" if stopping.is_set() else ": its home, its installation or its owner process is gone",
+            "" if stopping.is_set() else ": the region's home, installation or owner process is gone",
         )
 
 
@@ -267,7 +267,7 @@ def report_to_parent(**message: Any) -> None:
 
 def _disk_full_message(home: Home, error: BaseException) -> str | None:
     """Return the message for a full disk, or None if the disk isn't full."""
-    # A program that fails because of a full disk doesn't always report that.
+    # Check the free space too, because a program's error doesn't always mention that the disk is full.
     if is_disk_full_error(error) or min(_free_bytes(home.folder), _free_bytes(home.data)) < MIN_FREE_BYTES:
         return (
             f"There is no space left on the disk of {home.folder} or {home.data}. "

@@ -16,7 +16,7 @@ from pathlib import Path
 import platformdirs
 
 DEFAULT_REGION = "us-west-2"
-"""Not us-east-1, where an AWS CLI other than the lab's (see `aws_cli.py`) may call real AWS."""
+"""Not us-east-1, because for that Region an AWS CLI other than the lab's (see `aws_cli.py`) may call real AWS."""
 
 ACCOUNT = "123456789012"
 DUMMY_KEY = "AURORALABDUMMYKEY"
@@ -139,9 +139,9 @@ class Home:
     def ensure_private(self) -> None:
         """Create the folder if necessary, and deny other users of this machine access to it.
 
-        If it also holds unrelated files, restrict only the region's own. Raises OSError.
+        If the folder also holds unrelated files, restrict only the region's files. Raises OSError.
         """
-        # Root's servers run as another user, who must be able to traverse the folder but not list it.
+        # Under root, servers run as another user, who must be able to traverse the folder but not list it.
         max_mode = 0o711 if sys.platform != "win32" and os.geteuid() == 0 else 0o700
         self.folder.mkdir(mode=max_mode, parents=True, exist_ok=True)
         entries = [entry for entry in self.folder.iterdir() if not entry.is_symlink()]
@@ -203,16 +203,16 @@ class Home:
             return ""
         prefix = f"The files of this region's clusters are in {location}"
         if location == memory:
-            return f"{prefix}, on memory-backed disk. Start it with AURORA_LAB_MEMORY=1."
+            return f"{prefix}, on the memory-backed disk. Start the region with AURORA_LAB_MEMORY=1."
         if self.data == memory:
-            return f"{prefix}, and not on memory-backed disk. Start it without AURORA_LAB_MEMORY."
+            return f"{prefix}, not on the memory-backed disk. Start the region without AURORA_LAB_MEMORY."
         ancestors = (self.folder, *self.folder.parents)
         inaccessible = " ".join(
             str(path) for path in ancestors if path.exists() and not _is_traversable_by_others(path)
         )
         return (
-            f"{prefix}, and servers, which do not run as root, cannot enter {inaccessible}. Grant access with "
-            f"`chmod o+x {inaccessible}`, or move the home to a folder that every user may enter, and name it "
+            f"{prefix}, but the servers don't run as root and cannot enter {inaccessible}. Grant access with "
+            f"`chmod o+x {inaccessible}`, or move the home to a folder that every user can access, and pass it "
             "with --home."
         )
 

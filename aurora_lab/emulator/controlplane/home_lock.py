@@ -4,7 +4,7 @@ A region without its home can't be found or stopped, and the old path may hold a
 exits. If the home still exists, missing files are restored.
 
 The region also exits once aurora-lab or its environment is deleted, because it can no longer start anything.
-Everything resumes after aurora-lab is installed again.
+Its resources resume once aurora-lab is reinstalled and the region is started again.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 MAX_HELD_RESPONSES = 32
-"""The number of waiter calls that may be held at once in all Regions. The HTTP server has more threads than that."""
+"""How many waiter calls may be held open at once, across all Regions. The HTTP server has more threads than this."""
 
 
 _PROVIDER_PATHS: Final = {

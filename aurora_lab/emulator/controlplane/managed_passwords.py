@@ -23,14 +23,16 @@ from aurora_lab.emulator.controlplane.state.kms_keys import resolve_kms_key_para
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 DEFAULT_ROTATION_DAYS = 7
-"""Lab days between two rotations. Secrets Manager can change it (UG `rds-secrets-manager`)."""
+"""The default number of lab days between rotations. Users can change it in Secrets Manager (UG
+`rds-secrets-manager`).
+"""
 PASSWORD_CHARACTERS = string.ascii_letters + string.digits + "!#$%&()*+-.:<=>?[]^_{|}~"
 """All characters that a master password may have."""
 GENERATED_PASSWORD_LENGTH = 28
 DEFAULT_KEY_ALIAS = "aws/secretsmanager"
 
 POLL_SECONDS = 5.0
-"""The maximum time between two checks, because the lab clock's scale may change in between."""
+"""The maximum time between checks. The sleep is capped because the lab clock's scale may change meanwhile."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +146,7 @@ def modify_password_management(region: RegionState, cluster: Cluster, params: di
     is_managed = "MasterUserSecret" in cluster
     if password and (manage or (is_managed and manage is None)):
         raise invalid_parameter_combination(
-            "You can't specify MasterUserPassword for a DB cluster whose password RDS manages. To set it yourself "
+            "You can't specify MasterUserPassword for a DB cluster whose password RDS manages. To manage it yourself "
             "again, also specify ManageMasterUserPassword as false."
         )
     if is_managed and manage is False:

@@ -17,7 +17,8 @@ STOP_TIMEOUT_SECONDS = 10.0
 def stop_orphans(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -> None:
     """Stop every server and storage node with files under a home whose region has exited.
 
-    By default, search both runtimes, because the region's may be unknown. `auto` finds containers if there are any.
+    By default, search both runtimes, because it may be unknown which one the region used. `auto` finds containers if
+    there are any.
     """
     from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - queries the container engine
 
@@ -38,8 +39,8 @@ def stop_orphans(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -
 def kill_orphans(folder: Path) -> None:
     """Kill this machine's servers that have files under a temporary folder, whose data is no longer needed.
 
-    They are found by their command lines, because the files may be gone, or in a mount that only their region could
-    see.
+    The servers are found by their command lines, because the files may be gone, or in a mount that only their region
+    could see.
     """
     for server in _find_mysql_servers(folder):
         server.kill()

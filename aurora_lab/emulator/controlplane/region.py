@@ -53,7 +53,7 @@ log = logging.getLogger(__name__)
 
 
 def _create_rds_instance_controller(region: RegionState, resource_id: str) -> RdsInstanceController:
-    # Most regions never have an RDS instance, and start sooner without its steps.
+    # Imported lazily: most regions never have an RDS instance, and start faster without this code.
     from aurora_lab.emulator.controlplane.rds_instances.steps import reconcile_replication_group  # noqa: PLC0415
 
     return RdsInstanceController(region, resource_id, next_step=reconcile_replication_group)
@@ -143,7 +143,7 @@ class Region(ManagedRegion):
         """The ports of all servers, running or not."""
 
     def publish_changes(self, in_background: bool = False) -> None:
-        """Update the DNS records. Inside a transaction, wait for the commit, when other threads can see the changes."""
+        """Update the DNS records. In a transaction, defer this until the commit makes the changes visible."""
         self.store.after_commit(self._dns_publisher.wake if in_background else self._publish_now)
 
     def _publish_now(self) -> None:
@@ -309,7 +309,7 @@ class Region(ManagedRegion):
         known_servers |= {server for component in self.components for server in component.server_ports()}
         for server in self.runtime.find_orphans(self.home.data, known_servers):
             if server.spec.data.is_relative_to(self.home.regions_data_folder.resolve()):
-                continue  # Each additional Region handles its own.
+                continue  # Each additional Region cleans up its own orphans.
             log.warning("killing orphaned server %s, which belongs to no instance", server.spec.name)
             with suppress(ProcessLookupError):
                 server.kill()

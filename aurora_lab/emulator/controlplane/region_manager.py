@@ -30,7 +30,7 @@ class ManagedRegion(RegionState):
 
     @abstractmethod
     def stop_reconciling(self) -> None:
-        """Let no controller start another step, and wait for the running steps."""
+        """Stop all controllers from starting new steps, and wait for the running steps."""
 
     @abstractmethod
     def close(self, stop_servers: bool = True) -> None:

@@ -1,6 +1,6 @@
 """Identifies this release of aurora-lab by a digest of its source, and records which releases have run on a home.
 
-No version number has to be raised by hand. A checkout, an installed wheel and a plain copy of one commit have the
+No version number has to be bumped by hand. A checkout, an installed wheel and a plain copy of one commit have the
 same digest.
 """
 
@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.resources.documents import REGION
 from aurora_lab.emulator.controlplane.store import Store
 
 DISTRIBUTIONS = ("aurora-lab", "aurora-lab-region")
-"""The whole lab, and the region alone (`docker/region`). Both contain this package."""
+"""The distributions that contain this package: the whole lab, and the region alone (`docker/region`)."""
 PACKAGE_DIR = Path(__file__).resolve().parents[2]
 REGION_PACKAGES = ("models", "emulator")
 """The packages that a region's process runs. Changes elsewhere don't require a restart."""

@@ -156,11 +156,12 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
     def rotate(secret: ManagedSecret, params: dict[str, Any]) -> str:
         rotator = region.component(PasswordRotator)
         if params.get("rotation_lambda_arn"):
-            raise errors.InvalidRequestException("RDS rotates this secret, without a Lambda function.")
+            raise errors.InvalidRequestException("RDS rotates this secret itself, without a Lambda function.")
         rules = params.get("rotation_rules") or {}
         if unsupported := sorted(rules.keys() - {ROTATION_DAYS_FIELD}):
             raise errors.InvalidParameterException(
-                f"RotationRules.{unsupported[0]} is not offered by this local region: give {ROTATION_DAYS_FIELD}."
+                f"RotationRules.{unsupported[0]} is not offered by this local region: use {ROTATION_DAYS_FIELD} "
+                "instead."
             )
         days = int(rules.get(ROTATION_DAYS_FIELD, secret.rotation_days))
         if not 1 <= days <= MAX_ROTATION_DAYS:

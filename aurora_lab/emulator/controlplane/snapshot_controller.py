@@ -34,7 +34,9 @@ RETRY_SECONDS = 1.0
 FIRST_SNAPSHOT_LAB_SECONDS = 30.0
 """The time from a database's creation to its first automated snapshot."""
 IDLE_POLL_SECONDS = 5.0
-"""The longest sleep while no database is in use. A new one is noticed before its first snapshot is due."""
+"""The longest sleep while no database is in use: short enough to notice a new database before its first snapshot is
+due.
+"""
 RETRY_LIMIT_SECONDS = 120.0
 """How long a failing snapshot is retried before its status becomes `failed`."""
 
@@ -127,9 +129,9 @@ class BaseSnapshotController(ReconcilingComponent, Generic[S]):
                     self.region.store.delete(TAGS, self.kind.arn(item))
 
     def remove_stale_folders(self, owned: Mapping[str, Collection[str]]) -> None:
-        """Remove folders without an owner, which a killed region left unfinished or didn't delete.
+        """Remove folders that no resource owns. A killed region can leave such folders behind.
 
-        `owned` maps further folders of the bucket to the names of their entries that are in use.
+        `owned` maps the names of other folders in the bucket to their entries that are still in use.
         """
         snapshots = {
             str(item["_lab"].get("folder")) for item in self.region.store.view(self.kind.store_kind).values()

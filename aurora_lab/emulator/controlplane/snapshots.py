@@ -78,7 +78,9 @@ CLUSTER_SNAPSHOT_KIND: Final = SnapshotKind(
     not_found_message="DBClusterSnapshot not found: {name}",
     exists_message="Cannot create the cluster snapshot because one with the identifier {name} already exists.",
     plural="manual cluster snapshots",
-    automated_share_message="The snapshot {name} is an automated one: copy it, and share the copy.",
+    automated_share_message=(
+        "The snapshot {name} is an automated snapshot and cannot be shared: copy it, and share the copy."
+    ),
     managed_key_share_message="The snapshot {name} is encrypted with the AWS managed key and cannot be shared.",
 )
 INSTANCE_SNAPSHOT_KIND: Final = SnapshotKind(

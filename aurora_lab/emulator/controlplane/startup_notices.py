@@ -1,6 +1,6 @@
 """Messages about stored data that a region produces when it opens. The next `aurora-lab start` prints them once.
 
-They wait in a file, because the region may have been started by a notebook.
+They are kept in a file until then, because a notebook may have started the region instead of the CLI.
 """
 
 from __future__ import annotations

@@ -152,7 +152,7 @@ class Store:
 
     @property
     def change_count(self) -> int:
-        """A counter that grows with each change. While it is unchanged, so are all documents."""
+        """A counter that grows with each change. If it hasn't changed, no document has."""
         with self._lock:
             return self._db.total_changes
 
@@ -219,7 +219,10 @@ class Store:
         self._write_hooks[kind] = hook
 
     def set_commit_listener(self, listener: CommitListener) -> None:
-        """Call `listener` with the changes of each committed transaction, for kinds that have been read."""
+        """Call `listener` with the changes of each committed transaction.
+
+        Only changes to kinds with a cached view are reported.
+        """
         self._commit_listener = listener
 
     def put(self, kind: Kind[T], id: str, document: T) -> None:

@@ -1,7 +1,8 @@
 """Notifies users once if a stored Aurora MySQL cluster has lost the strict `sql_mode` that it was created with.
 
-The lab's first release with Aurora MySQL used MySQL's default. Now every version except 8.4.2 uses Aurora's (FACTS
-12.21). A volume's marker file `LENIENT_MARKER` means that it was never strict, or that its user has been notified.
+The lab's first release with Aurora MySQL used MySQL's strict default. Now every version except 8.4.2 uses Aurora's
+lenient default (FACTS 12.21). A volume's marker file `LENIENT_MARKER` means that it was never strict, or that its user
+has been notified.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ STRICT_SQL_MODE = (
     "NO_ENGINE_SUBSTITUTION"
 )
 STRICT_MODE_ADVICE = (
-    "as on AWS, a value that doesn't fit its column is cut off instead of refused. To get strict mode back, set the "
+    "as on AWS, a value that doesn't fit its column is truncated instead of rejected. To get strict mode back, set the "
     f"parameter sql_mode to {STRICT_SQL_MODE} in a DB cluster parameter group of the cluster."
 )
 
@@ -50,7 +51,7 @@ class StrictModeNotifier(Component):
             return
         if not has_lenient_sql_mode(bootstrap.template) and not overrides_sql_mode(region, cluster):
             message = (
-                f"The DB cluster {name} isn't strict, unlike in earlier releases of aurora-lab: "
+                f"The DB cluster {name} doesn't use strict SQL mode, as it did in earlier releases of aurora-lab: "
                 f"{STRICT_MODE_ADVICE}"
             )
             add_startup_notice(region.home, message)

@@ -20,9 +20,9 @@ from aurora_lab.emulator.runtime.base import Runtime, Server, ServerStartError
 EventMessages = tuple[str, ...]
 """Messages for the event log, for example that a parameter was not applied. Empty if all went well."""
 STOP_TIMEOUT_SECONDS = 10.0
-"""How long a clean stop may take. A writer waits until its readers have its WAL, even if one hangs."""
+"""The timeout for a clean stop. A stopping writer waits for every reader to receive its WAL, even a hung one."""
 MAX_PARAMETER_FAILURE_SECONDS = 30.0
-"""If a start fails later than this, no parameter is the cause, so other parameters aren't tried."""
+"""A start that takes longer than this to fail isn't blamed on parameters, so no fallback is tried."""
 
 
 class ClusterServers(ABC):
@@ -39,7 +39,7 @@ class ClusterServers(ABC):
         self.tls = tls
         self.password = password
         self.replica_lag_ms = 0
-        """The minimum time between a writer's commit and its visibility on a reader. MySQL has none."""
+        """The minimum time between a writer's commit and its visibility on a reader. Ignored for MySQL."""
         self._cache_lock = threading.Lock()
         self._server_cache: dict[str, Server] = {}
 
@@ -68,7 +68,7 @@ class ClusterServers(ABC):
         """Return an instance's running server, or raise NotReachableError."""
         server = self.find(name)
         if server is None:
-            raise NotReachableError(f"The server of {name} does not run.")
+            raise NotReachableError(f"The server for {name} is not running.")
         return server
 
     def address(self, name: str) -> Address | None:
@@ -129,7 +129,7 @@ class ClusterServers(ABC):
                 self.runtime.write(target, text)
 
     def remove_data_dir(self, folder: Path) -> None:
-        """Remove a data directory. Rename it first, so that a partly removed one never has its final name."""
+        """Remove a data directory. It is renamed first, so that a half-deleted one is never mistaken for valid data."""
         if folder.exists():
             trash = self.layout.temp_path(folder)
             folder.rename(trash)

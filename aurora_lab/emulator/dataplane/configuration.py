@@ -24,7 +24,10 @@ LIMIT_PARAMETERS = (
     "max_locks_per_transaction",
     "max_wal_senders",
 )
-"""The parameters that this package calls "limits". A standby stops replaying if one is below its primary's."""
+"""The parameters that this package calls "limits".
+
+A standby stops replaying WAL if any of them is lower than on its primary.
+"""
 
 DEFAULT_LIMITS = {
     "max_connections": 100,
@@ -75,7 +78,7 @@ _ENFORCED_SETTINGS = {
     "wal_receiver_create_temp_slot": "off",
     "wal_sender_timeout": "60s",
     "wal_receiver_timeout": "30s",
-    # The administrator can connect however many connections a learner opens.
+    # Lets the administrator connect even if a learner has used up all regular connections.
     "superuser_reserved_connections": "3",
     "wal_retrieve_retry_interval": "100ms",
     "max_replication_slots": "40",
@@ -111,7 +114,7 @@ class PostgresqlConf:
     replica_lag_ms: int = 0
     """The delay between a commit on the writer and its visibility on a reader."""
     fsync: bool = False
-    """Whether the server flushes its files. It must if no storage nodes have its WAL."""
+    """Whether the server flushes its files. Required when there are no storage nodes to keep its WAL durable."""
     major: int = 17
 
     def render(self) -> str:
@@ -181,7 +184,7 @@ def render_pg_hba_conf(*, force_tls: bool, method: str = "scram-sha-256") -> str
 def quote_setting(value: str) -> str:
     """Quote a value for a configuration file. Raise ValueError if it has control characters."""
     if _CONTROL_CHARACTER.search(value):
-        raise ValueError("a value must not hold line breaks or other control characters")
+        raise ValueError("a value must not contain line breaks or other control characters")
     escaped = value.replace("\\", "\\\\").replace("'", "''")
     return f"'{escaped}'"
 

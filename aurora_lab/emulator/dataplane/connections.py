@@ -131,7 +131,7 @@ class SessionCache(ABC, Generic[ConnectionT]):
     def _require_address(self, name: str) -> Address:
         address = self._resolve_address(name)
         if address is None:
-            raise NotReachableError(f"The server of {name} does not run.")
+            raise NotReachableError(f"The server for {name} is not running.")
         return address
 
     def disconnect(self, name: str) -> None:
@@ -159,7 +159,7 @@ class PostgreSqlSessions(SessionCache[AdminConnection]):
             return connect(address, options.pop("password", None) or self._password, **options)
         except psycopg.Error as error:
             raise NotReachableError(
-                f"The server of {name} does not answer ({first_error_line(error)})."
+                f"The server for {name} is not responding ({first_error_line(error)})."
             ) from error
 
     @contextmanager
@@ -180,7 +180,7 @@ class PostgreSqlSessions(SessionCache[AdminConnection]):
             except psycopg.Error as error:
                 is_lost = connection is None or connection.broken or connection.closed
                 if is_lost:
-                    message = f"The server of {name} does not answer ({first_error_line(error)})."
+                    message = f"The server for {name} is not responding ({first_error_line(error)})."
                     raise NotReachableError(message) from error
                 raise ClusterError(f"{name}: {first_error_line(error)}") from error
             finally:
@@ -213,7 +213,7 @@ class PostgreSqlSessions(SessionCache[AdminConnection]):
 
 
 def scram_verifier(connection: psycopg.Connection[Any], user: str, password: str) -> str:
-    """Return the SCRAM verifier of a password. Sending that keeps the password out of server logs."""
+    """Return a password's SCRAM verifier. Sending the verifier instead keeps the password out of server logs."""
     encrypted = connection.pgconn.encrypt_password(password.encode(), user.encode(), b"scram-sha-256")
     return encrypted.decode()
 

@@ -1,7 +1,7 @@
 """The data plane of a cluster that may be a secondary cluster of a global database.
 
 On Aurora, the storage replicates to other Regions, not the instances (FACTS 9.2). Here a secondary cluster has a
-*storage server*: a standby without clients that stands for its storage. It streams from the primary's writer,
+*storage server*: a standby without clients that represents the cluster's storage. It streams from the primary's writer,
 outside the quorum, over a link with a lag (see `replication_link.py`). The cluster's instances are readers that
 stream from the storage server.
 
@@ -62,9 +62,9 @@ class ReplicationSource:
     writer: Address
     """The address of the primary's writer, as tools and servers reach it. The base backup is taken from there."""
     link: Address
-    """The address from which the secondary cluster streams WAL after that."""
+    """The address from which the secondary cluster streams WAL once it has the base backup."""
     passfile: str = field(repr=False)
-    """The content of the primary's password file, because passwords are copied with the data."""
+    """The content of the primary's password file. The secondary's copy of the data has the same passwords."""
     limits: Mapping[str, int]
     """The minimum values of LIMIT_PARAMETERS for a standby of the primary."""
 

@@ -15,7 +15,7 @@ from aurora_lab.emulator.dataplane.types import Measurement
 
 _MAX_LSN_SAMPLES = 600
 HEALTH_CHECK_TIMEOUT_SECONDS = 1.0
-"""The timeout on an open connection. Opening one may take two seconds more."""
+"""The query timeout on an open connection. Connecting may take up to two more seconds."""
 _HEALTH_CHECK_SQL = """
     SELECT reader,
            (CASE WHEN reader THEN coalesce(pg_last_wal_replay_lsn(), '0/0') ELSE pg_current_wal_flush_lsn() END
@@ -56,7 +56,7 @@ class LagTracker:
         self._lsn_history: deque[tuple[float, int]] = deque(maxlen=_MAX_LSN_SAMPLES)
         self.last_sample: WalSample | None = None
         self.idle_measurements: dict[str, tuple[object, Measurement]] = {}
-        """By instance: its last measurement if it was idle then, with the activity marker that was read just before."""
+        """Each idle instance's last measurement, with the activity marker that was read just before it."""
 
     def record_writer_lsn(self, lsn: int, replication_states: str = "", measured_at: float = 0.0) -> None:
         self._lsn_history.append((monotonic(), lsn))
@@ -108,7 +108,7 @@ def run_health_check(
 def run_idle_health_check(servers: PostgreSqlServers, lag_tracker: LagTracker, name: str) -> Measurement:
     """Run the health check, or reuse the last result if the server has been inactive since.
 
-    A new session would cost the server 20 ms.
+    Reusing the result saves the server the 20 ms that a new session takes.
     """
     server = servers.require_running(name)
     measured_at, marker, sample = time(), server.activity_marker(), lag_tracker.last_sample

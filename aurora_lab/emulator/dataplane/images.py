@@ -1,7 +1,7 @@
 """Volume images, from which snapshots and restores are made.
 
     base/        a base backup; no server ever runs on it
-    log/         the WAL since, in complete segments; the newest one has the suffix `.partial`
+    log/         the WAL segments since the base backup; the newest one has the suffix `.partial`
     image.json   the manifest: where in the WAL replay begins
 
 All files are hard links to files that never change. So an image is created in milliseconds, takes no extra
@@ -54,7 +54,7 @@ def create_image(runtime: Runtime, base: Path, wal_dir: Path, manifest: ImageMan
                 SEGMENT_PATTERN.fullmatch(name) and name[8:] >= manifest.first_log[8:]
             ):
                 link_or_copy(file, temp_path / "log" / file.name)
-        # After a power cut, a backup's partial segment is archived again. An image has no other copy of it.
+        # Flush the partial segment. After a power cut, a backup can archive it again, but an image has no other copy.
         for partial in temp_path.glob(f"log/*{PARTIAL_SUFFIX}"):
             runtime.flush(partial, recursive=False)
         runtime.write(temp_path / "image.json", format_json(asdict(manifest)), flush=True)
@@ -78,5 +78,5 @@ def read_image_manifest(folder: Path) -> ImageManifest:
     try:
         stored = json.loads((folder / "image.json").read_text(encoding="utf-8"))
     except FileNotFoundError as error:
-        raise BackupError(f"There is no image of a volume in {folder}.") from error
+        raise BackupError(f"There is no volume image in {folder}.") from error
     return ImageManifest(stored["first_log"], stored["end_log"], stored["limits"], stored.get("end_lsn", 0))

@@ -7,12 +7,12 @@
     volume/nodes/              the storage nodes' copies of the WAL (see `storage_nodes.py`)
     volume/seed                the data directory, while there is no instance
     volume/upgraded            the next major version's data directory, until it is the volume (see `upgrading.py`)
-    volume/birth.json          the bootstrap record: the volume's template, and its master user until that exists
+    volume/birth.json          the bootstrap record: the volume's template, and the master user to create
     volume/writer.json         the writer, and the instance that is being promoted
     volume/limits.json         the limits that a reader must not fall below
     volume/fork.json           fingerprints of a clone's pages at its creation (see `volume_size.py`)
     volume/restarting.json     readers that are being restarted for higher limits
-    volume/boot.json           the boot of the machine that wrote the data directories (see `power_cut.py`)
+    volume/boot.json           the boot id at which the data directories were written (see `power_cut.py`)
     secrets/                   certificate, key, password file for libpq
     instances/NAME             the data directory of an instance
     instances/NAME.log         its server log
@@ -37,7 +37,7 @@ from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser
 from aurora_lab.emulator.runtime.base import Runtime
 
 STANDBY_SIGNAL = "standby.signal"
-"""Its presence makes a server a standby. PostgreSQL removes it when a promotion is final."""
+"""This file makes a server a standby. PostgreSQL removes it when a promotion is final."""
 
 STORAGE_SERVER_PREFIX = "storage-"
 """The name prefix of a secondary cluster's storage server; see `global_plane.py`."""
@@ -46,7 +46,7 @@ UPGRADE_LOGS_DIR = "upgrade_logs"
 
 
 def is_storage_server(name: str) -> bool:
-    """Return whether a server stands for a secondary cluster's storage. Readers stream from it as from a writer."""
+    """Return whether a server represents a secondary cluster's storage, which its readers stream from."""
     return name.lower().startswith(STORAGE_SERVER_PREFIX)
 
 
@@ -67,11 +67,11 @@ class BootstrapRecord:
     first_segment: str
     """The WAL segment in which a copy of the template resumes. Empty if no reader may be copied from the template."""
     master: MasterUser | None = None
-    """The master user, until it exists in the database."""
+    """The master user to create. None once it exists in the database."""
     database: str | None = None
-    """The first database, until it exists."""
+    """The initial database to create. None once it exists."""
     replication_password: str | None = field(default=None, repr=False)
-    """The readers' password, until it is set in the database."""
+    """The replication password to set. None once it is set in the database."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,7 +236,7 @@ class ClusterLayout:
         self._runtime.write(self.volume / "limits.json", text, flush=True)
 
     def restarting_readers(self) -> list[str]:
-        """Return the readers that are being restarted. If one of them is stopped, it must be started."""
+        """Return the readers that are being restarted. Any of them that is stopped must be started again."""
         return [str(name) for name in _read_json(self.volume / "restarting.json").get("readers", [])]
 
     def set_restarting_readers(self, names: Sequence[str]) -> None:

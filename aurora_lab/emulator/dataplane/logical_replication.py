@@ -79,7 +79,7 @@ class LogicalReplication:
         target: PostgreSqlServers,
         target_writer: str,
     ) -> None:
-        """`name` names the publications and subscriptions, and is the prefix of the slots."""
+        """`name` is used for the publications and subscriptions, and as the prefix of the slot names."""
         self.name = name
         self._source, self._source_writer = source, source_writer
         self._target, self._target_writer = target, target_writer
@@ -137,7 +137,7 @@ class LogicalReplication:
         errors_query = "SELECT sum(apply_error_count) FROM pg_stat_subscription_stats"
         ((error_count,),) = self._target.sessions.query(self._target_writer, errors_query)
         reason = (
-            "a replicated change conflicts with its data: see its server log"
+            "a replicated change conflicts with the green cluster's data; see its server log"
             if error_count
             else "no apply worker is running"
         )
@@ -156,13 +156,13 @@ class LogicalReplication:
         return max(read_timeline_ends(histories[-1]).values())
 
     def drop_target_grant_warnings(self) -> None:
-        """Remove the warnings about privileges from the clone, because only its source needs them."""
+        """Remove the GRANT and REVOKE warning trigger from the clone, because only the source needs it."""
         for database in _list_databases(self._target, self._target_writer):
             with _connect(self._target, self._target_writer, database) as connection:
                 drop_grant_warnings(connection)
 
     def subscribe(self, start_lsn: int) -> None:
-        """Make the target replicate from an LSN of the source on."""
+        """Subscribe the target to the source's changes, starting at `start_lsn`."""
         start = format_lsn(start_lsn)
         for database, oid in _list_databases(self._source, self._source_writer).items():
             with _connect(self._target, self._target_writer, database) as connection:

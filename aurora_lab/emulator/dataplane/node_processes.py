@@ -1,7 +1,7 @@
 """Finds and kills the storage nodes' processes, even if an earlier region process started them.
 
-A region may be killed after it has recorded a fault, but before it has caused it. So a process that wasn't
-started here is first brought to its recorded state: running, frozen or killed.
+A region may be killed between recording a fault and injecting it. So a process that an earlier region started is first
+brought to its recorded state: running, frozen or killed.
 """
 
 from __future__ import annotations

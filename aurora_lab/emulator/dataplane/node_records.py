@@ -35,7 +35,7 @@ class NodeRecords:
         return str(node) if node else None
 
     def begin_epoch(self, available: list[str], longest: str | None, end_segment: str | None) -> None:
-        """Begin the next epoch for the `available` nodes. The WAL so far ends in `end_segment`."""
+        """Begin the next epoch for the `available` nodes. `end_segment` is the last WAL segment so far."""
         epoch = self.epoch() + 1
         ends = {**self._read("epochs").get("ends", {}), str(epoch): end_segment}
         # Only nodes that have missed an epoch need to know where the WAL ended.
@@ -47,7 +47,7 @@ class NodeRecords:
             self.set_node_state(node, {"epoch": epoch})
 
     def last_valid_segment(self, node: str) -> str | None:
-        """Return the segment after which a node's WAL is invalid because it missed an epoch, or None."""
+        """Return the last valid segment of a node that has missed an epoch, or None if all its WAL is valid."""
         node_epoch = self.node_epoch(node)
         ends = self._read("epochs").get("ends", {})
         return min((name for number, name in ends.items() if int(number) > node_epoch and name), default=None)
@@ -76,14 +76,15 @@ class NodeRecords:
         return [node for node in NODE_NAMES if node not in faults]
 
     def intact_nodes(self) -> list[str]:
-        """Return the available nodes that still have all the WAL they acknowledged. Only they count for a read
-        quorum.
+        """Return the available nodes that still have all the WAL they acknowledged.
+
+        Only these nodes count toward a read quorum.
         """
         rebuilding = self.rebuilding_nodes()
         return [node for node in self.available_nodes() if node not in rebuilding]
 
     def set_rebuilding(self, node: str, rebuilding: bool = True) -> None:
-        """Record that a node has lost its copy, or has all of it again."""
+        """Mark a node as rebuilding because it has lost its WAL copy, or clear that mark."""
         stored = {**self._read("rebuilding"), node: True}
         if not rebuilding:
             del stored[node]
@@ -117,7 +118,7 @@ class NodeRecords:
         self._write("faults", faults)
 
     def has_sql_injected_fault(self, node: str) -> bool:
-        """Return whether a node's fault was requested in SQL, and so ends by itself."""
+        """Return whether a node's fault was injected through SQL. Such faults expire automatically."""
         return bool(self._read("faults").get(node, {}).get("injected"))
 
     def fault_age_seconds(self, node: str) -> float:

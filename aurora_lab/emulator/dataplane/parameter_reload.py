@@ -16,13 +16,13 @@ _REJECTED_SETTINGS_SQL = """
     SELECT f.name, f.error FROM pg_file_settings f LEFT JOIN pg_settings s ON s.name = f.name
     WHERE f.error IS NOT NULL AND s.context IS DISTINCT FROM 'postmaster'
 """
-"""PostgreSQL reports any change of a parameter that needs a restart as an error, so those are left out."""
+"""Lists rejected settings. Parameters that need a restart are excluded, because any change to one shows as an error."""
 
 
 def reload_parameters(servers: PostgreSqlServers, spec: InstanceSpec) -> frozenset[str]:
     """Write an instance's identifier and parameters, and reload it. Return the names that need a restart.
 
-    Raise NotReachableError or ParameterError. After the latter, no parameter has changed.
+    Raise NotReachableError or ParameterError. After a ParameterError, no parameter has changed.
     """
     name, layout = spec.name, servers.layout
     parameters, errors = filter_parameters(servers.template.metadata(), spec.parameters)
@@ -30,7 +30,7 @@ def reload_parameters(servers: PostgreSqlServers, spec: InstanceSpec) -> frozens
         raise ParameterError(*next(iter(errors.items())))
     servers.save_spec(spec)
     if servers.find(name) is None:
-        return frozenset()  # The next start writes them.
+        return frozenset()  # The parameters are written at the next start.
     file = layout.parameters_file(name)
     previous_text = file.read_text(encoding="utf-8") if file.exists() else ""
     limits = servers.startup_limits(parameters, reader=layout.is_standby(name))

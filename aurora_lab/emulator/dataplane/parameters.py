@@ -64,12 +64,12 @@ def _value_error(row: Mapping[str, Any], value: str) -> str | None:
     if (error := _quoting_error(value)) is not None:
         return error
     if row["vartype"] == "bool":
-        return None if value.strip().lower() in _BOOLEANS else "it is neither on nor off"
+        return None if value.strip().lower() in _BOOLEANS else "it must be on or off"
     if row["vartype"] in ("integer", "real"):
         return _number_error(row, value)
     if row["vartype"] == "enum":
         choices = row["enumvals"] or []
-        # Enumerations that were once booleans still take on and off, though they do not list them.
+        # Enums that used to be booleans still accept on and off, although they don't list those values.
         is_valid = value.strip().lower() in {*map(str.lower, choices), *_BOOLEANS}
         return None if is_valid else f"it must be one of {', '.join(choices)}"
     return None
@@ -82,7 +82,7 @@ def _number_error(row: Mapping[str, Any], value: str) -> str | None:
     if match[2] or match[1].lower().startswith("0x"):
         return None  # The server converts other units, and checks the value.
     if not float(row["min_val"]) <= float(match[1]) <= float(row["max_val"]):
-        return f"it must be from {row['min_val']} to {row['max_val']}"
+        return f"it must be between {row['min_val']} and {row['max_val']}"
     return None
 
 
@@ -95,7 +95,10 @@ def _quoting_error(value: str) -> str | None:
 
 
 def _partition_libraries(metadata: TemplateMetadata, value: str) -> tuple[str, list[str]]:
-    """Return the installed libraries as a setting, and the missing ones, which would prevent a start."""
+    """Split a library list into a setting with the installed libraries, and a list of the missing ones.
+
+    A missing library would prevent the server from starting.
+    """
     names = [name.strip().strip('"') for name in value.split(",") if name.strip()]
     names = [name for name in names if name != rdsutils.NAME]
     installed = [name for name in names if name in metadata.libraries]

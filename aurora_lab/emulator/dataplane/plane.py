@@ -31,7 +31,7 @@ ABORT_READERS_TIMEOUT_SECONDS = 20.0
 
 
 class BaseStorageNodes:
-    """The interface of a volume's storage nodes. Used as is, it stands for a volume that has none."""
+    """The interface of a volume's storage nodes. This base class represents a volume without any."""
 
     def inject_fault(self, node: str, kind: str) -> None:
         """Inject a fault into a node."""
@@ -57,9 +57,9 @@ class ContinuousBackup(Protocol):
 
     def export_image(self, target: Path, writer: str | None, until: float | None = None) -> None: ...
     def reconcile(self, earliest: float) -> bool:
-        """Create a base backup if one is due, and prune what no restore from `earliest` on needs.
+        """Create a base backup if one is due, and prune the backup, keeping `earliest` and later times restorable.
 
-        Return False if it must be called again even without new commits.
+        Return False if work remains, so that another call is needed even without new commits.
         """
 
 
@@ -69,7 +69,7 @@ class VolumeMonitor(ABC):
     def __init__(self) -> None:
         self._used_bytes = 0
         self.zone_prefix = ""
-        """The AWS Region's name, which precedes an AZ's letter."""
+        """The AWS Region's name, used as the prefix of AZ names."""
 
     def reconcile(self, _repair_seconds: float) -> list[str]:
         """Repair the volume, and return messages for the event log."""
@@ -83,7 +83,7 @@ class VolumeMonitor(ABC):
         """Return the bytes that the volume doesn't share with another, and the LSN at which they were counted."""
         return self._used_bytes, 0
 
-    def status(self, with_memory: bool = True) -> VolumeStatus | None:  # noqa: ARG002 - for subclasses
+    def status(self, with_memory: bool = True) -> VolumeStatus | None:  # noqa: ARG002 - unused here, but subclasses need it
         """Return the storage nodes' status and LSNs, or None if the volume has no nodes."""
         return None
 
@@ -128,7 +128,8 @@ class ClusterPlane(ABC):
     def create_volume(self, master: MasterUser, database: str | None = None) -> None:
         """Create the cluster volume, without any instance. Do nothing if it exists.
 
-        It exists only after the last step, a rename. Raise ClusterError, ServerStartError or ToolError.
+        The volume appears atomically, because the last step is a rename. Raise ClusterError, ServerStartError or
+        ToolError.
         """
 
     @abstractmethod
@@ -142,11 +143,12 @@ class ClusterPlane(ABC):
     def export_image(self, target: Path, until: float | None = None) -> None:
         """Create an image of the volume as it is now, or as it was at `until` (seconds since the epoch).
 
-        It has every commit acknowledged before the call. Errors include BackupError, NoReadQuorumError and OSError.
+        The image has every commit acknowledged before the call. Raise BackupError, NoReadQuorumError or OSError, among
+        others.
         """
         self.backup.export_image(target, self.servers.active_writer(), until)
 
-    def backtrack(self, until: float, master: MasterUser, database: str | None = None) -> None:  # noqa: ARG002 - for subclasses
+    def backtrack(self, until: float, master: MasterUser, database: str | None = None) -> None:  # noqa: ARG002 - unused here, but subclasses need them
         """Rewind the volume in place to the time `until`. All servers stop, and readers must be copied again.
 
         The master user keeps the current password. If the volume was empty at that time, it gets that user and
@@ -238,12 +240,13 @@ class ClusterPlane(ABC):
 
         `target` need not be running. With `reinitialize`, or if it has no data, it is rebuilt from the volume. The
         old writer is fenced first: killed, or stopped cleanly if the failover is `planned`. If the caller dies,
-        another call resumes the promotion. A call for another target starts over with that one.
+        another call resumes the promotion. A call with a different target starts a new promotion.
 
         Raise ClusterError, NotReachableError or ServerStartError.
         """
         if old_writer is not None and not planned and self.layout.writer_state() != WriterState(target.name):
-            # Kill it before taking the lock, which a thread that copies a reader from a hanging writer may hold.
+            # Kill the old writer before taking the lock. A thread that is copying a reader from a hung writer may
+            # hold the lock.
             self.servers.kill(old_writer.name)
         self._abort_starting_readers()
         with self._lock:
@@ -263,7 +266,7 @@ class ClusterPlane(ABC):
     def promoted_successor(self) -> str | None:
         """Return the instance that is promoted but not yet recorded as the writer, if any.
 
-        Until it is recorded, no other instance may become the writer.
+        Until then, no other instance may become the writer.
         """
         return None
 
@@ -317,10 +320,10 @@ class ClusterPlane(ABC):
     def measure(self, resource_id: str, brief: bool = False) -> Measurement:
         """Run an instance's health check and read its metrics. Raise NotReachableError within about 3 s.
 
-        A brief measurement has only the role, LSN and lag; all else is 0. It is cheap enough to take every second.
+        A brief measurement has only the role, LSN and lag; other fields are 0. It is cheap enough to take every second.
 
         A reader's lag is the time since a measurement first found the writer beyond the reader's current LSN, so its
-        resolution is the interval between measurements. It grows on a reader that receives nothing, but not while the
+        resolution is the interval between measurements. The lag grows on a reader that receives no WAL, unless the
         writer is idle.
         """
 
@@ -361,14 +364,15 @@ class ClusterPlane(ABC):
             self.servers.runtime.remove_tree(self.layout.folder)
 
     def abort_operation(self, reader: str | None = None) -> None:
-        """Make another thread's work on `reader` fail. Without a reader, abort a restore or a base backup."""
+        """Abort another thread's operation on `reader` or, if that is None, a running restore or base backup."""
         layout, runtime = self.layout, self.servers.runtime
         if reader is not None:
             kill_processes_on_path(runtime, layout.data_dir(reader.lower()))
             return
         for folder in (*layout.volume.glob("*.new-*"), self.backup.archive.folder / "bases"):
             kill_processes_on_path(runtime, folder)
-        self.servers.remove_stale_files(*layout.volume.glob("*.new-*"))  # Leave nothing to be flushed.
+        # Remove partial files, so that no time is spent flushing them.
+        self.servers.remove_stale_files(*layout.volume.glob("*.new-*"))
 
     def close(self) -> None:
         """Close the administrator's connections. The servers keep running."""
@@ -377,8 +381,8 @@ class ClusterPlane(ABC):
     def _abort_starting_readers(self) -> None:
         """Kill the readers that are starting, if their writer is dead.
 
-        They would wait for it, and the next writer would wait for them. They are started again once there is a
-        writer.
+        Otherwise they would wait for the dead writer, and block the start of the next one. They are started again once
+        there is a writer.
         """
         writer = self.layout.writer_state().writer
         if writer is None or self.servers.find(writer) is not None:

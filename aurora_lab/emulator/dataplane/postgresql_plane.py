@@ -52,7 +52,7 @@ class PostgreSqlPlane(ClusterPlane):
     backup: WalArchiver
     volume_monitor: PostgreSqlVolumeMonitor
 
-    def __init__(  # noqa: PLR0917 - the region passes them by name
+    def __init__(  # noqa: PLR0917 - the region passes these arguments by keyword
         self,
         runtime: Runtime,
         folder: Path,
@@ -96,9 +96,9 @@ class PostgreSqlPlane(ClusterPlane):
     def start_writer(self, spec: InstanceSpec) -> EventMessages:
         """Start the writer, or adopt it if it is running, and wait until it accepts writes.
 
-        The first writer takes over the volume. A crashed one recovers in place from its WAL (FACTS 4.14). If `spec`
-        was being promoted, the promotion is completed. Readers stay open (FACTS 7.23), unless their limits are below
-        the writer's new ones. PostgreSQL doesn't allow that, so they are restarted first.
+        The first writer takes over the volume. A crashed writer recovers in place from its WAL (FACTS 4.14). If `spec`
+        was being promoted, the promotion is completed. Readers stay open (FACTS 7.23). The exception is readers whose
+        limits are below the writer's new limits. PostgreSQL doesn't allow that, so those readers are restarted first.
 
         Raise NoReadQuorumError, NotTheWriterError, ServerStartError or ClusterError.
         """
@@ -220,7 +220,7 @@ class PostgreSqlPlane(ClusterPlane):
     ) -> psycopg.Connection[Any]:
         """Open an autocommit connection to an instance, by default as the administrator.
 
-        Any other user needs a password, and gets TLS. Raise NotReachableError.
+        Any other user needs a password, and connects with TLS. Raise NotReachableError.
         """
         sslmode = "disable" if user == ADMIN_USER else "require"
         return self.servers.sessions.open(
@@ -238,7 +238,7 @@ class PostgreSqlPlane(ClusterPlane):
         return ()
 
     def _record_writer_limits(self, writer: str) -> None:
-        """Record the limits that the writer has started with, because readers need them, too."""
+        """Record the limits that the writer has started with, because readers need at least the same values."""
         record = self.layout.instance_record(writer)
         if record is not None and record.limits:
             self.layout.set_writer_limits(record.limits)

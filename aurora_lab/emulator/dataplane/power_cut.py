@@ -1,11 +1,11 @@
 """Recovers a volume after the machine has restarted, from flushed files instead of an instance's folder.
 
 Instances don't flush their files (`fsync=off`). If only processes die, nothing is lost, because the operating
-system has what they wrote. After a power cut, a file may be intact, torn or outdated, and no check can tell.
-Only the storage nodes' WAL, the continuous backup and their state files are flushed. So after a reboot the first
+system has what they wrote. After a power cut, a file may be intact, torn or outdated, and there is no way to tell
+which. Only the storage nodes' WAL, the continuous backup and their state files are flushed. So after a reboot the first
 writer is rebuilt from those, and the readers are copied from that writer.
 
-    volume/boot.json    the boot in which the instances' folders were written; `gone` means that they were from
+    volume/boot.json    the boot id at which the instances' folders were written; `gone` means they date from
                         an earlier boot, and that no writer has opened the volume since
     NAME.old-…          the instances' earlier data; removed once the volume has been opened
 """
@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 
 
 def record_boot_id(servers: PostgreSqlServers, *, needs_rebuild: bool = False) -> None:
-    """Record the machine's current boot as the one in which the instances' folders were written."""
+    """Record that the instances' folders were written during the machine's current boot."""
     value = {"boot": processes.boot_id(), "gone": needs_rebuild}
     servers.runtime.write(servers.layout.boot_file, format_json(value), flush=True)
 
@@ -36,7 +36,8 @@ def record_boot_id(servers: PostgreSqlServers, *, needs_rebuild: bool = False) -
 def has_rebooted(servers: PostgreSqlServers) -> bool:
     """Return whether the machine has restarted since the instances' folders were written.
 
-    Return False if that is unknown, so a volume of an earlier release is used as it is, once.
+    Return False if the boot id is unknown. Earlier releases didn't record it, so their volumes are trusted on first
+    use.
     """
     recorded, current = _read_boot_file(servers).get("boot"), processes.boot_id()
     return bool(recorded and current and recorded != current)
@@ -81,7 +82,7 @@ def invalidate_after_reboot(servers: PostgreSqlServers, nodes: StorageNodes, bac
 def remove_invalidated_data(servers: PostgreSqlServers) -> None:
     """Remove the instances' earlier data once the volume has been opened.
 
-    Call it while `writer.json` still records the promotion, so that a restart repeats it.
+    Call this while `writer.json` still records the promotion, so that the removal is retried after a crash.
     """
     if not _read_boot_file(servers).get("gone"):
         return
@@ -103,7 +104,10 @@ def reset_secondary_after_reboot(servers: PostgreSqlServers) -> None:
 
 
 def _recreate_seed(servers: PostgreSqlServers) -> None:
-    """Copy the template again for a volume that no writer has opened. A restored volume has been flushed."""
+    """Copy the template again for a volume that no writer has opened.
+
+    A restored volume is left alone, because its files were flushed.
+    """
     layout, bootstrap = servers.layout, servers.layout.bootstrap_record()
     if bootstrap is None or not bootstrap.first_segment or not bootstrap.template.is_dir():
         return

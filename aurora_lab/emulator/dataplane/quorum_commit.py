@@ -24,14 +24,14 @@ FAULT_STATES = {"kill": "killed", "pause": "paused", "cut": "cut", "destroy": "d
 
 
 class NoReadQuorumError(ClusterError):
-    """Too few storage nodes answer to know which commits were acknowledged, so the volume can't be opened."""
+    """The volume can't be opened, because too few storage nodes respond to establish what was committed."""
 
     def __init__(self, answering: int) -> None:
         super().__init__(
             f"The cluster volume has no read quorum: {answering} of {len(NODE_NAMES)} storage nodes answer, and "
-            f"{READ_QUORUM} are needed to know what was acknowledged. If an AZ is out, bring it back "
-            "(`aurora-lab fault az NAME --undo`), otherwise the nodes (`aurora-lab fault storage-node NAME --undo`); "
-            "then the cluster opens by itself."
+            f"{READ_QUORUM} are needed to determine which commits were acknowledged. Restore the failed AZ "
+            "(`aurora-lab fault az NAME --undo`) or nodes (`aurora-lab fault storage-node NAME --undo`). "
+            "The cluster then recovers automatically."
         )
         self.answering = answering
 
@@ -42,8 +42,10 @@ class NodeStatus:
     zone: str
     """The letter of its AZ."""
     state: str
-    """`in-sync`, `catching-up`, `idle` (no writer), `starting`; or its fault: `killed`, `paused`, `cut`,
-    `destroyed`."""
+    """`in-sync`, `catching-up`, `idle` (no writer) or `starting`.
+
+    A node with a fault is `killed`, `paused`, `cut` or `destroyed`.
+    """
     scl: int
     """The segment complete LSN: where its copy of the WAL ends."""
     memory_bytes: int

@@ -1,7 +1,7 @@
 """WAL archiving and base backups for an RDS instance or a DSQL cluster, for point-in-time restores.
 
-WAL is copied from the primary's `pg_wal` each second, and a complete segment only once. A replication slot keeps
-the primary and its standby from recycling a segment before that, however far ahead a bulk load is. The backup
+WAL is copied from the primary's `pg_wal` every second. Complete segments are copied only once. A replication slot keeps
+the primary and its standby from recycling a segment before it is archived, even during a bulk load. The backup
 starts with the template that a new instance was copied from, or else with a base backup. After enough WAL a newer
 base backup is taken, so that no restore has a long replay. `wal_archive.py` describes the files.
 
@@ -71,7 +71,7 @@ class RdsWalArchiver:
         self._last_polled_lsn = 0
         """The LSN at the last check for a bulk load."""
         self._slot_lsns: dict[str, int] = {}
-        """By server, the LSN to which its slot was last advanced."""
+        """The LSN to which each server's slot was last advanced."""
 
     def initialize(self) -> None:
         """Start the backup of a new instance, with its template as the first base backup."""
@@ -82,13 +82,14 @@ class RdsWalArchiver:
             )
 
     def retain_wal(self, servers: Sequence[str], lsn: int = 0) -> None:
-        """Make these servers keep their WAL from the segment of `lsn` on. Skip servers that don't answer."""
+        """Make these servers retain their WAL, starting with the segment of `lsn`. Skip unreachable servers."""
         lsn -= lsn % SEGMENT_BYTES
         sessions, lsn_text = self._plane.servers.sessions, wal.format_lsn(lsn)
         for server in map(str.lower, servers):
             if self._slot_lsns.get(server, -1) >= lsn:
                 continue
-            # Create the folder first. Turning backups off calls `delete`, which drops the slots, only if it exists.
+            # Create the folder first. When backups are turned off, `delete` drops the slots, but it is only called if
+            # the folder exists.
             self.archive.runtime.make_folder(self.archive.segment_dir)
             try:
                 sessions.query(server, _CREATE_SLOT_SQL)
@@ -216,7 +217,7 @@ class RdsWalArchiver:
         """Like `_archive_wal`, without querying the server. Raise NotReachableError if a standby has taken over."""
         layout, started_at = self._plane.layout, time()
         if layout.writer_state() != WriterState(server):
-            raise NotReachableError(f"{server} is not the primary: the backup waits for the failover.")
+            raise NotReachableError(f"{server} is not the primary, so the backup waits for the failover.")
         timeline, page_lsn = wal.last_written_page(layout.data_dir(server) / "pg_wal")
         if not self._archive_segments(server, timeline, page_lsn, extra_bytes=wal.PAGE_BYTES):
             return False
@@ -257,7 +258,7 @@ class RdsWalArchiver:
         self._slot_lsns.pop(server, None)  # Its slot may have been dropped.
         self.retain_wal([server])
         if self._is_large_volume():
-            # No restore uses the old one any more, and this way the disk needn't hold both.
+            # No restore needs the old base backup any more. Drop it first to make room for the new one.
             self.archive.drop_all_bases(WAL_KEEP_BYTES)
         self._take_base_backup(server, replace_all=True, should_abort=should_abort)
 
@@ -275,7 +276,9 @@ class RdsWalArchiver:
             if should_abort():
                 return
             if not self._archive_wal(server, first_segment if replace_all else ""):
-                raise ClusterError(f"The WAL that a new base backup of {server} needs is gone.")
+                raise ClusterError(
+                    f"The WAL needed for a new base backup of {server} has already been removed."
+                )
             self.archive.install_base(
                 work_dir, BaseBackup("", first_segment, first_segment, completed_at), replace_all=replace_all
             )
@@ -284,9 +287,12 @@ class RdsWalArchiver:
         self._archive_wal(server)
 
     def _wait_for_standby(self, server: str) -> None:
-        """Wait for a synchronous commit. After a failover, a base backup that is ahead of the standby is unusable."""
+        """Wait until the standby has the WAL so far, by making a synchronous commit.
+
+        A base backup that is ahead of the standby would be unusable after a failover.
+        """
         try:
-            # Don't block the cached session, which measures the primary each second.
+            # Use a separate connection, because the cached one is needed to measure the primary every second.
             with self._plane.servers.sessions.open(server, seconds=STANDBY_TIMEOUT_SECONDS) as connection:
                 connection.execute("SET synchronous_commit = on")
                 connection.execute("SELECT pg_logical_emit_message(true, 'aurora-lab', '')")

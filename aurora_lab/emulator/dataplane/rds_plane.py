@@ -6,7 +6,7 @@ Servers are created, started and rewound as in an Aurora cluster, but replicate 
                     (FACTS 4.1); the failed server's disk isn't read, because it may be gone with its AZ
     read replica    streams asynchronously and serves reads (FACTS 4.5); once promoted, it is independent
 
-`set_synchronous_standby` makes commits wait for the standby once it streams, and stops that when it is lost.
+`set_synchronous_standby` makes commits wait for the standby once it is streaming, and stops the waiting if it is lost.
 The standby may be promoted only while commits wait for it. The setting is in `postgresql.auto.conf`, which
 PostgreSQL reads last.
 
@@ -81,8 +81,8 @@ class RdsInstancePlane(PostgreSqlPlane):
     def set_synchronous_standby(self, primary: str, standby: str | None) -> None:
         """Make each commit on `primary` wait for `standby`, or for no server if that is None.
 
-        Both are resource ids. With None, `primary` need not have been started. With a standby, it must be running.
-        The call then returns once the standby has every earlier commit, and may be promoted.
+        Both are resource ids. If `standby` is None, `primary` need not be running. Otherwise it must be, and the call
+        returns once the standby has every earlier commit and can safely be promoted.
 
         Raise NotReachableError if the standby doesn't stream. Commits don't wait in that case.
         """
@@ -92,7 +92,7 @@ class RdsInstancePlane(PostgreSqlPlane):
             self.servers.reload(name)
         if standby is not None and not self._wait_until_synchronous(name, standby.lower()):
             self.set_synchronous_standby(primary, None)
-            raise NotReachableError(f"The standby of {primary} does not stream.")
+            raise NotReachableError(f"The standby of {primary} is not streaming.")
 
     def drop_aurora_functions(self, primary: str) -> None:
         """Remove Aurora's functions, which RDS doesn't have, from every database of a new primary."""
@@ -115,7 +115,7 @@ class RdsInstancePlane(PostgreSqlPlane):
         """
         name, layout, servers = standby.name, self.layout, self.servers
         if not planned and layout.writer_state() != WriterState(name):
-            # Kill it before taking the lock, which a thread that copies a replica from this primary may hold.
+            # Kill the primary before taking the lock. A thread that is copying a replica from it may hold the lock.
             servers.kill(primary.name)
         with self._lock:
             if layout.writer_state() == WriterState(name):
@@ -135,8 +135,8 @@ class RdsInstancePlane(PostgreSqlPlane):
     def promote_read_replica(self, replica: InstanceSpec, target: RdsInstancePlane) -> None:
         """Promote a read replica, and move its data to `target`, the plane of an independent RDS instance.
 
-        Its server is stopped, and `target` starts it again. The data stays here until the last step, a rename. Raise
-        ClusterError, NotReachableError or ServerStartError.
+        The replica's server is stopped, and `target` starts it again. The data moves atomically, in a final rename.
+        Raise ClusterError, NotReachableError or ServerStartError.
         """
         name = replica.name
         with self._lock:
@@ -146,7 +146,7 @@ class RdsInstancePlane(PostgreSqlPlane):
                 self.servers.kill(name)
                 runtime, source_layout, target_layout = self.servers.runtime, self.layout, target.layout
                 target_layout.create_folders()
-                # Its future replicas log in with the password that is stored in the data.
+                # The target's future replicas must log in with the password that is already stored in the data.
                 runtime.write(target_layout.passfile, source_layout.passfile.read_text(encoding="utf-8"))
                 target_layout.set_writer_limits(source_layout.writer_limits().highest)
                 target.servers.install_data_dir(source_layout.data_dir(name), target_layout.seed)
@@ -177,7 +177,7 @@ class RdsInstancePlane(PostgreSqlPlane):
 
     def _promote_standby(self, spec: InstanceSpec) -> None:
         """Promote a standby after it has replayed all the WAL that it has received."""
-        # Its settings were copied from its source, whose commits may wait for a standby.
+        # The standby inherited its source's settings, which may make commits wait for a synchronous standby.
         self.set_synchronous_standby(spec.name, None)
         if not self.servers.promote_standby(spec, PROMOTION_TIMEOUT_SECONDS):
             raise ClusterError(f"{spec.identifier} was not promoted within {PROMOTION_TIMEOUT_SECONDS:g} s.")

@@ -30,7 +30,7 @@ from aurora_lab.emulator.runtime.timeouts import POLL_SECONDS, StallTimeout, wai
 log = logging.getLogger(__name__)
 
 STREAM_STALL_SECONDS = 8.0
-"""How long a reader may make no progress toward streaming before it is recreated. It normally needs about 20 ms."""
+"""How long a reader may make no progress toward streaming before it is recreated. Connecting takes about 20 ms."""
 REPOINT_STALL_SECONDS = 0.5
 """How long to wait for one more reader to stream from a new writer, before handling the rest one by one."""
 _CAUGHT_UP_READERS_SQL = """
@@ -62,7 +62,7 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
     """Make an instance a reader that streams from the running writer, whatever its previous role.
 
     The methods are tried from the fastest to the slowest: repoint the running server, start it on its data, rewind a
-    former writer's data, copy the template if the writer has all WAL since, and take a base backup of the writer.
+    former writer's data, copy the template if the writer still has all later WAL, and take a base backup of the writer.
 
     Raise ServerStartError, NotReachableError, NotTheWriterError or ToolError.
     """
@@ -81,7 +81,7 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
         except _WriterGoneError:
             raise
         except NotReachableError as error:
-            # If the writer is running, then it is the reader that hangs or has just exited.
+            # If the writer is running, the reader must be hung or have just exited.
             _require_running_writer(servers, name, writer, error)
         servers.kill(name)
     if layout.data_dir(name).exists() and not layout.is_standby(name):
@@ -93,12 +93,12 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
             raise
         except ClusterError as error:
             _require_running_writer(servers, name, writer, error)
-            log.warning("%s Recreating it from the writer.", error)
+            log.warning("%s Recreating the reader from the writer.", error)
             servers.kill(name)
         except ServerStartError as error:
             if not is_port_free("127.0.0.1", spec.port):
                 raise
-            log.warning("%s Recreating it from the writer.", error)
+            log.warning("%s Recreating the reader from the writer.", error)
     _copy_writer(servers, name, writer)
     return _start_and_stream(servers, spec, writer)
 
@@ -134,10 +134,11 @@ def repoint_reader(servers: PostgreSqlServers, name: str, writer: str) -> bool:
 
 
 def repoint_all_and_wait(servers: PostgreSqlServers, names: Collection[str], writer: str) -> set[str]:
-    """Repoint running readers at a new writer, and wait for all together. Return those that stream from it.
+    """Repoint running readers at a new writer, wait for them together, and return those that are streaming.
 
-    Only the writer is queried, and for a single LSN, because the WAL written for each reader's check would go to all
-    the others, too. Errors are ignored, because `start_reader` meets and handles the same ones.
+    Only the writer is queried, and all readers wait for the same LSN. A separate check for each reader would write WAL
+    that all the others must also receive. Errors are ignored, because `start_reader` will hit and handle the same
+    errors.
     """
     repointed: set[str] = set()
     streaming: set[str] = set()
@@ -196,8 +197,8 @@ def restart_for_higher_limits(servers: PostgreSqlServers, limits: Mapping[str, i
         for record in running_readers(servers)
         if any(record.limits.get(name, 0) < value for name, value in limits.items())
     ]
-    # A reader that isn't open yet may be waiting for the writer's WAL, while the writer waits for it here. Stop it
-    # now; it is started later like any stopped reader.
+    # A reader that doesn't accept connections yet may be waiting for the writer's WAL, so restarting it here could
+    # deadlock. Just stop it. It is started later, like any stopped reader.
     for name in [name for name in too_low if not _accepts_connections(servers, name)]:
         servers.stop(name)
         too_low.remove(name)
@@ -227,7 +228,7 @@ def _accepts_connections(servers: PostgreSqlServers, name: str) -> bool:
 
 
 def reconfigure_readers(servers: PostgreSqlServers, writer: str) -> None:
-    """Give the running readers the writer's address and the replica lag. Those that have both are unaffected."""
+    """Update the running readers' writer address and replica lag. Readers that are up to date are unaffected."""
     for record in running_readers(servers):
         name = record.spec.name
         conninfo = servers.primary_conninfo(name, writer)
@@ -249,7 +250,7 @@ def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: st
         if servers.find(writer) is not None:
             raise
         # Without the writer, a server may wait forever for the end of its base backup.
-        message = f"The writer {writer} has died: {spec.name} waits for the next one."
+        message = f"The writer {writer} has died, so {spec.name} is waiting for the next one."
         raise _WriterGoneError(message) from error
     if not _wait_for_streaming(servers, spec.name, writer, server_log):
         raise ClusterError(f"{spec.identifier} has started but does not stream from {writer}.")
@@ -258,7 +259,7 @@ def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: st
 
 
 def _enable_replica_lag(servers: PostgreSqlServers, name: str, conninfo: str) -> None:
-    """Apply the replica lag to a streaming reader. Applied earlier, it would also delay a timeline switch."""
+    """Apply the replica lag to a reader that is already streaming. Any earlier, it would delay a timeline switch."""
     if servers.write_postgresql_conf(
         servers.layout.data_dir(name), name, primary=conninfo, with_replica_lag=True
     ):
@@ -280,7 +281,9 @@ def _wait_for_streaming(
             writer, _REPLAY_LSN_SQL if is_storage_server(writer) else servers.end_of_wal_query()
         )
     except NotReachableError as error:
-        raise _WriterGoneError(f"The writer {writer} does not answer: {name} waits for it.") from error
+        raise _WriterGoneError(
+            f"The writer {writer} is not responding, so {name} is waiting for it."
+        ) from error
 
     def is_streaming() -> bool:
         # The reader reports `streaming` as soon as it has connected, so check on the writer, too.
@@ -301,11 +304,12 @@ def _wait_for_streaming(
 
     reason, timeout = f"no progress for {STREAM_STALL_SECONDS:g} s", StallTimeout(STREAM_STALL_SECONDS)
     while not timeout.expired(replay_lsn):
-        # Once is enough. Streaming pauses briefly when the reader reaches the writer's timeline.
+        # One positive check is enough, because streaming pauses briefly when the reader reaches the writer's
+        # timeline.
         if is_streaming():
             return True
         if not writer_server.is_running():
-            raise _WriterGoneError(f"The writer {writer} has died: {name} waits for the next one.")
+            raise _WriterGoneError(f"The writer {writer} has died, so {name} is waiting for the next one.")
         if error_line := server_log.find_unrecoverable_error():
             reason = error_line
             break
@@ -318,32 +322,36 @@ def _validate_writer_role(servers: PostgreSqlServers, name: str, writer: str) ->
     state = servers.layout.writer_state()
     if state.writer != writer or state.successor is not None or name == writer:
         raise NotTheWriterError(
-            f"{name} cannot read from {writer}: the writer is {state.writer or 'nobody'}"
+            f"{name} cannot replicate from {writer}: the writer is {state.writer or 'nobody'}"
             + (f", and {state.successor} is being promoted." if state.successor else ".")
         )
     if not is_storage_server(writer) and servers.is_in_recovery(writer):
-        raise NotTheWriterError(f"{name} cannot read from {writer}, which has not become the writer yet.")
+        raise NotTheWriterError(
+            f"{name} cannot replicate from {writer}, which has not become the writer yet."
+        )
 
 
 def _require_running_writer(servers: PostgreSqlServers, name: str, writer: str, error: ClusterError) -> None:
     """Raise _WriterGoneError if the writer isn't running. The reader then keeps its data and waits."""
     server = servers.find(writer)
     if server is None or not server.is_running():
-        raise _WriterGoneError(f"The writer {writer} has died: {name} waits for the next one.") from error
+        raise _WriterGoneError(
+            f"The writer {writer} has died, so {name} is waiting for the next one."
+        ) from error
 
 
 def _rewind_former_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
     """Turn a former writer's data directory into a standby's with pg_rewind.
 
-    It has a temporary name meanwhile, because an interrupted rewind leaves it unusable. If the rewind fails, the data
-    directory is removed, and the caller creates a new one.
+    The directory has a temporary name during the rewind, because an interrupted rewind leaves it unusable. If the
+    rewind fails, the data directory is removed, and the caller creates a new one.
     """
     layout, runtime = servers.layout, servers.runtime
     # pg_rewind reads the new writer's control file, which names the new timeline only after a checkpoint.
     servers.sessions.query(writer, "CHECKPOINT", seconds=60.0)
     temp_dir = layout.temp_path(layout.data_dir(name))
     layout.data_dir(name).rename(temp_dir)
-    # Its server is dead, but in a container another process may have its process id by now.
+    # The server is dead, but in a container another process may have reused its process id.
     (temp_dir / "postmaster.pid").unlink(missing_ok=True)
     try:
         _run_crash_recovery(servers, temp_dir)
@@ -361,7 +369,8 @@ def _rewind_former_writer(servers: PostgreSqlServers, name: str, writer: str) ->
 def _run_crash_recovery(servers: PostgreSqlServers, data: Path) -> None:
     """Run crash recovery on a killed server's data directory. Raise ToolError.
 
-    pg_rewind only does so with a server of its own minor version, and their packages may differ.
+    pg_rewind can do this itself, but only with a `postgres` of the same minor version, and the two may come from
+    different packages.
     """
     tool = partial(servers.runtime.run_tool, servers.layout.folder)
     control = tool("pg_controldata", "-D", str(data), env={"LC_ALL": "C"})

@@ -24,8 +24,8 @@ would reuse its number. Every server that had followed the first timeline would 
 because pg_rewind compares only numbers.
 
 Four storage nodes attach to a writer before any of its commits is acknowledged, and fetch its history before its
-WAL. So at least one of the three or more that answer at the next promotion knows the number, *if any commit was
-acknowledged on that timeline*. Otherwise it may be unknown. If the writer opened with only three storage nodes,
+WAL. So at least one of the three or more that answer at the next promotion knows the timeline, *if any commit was
+acknowledged on that timeline*. Otherwise no node may know it. If the writer opened with only three storage nodes,
 or died before any node attached, other nodes may answer next time, and the target may not have streamed from any
 writer since. So a target that doesn't know the newest timeline of a dead writer or successor continues from the
 end of that timeline. By induction, every timeline is known to the next one. Two promotions never run at once,
@@ -57,13 +57,13 @@ from aurora_lab.emulator.runtime.base import ToolError
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
 PLANNED_STOP_SECONDS = 5.0
-"""How long a writer may take to stop cleanly at a planned failover; then it is killed, which loses nothing."""
+"""The timeout for a writer's clean stop in a planned failover. It is then killed, which loses no commits."""
 PROMOTION_TIMEOUT_SECONDS = 120.0
 """How long the target may take to replay the WAL and accept writes. Without lag it takes about 20 ms."""
 THAW_INTERVAL_SECONDS = 1.0
 """The interval at which a target is thawed during its promotion, in case it is frozen."""
 _MAX_SEGMENT_REQUESTS = 20
-"""A standby that requests an incomplete segment more often than this (ten times a second) is too far behind."""
+"""A standby that requests an incomplete segment more often than this is too far behind. It retries every 0.1 s."""
 _WAL_FILE_PATTERN = re.compile(r"[0-9A-F]{24}|[0-9A-F]{8}\.history")
 
 
@@ -127,11 +127,12 @@ def promote_replica(
 def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequence[Path]) -> None:
     """Make a running standby take WAL only from `sources`, and wait until it reaches their newest timeline.
 
-    From then on PostgreSQL ensures completeness, because a promoted standby first replays all the WAL that its
-    restore_command provides. But at that point it would neither look for newer timelines nor notice a gap.
+    PostgreSQL replays the rest by itself, because a standby replays all the WAL from its restore_command before it is
+    promoted. The wait is needed because, once promotion has begun, it neither looks for newer timelines nor notices a
+    gap.
 
-    A source is a folder of full-size WAL segments without the `.partial` suffix, and of history files. It has no gap.
-    If several sources have a file, the first one wins, so pass the longest first.
+    A source is a folder of full-size WAL segments without the `.partial` suffix, and of history files. It must have no
+    gaps. If several sources have a file, the first one wins, so pass the longest first.
 
     Raise ClusterError if the standby is too far behind, or NotReachableError.
     """
@@ -160,8 +161,10 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
                 continue
             local_files = list((layout.data_dir(name) / "pg_wal").glob(f"*{request.name[8:]}"))
             if request.stat().st_size > (_MAX_SEGMENT_REQUESTS if local_files else 1):
-                # It keeps requesting a segment that is missing or incomplete, and older than all in `sources`.
-                raise ClusterError(f"{name} is too far behind to be promoted: the WAL that it needs is gone.")
+                # The standby keeps requesting a missing or incomplete segment that is older than any in `sources`.
+                raise ClusterError(
+                    f"{name} is too far behind to be promoted, because the WAL that it needs is gone."
+                )
         # A standby that an earlier attempt has promoted may request no more WAL.
         return not layout.is_standby(name)
 
@@ -253,7 +256,7 @@ def _catch_up_and_promote(servers: PostgreSqlServers, target: InstanceSpec, sour
 def _fence(
     servers: PostgreSqlServers, nodes: StorageNodes, previous_writers: Sequence[str], *, planned: bool
 ) -> None:
-    """Fence the volume, then kill the previous writers. A frozen one would answer clients when it resumes."""
+    """Fence the volume, then kill the previous writers. A frozen writer could otherwise resume and serve clients."""
     if planned:
         for previous_writer in previous_writers:
             nodes.disconnect_faulty_nodes(previous_writer)
@@ -314,10 +317,10 @@ def _finish_promotion(servers: PostgreSqlServers, nodes: StorageNodes, target: I
 def rebuild_standby_from_volume(servers: PostgreSqlServers, backup: WalArchiver, name: str) -> None:
     """Replace an instance's data directory with a standby's that has every acknowledged commit.
 
-    It is built from the newest base backup and the storage nodes' WAL since. No instance's folder is read, because
+    It is built from the newest base backup and the storage nodes' later WAL. No instance's folder is read, because
     its machine may be in an AZ that is down (FACTS 4.12).
 
-    Call it after fencing the volume. Restartable, since the last step is a rename. Raise BackupError,
+    Call it after fencing the volume. Restartable, because the last step is a rename. Raise BackupError,
     NoReadQuorumError, NotReachableError or ToolError.
     """
     layout, runtime = servers.layout, servers.runtime
@@ -350,8 +353,8 @@ def rebuild_standby_from_volume(servers: PostgreSqlServers, backup: WalArchiver,
 def start_detached_standby(servers: PostgreSqlServers, spec: InstanceSpec) -> None:
     """Start a standby without a writer, and wait until the administrator can log in.
 
-    A new standby has the template's password until it has replayed the cluster's. Raise NotReachableError or
-    ServerStartError.
+    A new standby has the template's password until it replays the change to the cluster's password. Raise
+    NotReachableError or ServerStartError.
     """
     servers.start(spec, reader=True)
 

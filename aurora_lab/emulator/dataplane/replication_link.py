@@ -1,7 +1,7 @@
 """A TCP relay that carries WAL from one Region to another. It adds a lag, and it can be cut.
 
 A secondary cluster's storage server streams from the primary's writer through this link. WAL that is in flight
-when the link is cut, or when the source Region fails, never arrives. So a failover loses as much as a real one.
+when the link is cut, or when the source Region fails, never arrives. So a failover loses data, as it does on AWS.
 Only the WAL stream is delayed, not a standby's handshake.
 """
 
@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 
 CHUNK_BYTES = 1 << 16
 MAX_IN_FLIGHT_BYTES = 64 << 20
-"""Beyond this, the link stops reading from the writer. No commit waits for the link."""
+"""The link stops reading from the writer when this much is in flight. Commits never wait for the link."""
 POLL_SECONDS = 0.1
 """The longest time before a change of the lag takes effect."""
 _START_REPLICATION = b"START_REPLICATION"
@@ -69,7 +69,10 @@ class _RelayedConnection:
             self.writer_closed = True
 
     def deliver_due_chunks(self, lag: float) -> float | None:
-        """Send the standby all data that is due. Return the seconds until the next call, or None at the end."""
+        """Send the standby all data that is due.
+
+        Return the seconds until the next call, or None once the writer has disconnected and everything is delivered.
+        """
         now = monotonic()
         while self._in_flight:
             sent_at, chunk = self._in_flight[0]

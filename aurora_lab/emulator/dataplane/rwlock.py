@@ -11,7 +11,7 @@ from types import TracebackType
 class ReadWriteLock:
     """Held exclusively by one thread (`with lock:`), or by several at once (`with lock.shared():`).
 
-    The exclusive owner may acquire it again in either mode. Exclusive waiters go before new shared ones, so a
+    The exclusive owner may acquire it again in either mode. Exclusive waiters take priority over new shared ones, so a
     failover doesn't wait for readers that have yet to be started.
     """
 

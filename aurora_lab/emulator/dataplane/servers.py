@@ -32,15 +32,18 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 
 REPLICATION_USER = "rdsrepladmin"
 NO_TIMEOUT_OPTIONS = "-c idle_session_timeout=0 -c statement_timeout=0 -c lock_timeout=0"
-"""Keeps a parameter group's timeouts from ending replication. Role settings don't apply to such connections."""
+"""Keeps a parameter group's timeouts from interrupting replication.
+
+They are passed as connection options, because role settings don't apply to replication connections.
+"""
 START_TIMEOUT_SECONDS = 30.0
 """How long a running server may take to accept connections."""
 STARTUP_ERRORS = ("starting up", "not yet accepting connections", "not accepting connections", "refused")
-"""Connection errors of a server that is still starting. A frozen one sends none."""
+"""Connection errors that mean that a server is still starting. A frozen server doesn't respond at all."""
 _LIMITS_TOO_LOW_ERROR = "insufficient parameter settings"
 
 MIN_MAJOR_FOR_MESSAGE_FLUSH = 17
-"""The first major version that can flush a message without a commit, which might wait for a quorum."""
+"""The first major version that can flush a logical message without a commit. A commit might wait for a quorum."""
 
 
 class PostgreSqlServers(ClusterServers):
@@ -96,7 +99,7 @@ class PostgreSqlServers(ClusterServers):
 
         if not wait_until(is_ready, START_TIMEOUT_SECONDS):
             raise NotReachableError(
-                f"The server of {name} has not started within {START_TIMEOUT_SECONDS:g} s."
+                f"The server for {name} did not start within {START_TIMEOUT_SECONDS:g} s."
             )
 
     def is_in_recovery(self, name: str, seconds: float = 2.0) -> bool:
@@ -256,11 +259,11 @@ class PostgreSqlServers(ClusterServers):
     ) -> dict[str, int]:
         """Start a server with one set of parameters, and return its limits.
 
-        A reader's limits are raised to the writer's. If its WAL needs more, because an earlier writer had more, they
-        are raised to the highest ever.
+        A reader's limits are raised to the writer's. If the WAL comes from an earlier writer with higher limits, they
+        are raised to the highest that any writer has had.
 
-        A reader without a primary gets the highest ones right away. It replays old WAL, and PostgreSQL would accept
-        connections first, and then pause at the first record of a writer with higher limits.
+        A reader without a primary gets those highest limits right away, because it replays old WAL. Otherwise it would
+        start successfully, and then pause at the first record from a writer with higher limits.
         """
         name = spec.name
         candidates = [self.startup_limits(parameters, reader=reader)]
@@ -293,7 +296,7 @@ def _max_limits(first: Mapping[str, int], second: Mapping[str, int]) -> dict[str
 
 
 def restrict_to_owner(*paths: Path) -> None:
-    """Remove permissions for group and others. A copied home may have them, and PostgreSQL refuses them."""
+    """Remove group and other permissions. A copied home may have them, and PostgreSQL rejects such files."""
     for path in filter(Path.exists, paths):
         if (mode := path.stat().st_mode) & 0o077:
             path.chmod(mode & 0o700)
@@ -320,7 +323,7 @@ def build_end_of_wal_query(major: int) -> str:
     """Return SQL for the end of a writer's WAL, as an LSN that readers can reach.
 
     `pg_current_wal_lsn()` may lie within a record that only the next commit completes, and a reader of an idle writer
-    never replays up to there. So the query writes a message after it.
+    never replays up to there. So the query writes a logical message, and returns the end of that record.
     """
     if major < MIN_MAJOR_FOR_MESSAGE_FLUSH:
         return "SELECT pg_current_wal_lsn()::text"

@@ -59,7 +59,7 @@ log = logging.getLogger(__name__)
 QUORUM_TIMEOUT_SECONDS = 20.0
 """How long storage nodes may take to attach to a writer. They normally take about 60 ms."""
 NODE_STALL_SECONDS = 0.6
-"""How long a node may run without streaming before it is restarted. By itself it would retry after 5 s."""
+"""How long a node may run without streaming before it is restarted. On its own, it would only retry after 5 s."""
 _POLL_SECONDS = 0.005
 _ATTACHED_NODES_SQL = """
     SELECT application_name, state = 'streaming', (flush_lsn - '0/0')::bigint FROM pg_stat_replication
@@ -71,7 +71,7 @@ _DISCONNECT_NODES_SQL = (
 )
 
 WAL_REMOVED_ERROR = "has already been removed"
-"""A server's message about WAL that it no longer has."""
+"""The error that a server reports when the requested WAL no longer exists."""
 UNRECOVERABLE_ERRORS = (
     WAL_REMOVED_ERROR,
     "is not in this server's history",
@@ -80,13 +80,13 @@ UNRECOVERABLE_ERRORS = (
     "could not get size of write-ahead log file",
     "could not open existing write-ahead log file",
 )
-"""Messages of pg_receivewal or its writer that mean that a node can never continue with its WAL."""
+"""Errors from pg_receivewal or the writer that mean that a node can never resume from its current WAL."""
 _UNRECOVERABLE_PATTERN = re.compile(
     "|".join([*map(re.escape, UNRECOVERABLE_ERRORS), r"could not open file .*\.history"])
 )
 
 MIN_RETAINED_SEGMENTS = 32
-"""The minimum number of complete segments (of 1 MB) on a node. A reader that is further behind is recreated."""
+"""The minimum number of complete 1 MB segments that a node keeps. A reader that is further behind is recreated."""
 _CURRENT_SEGMENT_SQL = "SELECT pg_walfile_name(pg_current_wal_insert_lsn())"
 
 
@@ -106,7 +106,7 @@ class StorageNodes(BaseStorageNodes):
         self._stalled_since: dict[str, float] = {}
         self._log_offsets: dict[str, int] = {}
         self._source_overrides: dict[tuple[str, str], Address] = {}
-        """By node and writer: the address that the node streams from instead of the writer's."""
+        """Maps a node and writer to the address that the node streams from, in place of the writer's own."""
 
     def wal_dir(self, node: str) -> Path:
         return self.records.wal_dir(node)
@@ -135,7 +135,7 @@ class StorageNodes(BaseStorageNodes):
             self.records.begin_epoch(available, longest, end.name if end else None)
 
     def export_durable_wal(self) -> Path | None:
-        """Link the durable WAL, under full names, into a new folder. Return that, or None if there is no WAL.
+        """Return a new folder with links to the durable WAL, without `.partial`, or None if there is no WAL.
 
         Call it after `fence`. Call `remove_wal_exports` only once the writer has opened, because a target under
         promotion keeps reading the folder even if this process dies. Raise NoReadQuorumError or ToolError.
@@ -167,7 +167,7 @@ class StorageNodes(BaseStorageNodes):
             self._attach(self.records.intact_nodes(), writer)
 
     def wait_for_write_quorum(self, writer: str, seconds: float = QUORUM_TIMEOUT_SECONDS) -> bool:
-        """Wait until a write quorum streams from the writer or, if fewer nodes are intact, all of those.
+        """Wait until a write quorum of nodes is streaming, or all intact nodes if there are fewer.
 
         Return False on timeout. Raise NotReachableError.
         """
@@ -225,7 +225,7 @@ class StorageNodes(BaseStorageNodes):
             for node, fault in self.records.faults().items():
                 if fault != "destroy":
                     continue
-                if self.wal_dir(node).exists():  # The process that destroyed the node was killed.
+                if self.wal_dir(node).exists():  # The region was killed halfway through destroying the node.
                     self._kill_receivers([node])
                     self._copies.discard(node)
                 if self.records.fault_age_seconds(node) > repair_seconds:
@@ -317,7 +317,10 @@ class StorageNodes(BaseStorageNodes):
             self.records.set_fault(node, None)
 
     def set_sql_injected_pause(self, node: str, paused: bool) -> bool:
-        """Pause or resume a node for a fault requested in SQL. Other faults stay. Return whether it changed."""
+        """Pause or resume a node for a fault injected through SQL, and return whether its state changed.
+
+        Other kinds of faults are left alone.
+        """
         with self._lock:
             if paused and node not in self.records.faults():
                 self.records.set_fault(node, "pause", from_sql=True)
@@ -421,13 +424,13 @@ class StorageNodes(BaseStorageNodes):
         return message
 
     def _needs_rebuild(self, node: str) -> bool:
-        """Return whether a node has logged that it can't continue with its WAL."""
+        """Return whether a node's log shows that it can't resume from its current WAL."""
         return has_unrecoverable_error(
             self.wal_dir(node).with_name(f"{node}.log"), self._log_offsets.get(node, 0)
         )
 
     def _rebuild_stuck_nodes(self, writer: str) -> None:
-        """Copy a new writer's WAL to the nodes that can't stream from it with their present WAL."""
+        """Rebuild, from a new writer's WAL, the nodes that can't resume streaming from their own copies."""
         attached = self.attached_nodes(writer)
         with self._lock:
             for node in self._processes.find_running(self.records.intact_nodes()):
@@ -443,7 +446,7 @@ class StorageNodes(BaseStorageNodes):
 
 
 def has_unrecoverable_error(log_file: Path, offset: int) -> bool:
-    """Return whether a node has logged, after the byte `offset`, that it can't continue with its WAL."""
+    """Return whether a node's log, after byte `offset`, shows that it can't resume from its current WAL."""
     try:
         with log_file.open("rb") as stream:
             stream.seek(offset)
@@ -461,7 +464,7 @@ class NodeWalCopies:
         self._records = records
 
     def discard(self, node: str) -> None:
-        """Remove a node's copy. Rename it first, so that a partly removed copy is never taken for a whole one.
+        """Remove a node's copy. Rename it first, so that a partly removed copy never looks complete.
 
         Until the node has caught up with the writer, it doesn't count for the read quorum, because it may have been
         one of only four nodes with an acknowledged record.
@@ -476,7 +479,7 @@ class NodeWalCopies:
     def rebuild_from_peer(self, node: str, peers: Sequence[str]) -> str | None:
         """Copy a peer's WAL, and return an event message. Raise ToolError.
 
-        If no peer has any, the node starts at the writer's current LSN.
+        If no peer has any WAL, the node starts at the writer's current LSN.
         """
         counts = {peer: len(wal_files.complete_segments(self._records.wal_dir(peer))) for peer in peers}
         if not counts:

@@ -1,8 +1,8 @@
 """Updates Aurora's built-in roles, functions and views in a volume that an older release created.
 
 A comment on the administrator's database, which snapshots keep, records their version. If it is current, only one
-query runs. The learner's objects stay. A function whose parameters or result have changed can't be replaced, so
-a learner's view that uses it keeps the old function under another name.
+query runs. The learner's objects are preserved. A function whose parameters or result have changed can't be replaced,
+so a learner's view that uses it keeps the old function under another name.
 
 The same query detects a change of the ICU version, which may sort text differently. An index in the old order
 would miss rows, and PostgreSQL only warns. So such indexes are rebuilt before the new version is recorded.
@@ -42,7 +42,7 @@ _OUTDATED_INDEXES_SQL = f"""
         WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_collation'::regclass
     )
 """
-"""The second condition finds collations in an index's expressions."""
+"""Lists the indexes that use an outdated collation. The second condition covers index expressions."""
 _REFRESH_COLLATION_VERSIONS_SQL = """
     UPDATE pg_collation SET collversion = pg_collation_actual_version(oid)
     WHERE collprovider = 'i' AND collversion <> pg_collation_actual_version(oid);
@@ -70,7 +70,7 @@ _OTHER_DATABASES_SQL = """
 """
 _ALLOW_CATALOG_CHANGES_SQL = "SET LOCAL allow_system_table_mods = on"
 _LOCK_TIMEOUT_SQL = "SET LOCAL lock_timeout = '2s'"
-"""Otherwise the update could wait for a long transaction that has read pg_settings, and block all others."""
+"""Without a timeout, the update could wait behind a long transaction that read pg_settings, and block all others."""
 
 
 def reindex_for_icu(connection: AdminConnection) -> None:
@@ -100,7 +100,7 @@ def update_system_objects(servers: PostgreSqlServers, writer: str) -> None:
     An RDS instance has none of Aurora's functions; a cluster that is restored from its snapshot gets them here.
     Restartable. On failure, the volume keeps its old functions until the writer starts again.
     """
-    is_aurora = not servers.fsync  # Only servers without storage nodes flush.
+    is_aurora = not servers.fsync  # Only RDS instances, which have no storage nodes, use fsync.
     try:
         rows = servers.sessions.query(writer, _INSTALLED_VERSION_SQL)
         if not rows:
@@ -130,7 +130,11 @@ def update_system_objects(servers: PostgreSqlServers, writer: str) -> None:
         log.info("updated the built-in functions of %s in %d databases", writer, len(other_databases) + 1)
     except (ClusterError, psycopg.Error) as error:
         reason = first_error_line(error) if isinstance(error, psycopg.Error) else error
-        log.warning("%s keeps the functions of an older release until its next start: %s", writer, reason)
+        log.warning(
+            "could not update the built-in functions of %s, and will retry at its next start: %s",
+            writer,
+            reason,
+        )
 
 
 def _read_signatures(connection: AdminConnection) -> Signatures:

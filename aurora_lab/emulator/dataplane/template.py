@@ -39,9 +39,9 @@ TEMPLATE_LIMITS = {
     "max_wal_senders": "10",
     "max_worker_processes": "4",
 }
-"""Low limits for the template's server. PostgreSQL doesn't start a reader on a copy with limits below these."""
+"""Low limits for the template's server, because a reader copied from the template can't start with lower ones."""
 PRELOAD_CANDIDATES = (f"{rdsutils.NAME},pg_stat_statements", "pg_stat_statements", "")
-"""The libraries that Aurora loads by default; the first set that these binaries have is loaded."""
+"""Candidate lists of the libraries that Aurora preloads. The first list that these binaries support is used."""
 _SETTINGS_SQL = """
     SELECT name, setting, unit, vartype, context, min_val, max_val, enumvals, short_desc, boot_val, category
     FROM pg_settings ORDER BY name COLLATE "C"
@@ -67,7 +67,7 @@ class TemplateMetadata:
     settings: tuple[PgSettingsRow, ...]
     has_icu: bool
     password: str
-    """The administrator's password in a fresh copy; each volume gets another one."""
+    """The administrator's password in a fresh copy. Each volume replaces it with its own."""
     first_segment: str
     """The WAL segment in which a copy resumes."""
 
@@ -242,8 +242,8 @@ class PostgreSqlTemplate(BaseTemplate):
             if control:
                 break
         metadata["first_log"] = parse_controldata_field(control, "Latest checkpoint's REDO WAL file")
-        # Without the other WAL segments, and the maps of nearly empty databases, a copy has a quarter fewer files.
-        # VACUUM recreates the maps. A missing segment is detected, whereas a preallocated one isn't.
+        # Delete the other WAL segments, and the free space and visibility maps, so that a copy has a quarter fewer
+        # files. VACUUM recreates the maps. Also, a missing segment is detected, whereas a preallocated one isn't.
         trim_to_checkpoint(data / "pg_wal", metadata["first_log"])
         for kind in ("fsm", "vm"):
             for file in data.glob(f"base/*/*_{kind}"):
@@ -350,7 +350,7 @@ def _populate_template(server: Server, password: str, preload: str) -> dict[str,
             "ALTER DATABASE template0 ALLOW_CONNECTIONS false",
             "CREATE DATABASE rdsadmin",
             "REVOKE ALL ON DATABASE rdsadmin FROM PUBLIC",
-            # Otherwise these couldn't serve as templates on a system with another C library.
+            # Otherwise these databases couldn't serve as templates on a system with a different C library.
             "UPDATE pg_database SET datcollversion = NULL",
         )
         with connections.connect(server.address, password) as connection:
@@ -365,7 +365,7 @@ def _populate_template(server: Server, password: str, preload: str) -> dict[str,
                 icu = bool(connection.execute("SELECT 'a' < 'B' COLLATE \"und-x-icu\"").fetchone())
             except psycopg.Error:  # a server without ICU, whether or not the collation exists
                 icu = False
-            # Every server of the lab has these two, but pg_settings only shows them when they are set.
+            # Every lab server has these two settings, but pg_settings only shows them once they are set.
             for name, value in (
                 ("rds.extensions", format_rds_extensions(extensions)),
                 ("rds.force_ssl", "1"),

@@ -20,7 +20,7 @@ class NotReachableError(ClusterError):
 
 
 class NotTheWriterError(ClusterError):
-    """The instance may not start as the writer, because another one has that role and commits would be lost."""
+    """The instance can't start as the writer, because another instance is the writer and commits would be lost."""
 
 
 class ParameterError(ClusterError):
@@ -67,7 +67,7 @@ class RestoreSource:
     until: float | None = None
     """The recovery target, in seconds since the epoch; None for everything in the image."""
     clone: bool = False
-    """Whether the new volume counts only the pages in which it differs from the old one."""
+    """Whether the new volume is a clone, whose size counts only the pages that differ from its source."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +81,7 @@ class Measurement:
     lag_ms: float | None
     """A reader's replica lag in milliseconds; None on the writer."""
     connections: int
-    """Client connections, excluding the region's."""
+    """The number of client connections, excluding the region's own."""
     memory: int
     """Bytes of memory that its processes use (proportional set size)."""
     cpu_seconds: float = 0.0
@@ -116,4 +116,4 @@ class TopologyRow:
     session_id: str = ""
     """A fixed UUID, by default derived from the resource id. The writer's row shows MASTER_SESSION_ID."""
     lag_ms: float | None = None
-    """The last measured lag, for other instances, which can't measure it themselves."""
+    """The last measured lag. It is published because other instances can't measure it themselves."""

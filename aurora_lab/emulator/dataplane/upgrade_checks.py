@@ -29,11 +29,11 @@ _CLUSTER_CHECKS: Final = (
     ),
     (
         "SELECT datname FROM pg_database WHERE datconnlimit = -2 ORDER BY datname",
-        "there are invalid databases ({names}), whose removal was interrupted: drop them",
+        "there are invalid databases ({names}) left by an interrupted DROP DATABASE: drop them again",
     ),
     (
         "SELECT datname FROM pg_database WHERE NOT datallowconn AND datname <> 'template0' ORDER BY datname",
-        "there are databases that allow no connections ({names}): allow them",
+        "there are databases that don't allow connections ({names}): set ALLOW_CONNECTIONS to true",
     ),
 )
 """Queries for objects that block an upgrade, each with a message that says what to do."""
@@ -48,8 +48,10 @@ _DATABASE_CHECKS: Final = (
                                             'regoperator', 'regproc', 'regprocedure')
         ORDER BY 1
         """,
-        "columns have a reg* type, whose values are other ones in the new version ({names} in the database "
-        "{database}): change them to text",
+        (
+            "columns have a reg* type, whose values change in the new version ({names} in the database {database}): "
+            "convert them to text"
+        ),
     ),
     (
         """
@@ -105,7 +107,7 @@ def find_icu_usage(servers: PostgreSqlServers, writer: str) -> list[str]:
         with servers.sessions.open(writer, dbname=str(database)) as connection:
             if rows := connection.execute(_ICU_USAGE_SQL.encode()).fetchall():
                 problems.append(
-                    f"ICU's collations are used ({_format_names(rows)} in the database {database})"
+                    f"ICU collations are in use ({_format_names(rows)} in the database {database})"
                 )
     return problems
 
@@ -120,15 +122,15 @@ def list_extensions(servers: PostgreSqlServers, writer: str) -> list[Extension]:
 
 
 def uses_lab_postgis(servers: PostgreSqlServers, extensions: Sequence[Extension]) -> bool:
-    """Return whether the lab's PostGIS is installed. A PostgreSQL without `rdsutils` may bring its own."""
+    """Return whether the lab's PostGIS is installed. A PostgreSQL without `rdsutils` may ship its own PostGIS."""
     has_rdsutils = rdsutils.NAME in servers.template.metadata().preload
     return has_rdsutils and any(extension.name in postgis.EXTENSIONS for extension in extensions)
 
 
 def try_fetch_postgis(servers: PostgreSqlServers, runtime: Runtime) -> list[str]:
-    """Fetch PostGIS for both versions, which `pg_upgrade` can't do on demand. Return any error messages."""
+    """Download PostGIS for both versions in advance, because `pg_upgrade` can't request it. Return any errors."""
     if runtime.name != "embedded":
-        return ["a database has PostGIS, which the lab doesn't have for servers that run in containers"]
+        return ["a database uses PostGIS, which the lab doesn't support for servers that run in containers"]
     try:
         for version_runtime in (servers.runtime, runtime):
             postgis.ensure_postgis(parse_major_version(version_runtime.version()))
@@ -139,12 +141,14 @@ def try_fetch_postgis(servers: PostgreSqlServers, runtime: Runtime) -> list[str]
 
 
 def find_disk_space_problems(servers: ClusterServers, folder: Path) -> list[str]:
-    """Return an error message if two copies of a data directory, one for the backup, don't fit on the disk."""
+    """Return an error message unless the disk has room for two copies of `folder`, one of them for the backup."""
     sizes = (file_size(Path(parent, name)) for parent, _, names in os.walk(folder) for name in names)
     needed, free = 2 * sum(sizes), shutil.disk_usage(servers.layout.folder).free
     if needed < free:
         return []
-    return [f"it needs {needed / (1 << 30):.1f} GB of disk, and {free / (1 << 30):.1f} GB are free"]
+    return [
+        f"the upgrade needs {needed / (1 << 30):.1f} GB of disk space, but only {free / (1 << 30):.1f} GB is free"
+    ]
 
 
 def list_logical_slots(servers: PostgreSqlServers, writer: str) -> list[str]:

@@ -51,7 +51,7 @@ def _parse_restore_error(text: str) -> str:
         return reason
     failed_object = created_objects[-1].replace('"', "")
     return (
-        f"the new version does not take the {failed_object} in the database {databases[-1]}: {reason}. "
+        f"the new version does not accept the {failed_object} in the database {databases[-1]}: {reason}. "
         "Change or drop it before the upgrade"
     )
 

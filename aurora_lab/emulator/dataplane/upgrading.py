@@ -52,7 +52,7 @@ CANCEL_POLL_SECONDS = 0.5
 PUBLISHED_LOGS = ("pg_upgrade_internal.log", "pg_upgrade_server.log")
 """The logs that AWS shows."""
 ICU_MARKER_FILE = "made_with_icu"
-"""The PostgreSQL build of earlier releases, if still in use, chooses between its two servers by this file."""
+"""A marker file for the PostgreSQL build of earlier releases, which uses it to choose between its two servers."""
 _UPGRADE_CONF = """
     shared_buffers = '16MB'
     wal_keep_size = '1GB'
@@ -63,7 +63,9 @@ _UPGRADE_CONF = """
     jit = off
     ssl = off
 """
-"""The old server keeps its WAL, because the storage nodes request what they lack if the upgrade fails.
+"""Settings for both servers during the upgrade.
+
+The old server keeps its WAL, because the storage nodes must catch up from it if the upgrade fails.
 
 No server uses fsync. The new data directory is flushed as a whole, before it gets its final name.
 """
@@ -80,9 +82,11 @@ _RESTORE_EXTENSION_OWNER_SQL = """
     SELECT d.oid, g.tableoid, g.oid, 0, 'pg_authid'::regclass, g.extowner, 'o'
     FROM given g, pg_database d WHERE d.datname = current_database()
 """
-"""`pg_upgrade` assigns extensions to the administrator, so their owners could neither update nor drop them.
+"""Gives an extension back to its owner.
 
-PostgreSQL has no statement that changes an extension's owner.
+`pg_upgrade` assigns all extensions to the administrator, so their owners could no longer update or drop them.
+
+The catalog is updated directly, because no statement changes an extension's owner.
 """
 
 
@@ -155,10 +159,11 @@ def run_pg_upgrade(
     is_canceled: Callable[[], bool] = lambda: False,
     extensions: Sequence[Extension] = (),
 ) -> None:
-    """Copy everything from the stopped writer's data directory into `data`, from `create_target_data_dir`.
+    """Copy everything from the stopped writer's data directory into `data`.
 
-    The logs of `pg_upgrade` go to `log_dir`. `extensions` were listed while the writer ran. Raise UpgradeError on
-    failure, on cancellation, or if the old server hangs. Nothing has changed in that case.
+    `data` comes from `create_target_data_dir`. The logs of `pg_upgrade` go to `log_dir`. `extensions` were listed while
+    the writer ran. Raise UpgradeError on failure, on cancellation, or if the old server hangs. Nothing has changed in
+    that case.
     """
     finished, old_data = threading.Event(), servers.layout.data_dir(writer)
 
@@ -245,7 +250,7 @@ def switch_to_upgraded_volume(servers: PostgreSqlServers, nodes: StorageNodes, b
     for entry in nodes.folder.glob("*"):
         if entry.is_dir():
             runtime.remove_tree(entry)
-        elif entry.name != FAULTS_FILE:  # An AZ outage continues.
+        elif entry.name != FAULTS_FILE:  # Keep the faults, so that an AZ outage outlasts the upgrade.
             entry.unlink()
     redo_segment = read_redo_segment(servers, upgraded)
     archive = backup.archive
@@ -253,7 +258,8 @@ def switch_to_upgraded_volume(servers: PostgreSqlServers, nodes: StorageNodes, b
     archive.runtime.make_folder(archive.folder / "bases")
     base = archive.new_base_path()
     runtime.copy_tree(upgraded, base)
-    # A reader that is copied from this must not retain WAL for the writer's subscribers.
+    # Remove the replication slots, so that a reader copied from this base backup doesn't retain WAL for the writer's
+    # subscribers.
     for slot in (base / "pg_replslot").iterdir():
         runtime.remove_tree(slot)
     runtime.flush(base)
@@ -270,7 +276,7 @@ def switch_to_upgraded_volume(servers: PostgreSqlServers, nodes: StorageNodes, b
 def _finalize_data_dir(
     servers: PostgreSqlServers, runtime: Runtime, data: Path, extensions: Sequence[Extension]
 ) -> None:
-    """Restore extension owners, and leave the data directory like a template: low limits, a new WAL segment."""
+    """Restore extension owners, and leave the data directory with low limits and a new WAL segment, like a template."""
     for output_dir in data.glob(OUTPUT_DIR):
         runtime.remove_tree(output_dir)
     with suppress(FileNotFoundError):

@@ -57,7 +57,7 @@ def create_volume(servers: PostgreSqlServers, master: MasterUser, database: str 
     if has_volume(servers):
         return
     if master.username.lower() in RESERVED_USERNAMES or master.username.lower().startswith(("pg_", "rds")):
-        raise ClusterError(f"{master.username!r} is a reserved name and cannot be the master user's.")
+        raise ClusterError(f"{master.username!r} is a reserved name and cannot be used for the master user.")
     template, metadata = servers.template.ensure_data_dir(), servers.template.metadata()
     layout.create_folders()
     servers.install_secrets()
@@ -78,8 +78,9 @@ def create_volume(servers: PostgreSqlServers, master: MasterUser, database: str 
 def generate_replication_password(servers: PostgreSqlServers) -> str:
     """Generate the readers' password, write the cluster's password file, and return the password.
 
-    Each cluster has a different one, even a clone. So its readers can never stream from another cluster's server,
-    which may get the port of a dead server, and has the same system identifier if the template is the same.
+    Every cluster, even a clone, gets its own password, so that its readers can never stream from another cluster's
+    server. Such a server may reuse a dead server's port, and has the same system identifier if it came from the same
+    template.
     """
     replication_password = secrets.token_urlsafe(24)
     passwords = {ADMIN_USER: servers.password, REPLICATION_USER: replication_password}
@@ -91,7 +92,7 @@ def bootstrap_volume(servers: PostgreSqlServers, writer: str) -> None:
     """Create the cluster's roles, passwords and first database on the running first writer, if needed.
 
     Restartable: the administrator gets the cluster's password in the last transaction. So as long as the template's
-    password works, everything is still to be done.
+    password works, the bootstrap must run again.
 
     Raise NotReachableError or ClusterError.
     """
@@ -116,7 +117,7 @@ def bootstrap_volume(servers: PostgreSqlServers, writer: str) -> None:
 def reset_bootstrap_record(servers: PostgreSqlServers, master: MasterUser, database: str | None) -> None:
     """Make the next start of the first writer bootstrap a volume that was wrongly recorded as bootstrapped.
 
-    Release 0f9fba8 did that to unused volumes of an earlier release.
+    Release 0f9fba8 wrongly marked unused volumes of an earlier release as bootstrapped.
     """
     layout = servers.layout
     bootstrap = layout.bootstrap_record()
@@ -171,7 +172,7 @@ def attach_volume(servers: PostgreSqlServers, name: str) -> None:
 def detach_volume(servers: PostgreSqlServers, name: str) -> None:
     """Turn the data directory of the last instance back into the seed.
 
-    Restartable, because the rename is atomic. An existing seed is newer, and stays.
+    Restartable, because the rename is atomic. An existing seed is kept, because it is newer.
     """
     layout = servers.layout
     if layout.data_dir(name).exists() and not layout.seed.exists():
@@ -183,7 +184,7 @@ def detach_volume(servers: PostgreSqlServers, name: str) -> None:
 def set_password(servers: PostgreSqlServers, writer: str, username: str, password: str) -> None:
     """Change a user's password. The server sees, and may log, only its verifier.
 
-    This is a quorum commit like a learner's, although the administrator's other commits don't wait. Raise
+    Unlike the administrator's other commits, this one waits for the write quorum, as a learner's commits do. Raise
     NotReachableError if there is no write quorum.
     """
     with (
@@ -214,7 +215,7 @@ def _cancel_promotion(servers: PostgreSqlServers, successor: str) -> None:
 
 
 def _connect_for_bootstrap(servers: PostgreSqlServers, writer: str, template: Path) -> AdminConnection | None:
-    """Connect as the administrator with the template's password. Return None if the cluster's is already set.
+    """Connect as the administrator with the template's password. Return None if it has been changed.
 
     Raise NotReachableError or ClusterError.
     """
@@ -231,12 +232,12 @@ def _connect_for_bootstrap(servers: PostgreSqlServers, writer: str, template: Pa
 def _reset_admin_password(servers: PostgreSqlServers, writer: str) -> AdminConnection:
     """Set a new administrator password in single-user mode, and return a connection.
 
-    This is needed if the only password is gone with the template, as in a home that was copied without its templates.
-    Raise ToolError, ServerStartError or ClusterError.
+    This is needed if the password was lost together with the template, as in a home that was copied without its
+    templates. Raise ToolError, ServerStartError or ClusterError.
     """
     layout, password = servers.layout, secrets.token_urlsafe(24)
     record = layout.instance_record(writer)
-    assert record is not None, "it has been started"
+    assert record is not None, "the writer has been started, so it has a record"
     servers.stop(writer)
     # No storage node is attached, so a commit must not wait for one.
     single_user_options = ("-c", "synchronous_standby_names=", "-c", "shared_preload_libraries=")
@@ -269,7 +270,7 @@ def _try_password(servers: PostgreSqlServers, writer: str, password: str) -> Adm
             if WRONG_PASSWORD_ERROR in str(error):
                 return None
             if timeout.expired() or not any(text in str(error) for text in STARTUP_ERRORS):
-                message = f"The server of {writer} does not answer ({first_error_line(error)})."
+                message = f"The server for {writer} is not responding ({first_error_line(error)})."
                 raise NotReachableError(message) from error
         sleep(POLL_SECONDS)
 
@@ -293,7 +294,8 @@ def _create_initial_objects(
         if not exists:
             run("CREATE DATABASE {}", database)
     with connection.transaction():
-        # The master user's password is hashed in the usual number of rounds; the lab's are long and random.
+        # The master user's password gets the usual number of SCRAM iterations. The lab's own passwords need only one,
+        # because they are long and random.
         run(
             "CREATE ROLE {} LOGIN CREATEDB CREATEROLE VALID UNTIL 'infinity' PASSWORD {}",
             master.username,

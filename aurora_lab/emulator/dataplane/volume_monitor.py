@@ -73,13 +73,16 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         if data.exists():
             used = self._get_page_counter().unshared_bytes(data)
             if not data.exists():
-                return  # It was renamed during the count, which is incomplete.
+                return  # The folder was renamed during the count, so the result is incomplete.
             self._used_bytes = used
         if writer is not None:
             self._measured_lsn = int(insert_lsn)
 
     def status(self, with_memory: bool = True) -> VolumeStatus:
-        """Return the storage nodes' status and LSNs. Memory, the slowest part, is 0 unless `with_memory`."""
+        """Return the storage nodes' status and LSNs.
+
+        Memory is slow to measure, so it is 0 unless `with_memory` is set.
+        """
         writer = self._servers.active_writer()
         with suppress(ClusterError):
             if writer is not None:
@@ -102,7 +105,7 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         return self._get_page_counter().is_clone
 
     def _publish_status(self) -> None:
-        """Replace `storage.json`, which the SQL functions about the volume read on every instance."""
+        """Replace `storage.json`, from which every instance's SQL functions report the volume's status."""
         status = self.status(with_memory=False)
         rows = [
             {

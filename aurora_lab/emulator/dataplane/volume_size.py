@@ -5,7 +5,7 @@ or new, which copy-on-write storage would have had to copy. PostgreSQL also chan
 committed rows (hint bits). Those count too, unless VACUUM (FREEZE) ran before.
 
 A page of a table or an index begins with the LSN of its last change, so those pages aren't read for the
-fingerprint. Other pages have digests, and so do all pages of an earlier release's clones.
+fingerprint. Other pages are compared by digest, as are all pages of clones that an earlier release created.
 
 The space on this machine's disk is a different matter. If the file system can share blocks between files (reflinks:
 Btrfs, XFS), a new clone is as cheap as on Aurora. Elsewhere its files are copied in full, because PostgreSQL
@@ -60,7 +60,7 @@ class PageCounter:
         total, root = 0, str(data)
         for name in _list_volume_files(data):
             try:
-                stat = os.stat(f"{root}/{name}")  # noqa: PTH116 - a Path for each of 1,000 files took longer than this
+                stat = os.stat(f"{root}/{name}")  # noqa: PTH116 - os.stat is faster than building a Path for each of 1,000 files
                 if self._clone_fingerprint is None:
                     total += -(-stat.st_size // PAGE_BYTES) * PAGE_BYTES
                     continue

@@ -51,7 +51,10 @@ def timeline_starts(folder: Path, timeline: int) -> dict[int, int]:
 
 
 def segment_for_lsn(start_lsns: Mapping[int, int], lsn: int) -> str:
-    """Return the segment from which a replay reads an LSN. At a fork, the newer timeline's file has both parts."""
+    """Return the segment from which a replay reads an LSN.
+
+    In the segment where timelines fork, the newer timeline's file has the WAL from both before and after the fork.
+    """
     number = lsn // SEGMENT_BYTES
     return segment_name(
         max(timeline for timeline, start in start_lsns.items() if start // SEGMENT_BYTES <= number), lsn
@@ -95,7 +98,7 @@ def last_written_segment(pg_wal: Path) -> str:
 
 
 def trim_to_checkpoint(pg_wal: Path, redo_segment: str) -> None:
-    """Remove the segments that a cleanly stopped primary doesn't need. Its checkpoint record may span two."""
+    """Remove the segments that a cleanly stopped primary doesn't need. Its checkpoint may span two segments."""
     needed = (redo_segment, last_written_segment(pg_wal))
     for segment in wal_files.complete_segments(pg_wal):
         if segment.name not in needed:
@@ -103,7 +106,7 @@ def trim_to_checkpoint(pg_wal: Path, redo_segment: str) -> None:
 
 
 def is_incomplete_record(folder: Path, timeline: int, start: int, end: int) -> bool:
-    """Return whether the WAL between two LSNs is only the beginning of one record, where a replay must end.
+    """Return whether the WAL between two LSNs is a single incomplete record, which can't be replayed.
 
     WAL is copied while it is written, so a copy may end inside a record, even several segments after its start.
     """

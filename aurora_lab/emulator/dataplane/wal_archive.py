@@ -1,6 +1,6 @@
 """The files of a continuous backup: base backups, and the WAL archive since then (FACTS 11.1, 11.2).
 
-The folder stands for Aurora's internal S3 bucket, which isn't in the account, so no S3 client lists it. The lab's
+The folder represents Aurora's internal S3 bucket, which isn't in the account, so no S3 client lists it. The lab's
 S3 (moto) can't hold it: moto keeps objects in memory, and a backup has to outlive the region's process.
 
     log/SEGMENT             a complete WAL segment; it never changes again
@@ -37,7 +37,7 @@ from aurora_lab.emulator.runtime.base import Runtime
 MAX_ARCHIVE_BYTES = 1 << 30
 """The maximum size of the WAL archive. Beyond it, the earliest restorable time moves forward."""
 LARGE_VOLUME_BYTES = 512 << 20
-"""From this size on, a second base backup is avoided, because it takes too much space and time."""
+"""Volumes of this size or more avoid a second base backup, because it would take too much space and time."""
 MAX_BASE_BACKUPS = 4
 """Each base backup may be as large as the volume; only the template takes no extra space."""
 STALE_FILE_SECONDS = 600.0
@@ -46,16 +46,17 @@ _SYSTEM_ID_SLICE = slice(24, 32)
 PERSIST_INTERVAL_SECONDS = 10.0
 """The interval at which the latest restorable time is written to the manifest while commits arrive."""
 SIZE_LIMIT_REASON = (
-    "a backup in this local region keeps only about 1 GB of transaction log, and more was written"
+    "backups in this local region keep only about 1 GB of transaction log, and the database has written more "
+    "than that"
 )
-MISSING_WAL_REASON = "a part of the transaction log before that time is missing from the backup"
+MISSING_WAL_REASON = "part of the transaction log before that time is missing from the backup"
 MISSING_BASE_REASON = "the backup's earlier copy of the data is missing or unusable"
-"""This and the two previous constants tell in an event why a restore window has shrunk."""
+"""The three *_REASON constants complete the event message that explains why a restore window has shrunk."""
 
 
 @dataclass(frozen=True, slots=True)
 class BaseBackup:
-    """A data directory that, with the WAL since `first_log`, can be restored to any time from `at` on."""
+    """A data directory that can be restored to `at` or any later time, by replaying WAL from `first_log`."""
 
     data: str
     first_log: str
@@ -75,7 +76,7 @@ class BackupManifest:
     latest: float = 0.0
     """The latest restorable time, in seconds since the epoch. All commits acknowledged until then are archived."""
     limits: Mapping[str, int] = field(default_factory=dict)
-    """The highest LIMIT_PARAMETERS of any writer. A server that replays the WAL needs them, too."""
+    """The highest LIMIT_PARAMETERS of any writer. A server that replays the WAL needs at least these values."""
     end_lsn: int = 0
     """The LSN up to which WAL has been archived; 0 if it wasn't recorded."""
     shrink_reason: str = ""
@@ -97,7 +98,7 @@ class BackupArchive:
         """Held while a base backup's files are linked or changed. Acquire it before any other lock."""
         self._manifest: BackupManifest | None = None
         self._persisted_latest = self._archived_latest = 0.0
-        """The latest restorable time as stored on disk, and as of the last time that WAL was archived."""
+        """The latest restorable time that is stored on disk, and its value when WAL was last archived."""
         self._base_size_cache: tuple[BaseBackup | None, int] = (None, 0)
         """A base backup and its size in bytes."""
         self.has_pending_restore: Callable[[], bool] = lambda: False
@@ -245,7 +246,7 @@ class BackupArchive:
     def extend_restore_window(self, latest: float) -> None:
         """Advance the latest restorable time when there are no new commits.
 
-        The manifest is only rewritten until it covers the last commit.
+        Once the manifest on disk covers the last commit, it is no longer rewritten.
         """
         with self.lock:
             manifest = self.manifest()
@@ -285,7 +286,7 @@ class BackupArchive:
                 self._write_manifest(replace(manifest, bases=tuple(usable), shrink_reason=MISSING_WAL_REASON))
 
     def drop_all_bases(self, keep_bytes: int) -> None:
-        """Remove all base backups, and all WAL except the newest `keep_bytes`, where the next one may begin."""
+        """Remove all base backups, and all WAL except the newest `keep_bytes`, which the next base backup may need."""
         with self.lock:
             self._write_manifest(replace(self.manifest(), bases=(), shrink_reason=MISSING_WAL_REASON))
             if newest := self.segment_names()[-(keep_bytes >> 20) :]:
@@ -349,7 +350,10 @@ class BackupArchive:
     # Removing.
 
     def prune(self, earliest: float) -> None:
-        """Remove base backups and WAL that no restore from `earliest` on needs, or that exceed MAX_ARCHIVE_BYTES."""
+        """Remove old base backups and WAL.
+
+        `earliest` and later times stay restorable, unless the archive would exceed MAX_ARCHIVE_BYTES.
+        """
         restore_pending = self.has_pending_restore()
         with self.lock:
             manifest = self.manifest()
@@ -376,12 +380,12 @@ class BackupArchive:
                 elif str(folder) not in used_paths:
                     self.runtime.remove_tree(folder)
             for file in self.segment_dir.glob(".*.new-*"):
-                # A copy takes milliseconds, so the process that started this one is dead.
+                # A copy takes milliseconds, so a temporary file this old was left by a dead process.
                 if time() - file.stat().st_mtime > STALE_FILE_SECONDS:
                     file.unlink(missing_ok=True)
 
     def delete(self) -> None:
-        """Remove the archive. Images that were exported from it stay."""
+        """Remove the archive. Images that were exported from it are unaffected."""
         with self.lock:
             self._manifest = None
             self.runtime.remove_tree(self.folder)
@@ -439,7 +443,7 @@ class BackupArchive:
     # Overridden for MySQL.
 
     def _thin_out_bases(self, bases: list[BaseBackup]) -> tuple[BaseBackup, ...]:
-        """Return at most MAX_BASE_BACKUPS base backups, without those that save the least replay."""
+        """Return at most MAX_BASE_BACKUPS base backups, dropping those that save the least replay time."""
         while len(bases) > MAX_BASE_BACKUPS:
             middle = range(1, len(bases) - 1)
             del bases[min(middle, key=lambda index: _segment_distance(bases[index - 1], bases[index + 1]))]
@@ -458,7 +462,8 @@ class BackupArchive:
     def _is_valid_base(self, base: Path) -> bool:
         """Return whether a base backup exists and belongs to the database system that wrote the WAL.
 
-        The first base backup is the template. If that was removed, another system may now have its name.
+        The first base backup is the template. A template that was removed and recreated has the same name, but a
+        different system identifier.
         """
         try:
             with (base / "global" / "pg_control").open("rb") as control:

@@ -15,7 +15,8 @@ between copies, no volume counts as large.
 
 A base backup must not contain WAL that only a few storage nodes have. The next writer may lack that WAL, and
 then the base backup could not reach the new timeline. So a base backup ends at a segment that four storage
-nodes have completed. One from an earlier release may go further; it is dropped once a later timeline shows that.
+nodes have completed. A base backup from an earlier release may go further, and is dropped if a later timeline forks
+before its end.
 
 An instance's disk is read in two cases. The WAL that the first writer wrote before the storage nodes attached
 is copied from its folder, once. And WAL may be missing, because all storage nodes were lost or one statement
@@ -67,7 +68,10 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 BASE_INTERVAL_BYTES = 128 << 20
 """The approximate maximum amount of WAL between two base backups. Replaying it takes a few seconds."""
 MAX_ROLL_FORWARD_BYTES = 512 << 20
-"""The most WAL to replay in place at once. Meanwhile the disk holds both the WAL and its result, and snapshots wait."""
+"""The most WAL to replay in place at once.
+
+During the replay, the disk holds both the WAL and the data that it produces, and snapshots have to wait.
+"""
 MIN_IDLE_SECONDS = 2.0
 """The volume counts as idle after this time without new WAL."""
 IDLE_BASE_BYTES = 32 << 20
@@ -79,7 +83,7 @@ RETRY_SECONDS = 30.0
 CHECKPOINT_TIMEOUT_SECONDS, WAL_SWITCH_TIMEOUT_SECONDS = 60.0, 5.0
 _SWITCH_WAL_SQL = "SELECT pg_walfile_name(l - 1), (l - '0/0')::bigint FROM pg_switch_wal() AS l"
 _CLOCK_TICK_SECONDS = 0.02
-_TOO_FEW_NODES = "The next base backup has to wait: too few storage nodes have its WAL."
+_TOO_FEW_NODES = "The next base backup is postponed, because too few storage nodes have its WAL."
 
 log = logging.getLogger(__name__)
 
@@ -92,7 +96,7 @@ class WalArchiver:
         self._servers = servers
         self._nodes = nodes
         self._archiving_lock = threading.RLock()
-        """Held while WAL is archived, because the archive may have a gap until all of it is there."""
+        """Held while WAL is archived, because the archive may have a temporary gap during that time."""
         self._retry_at = 0.0
         self._checked_history = ""
         """The timeline history file that the newest base backup was last checked against."""
@@ -157,7 +161,7 @@ class WalArchiver:
                 self.archive.export_image(target, until)
 
     def reconcile(self, earliest: float) -> bool:
-        """Create a base backup if one is due, and prune what no restore from `earliest` on needs.
+        """Create a base backup if one is due, and prune the backup, keeping `earliest` and later times restorable.
 
         Return False if a base backup is still pending. Raise ClusterError, ToolError or ServerStartError.
         """
@@ -204,7 +208,10 @@ class WalArchiver:
         return self._roll_base_forward if new_bytes > MAX_ARCHIVE_BYTES and len(bases) == 1 else None
 
     def _should_copy_base(self, base: BaseBackup) -> bool:
-        """Return whether to roll forward a copy. The template is always copied, because other clusters use it."""
+        """Return whether to replay WAL on a copy of `base`, rather than in place.
+
+        The template is always copied, because other clusters use it.
+        """
         is_private = Path(base.data).is_relative_to(self.archive.folder)
         return (
             not is_private
@@ -236,7 +243,7 @@ class WalArchiver:
         if writer is None:
             return
         try:
-            # Don't block the cached session, which measures the writer each second.
+            # Use a separate connection, because the cached one is needed to measure the writer every second.
             with self._servers.sessions.open(writer, seconds=CHECKPOINT_TIMEOUT_SECONDS) as connection:
                 connection.execute("CHECKPOINT")
                 ((segment, lsn),) = connection.execute(_SWITCH_WAL_SQL)
@@ -357,7 +364,8 @@ class WalArchiver:
         with suppress(FileNotFoundError):  # The node is being rebuilt or trimmed.
             for file in sorted(wal_dir.iterdir()):
                 if SEGMENT_PATTERN.fullmatch(file.name):
-                    # Copying would fall behind a bulk load, and all six nodes would keep the unarchived WAL.
+                    # Link instead of copying. Copying would fall behind a bulk load, and all six nodes would have to
+                    # keep the unarchived WAL.
                     self.archive.link_segment(file)
                 elif HISTORY_PATTERN.fullmatch(file.name):
                     self.archive.copy_segment(file)
@@ -376,7 +384,10 @@ class WalArchiver:
                     (self.archive.segment_dir / file.name).unlink()
 
     def _create_base_by_replay(self, min_lsn: int = 0) -> None:
-        """Replay at least to `min_lsn`, the end of a record, if a write quorum has completed its segment."""
+        """Create a base backup by replaying WAL up to the last segment that a write quorum has completed.
+
+        If `min_lsn`, the end of a record, lies in that segment, replay at least that far.
+        """
         archive, servers = self.archive, self._servers
         layout, runtime = servers.layout, servers.runtime
         started_at, base = time(), archive.manifest().bases[-1]
@@ -412,7 +423,7 @@ class WalArchiver:
             )
         source = next((name for name in running if layout.is_standby(name)), running[0])
         if self.archive.manifest().bases and self.archive.base_backup_bytes() >= LARGE_VOLUME_BYTES:
-            # No restore uses the old one any more, and this way the disk needn't hold both.
+            # No restore needs the old base backup any more. Drop it first to make room for the new one.
             self.archive.drop_all_bases(BASE_INTERVAL_BYTES)
         work_dir = layout.temp_path(layout.volume / "base")
         try:

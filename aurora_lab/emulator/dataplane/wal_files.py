@@ -33,12 +33,12 @@ _NO_RECORD_ERRORS = ("could not find a valid record", "invalid WAL segment size"
 """PostgreSQL's messages for a segment without a whole record, and for one that has just been created."""
 _ZERO_PAGE = bytes(8192)
 _MAX_LSN = 1 << 64
-"""Greater than any LSN. It stands for a segment that is valid to its end."""
+"""A sentinel greater than any LSN, used for a segment that is valid to its end."""
 
 SEGMENT_BYTES = 1 << 20
 """The size of every segment, set by the template."""
 _MAX_SAFE_SEGMENTS = 48
-"""The number of newest segments that are safe to copy, of the 64 that a server keeps (`wal_keep_size`)."""
+"""How many of a server's newest segments are safe to copy. It keeps 64 (`wal_keep_size`), and recycles older ones."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +127,7 @@ def find_longest_copy(runtime: Runtime, root: Path, copies: Mapping[str, Path]) 
         last_records = threads.map(
             lambda name: last_valid_record_lsn(runtime, root, ends[name], copies[name].parent), names
         )
-    # If no record begins in the segment, one may still end there. The copy with more bytes has it.
+    # Even if no record begins in the segment, one may end there, so break ties by the number of written bytes.
     written_bytes = [len(read_written_bytes(ends[name].file)) for name in names]
     return max(zip(last_records, written_bytes, names, strict=True))[2]
 
@@ -150,7 +150,7 @@ def link_for_replay(
 
 
 def trim_copy(folder: Path, keep_count: int, can_remove: Callable[[Path], bool]) -> None:
-    """Remove the oldest complete segments, except the newest `keep_count`. Stop at the first that must stay."""
+    """Remove old complete segments, keeping the newest `keep_count`. Stop at the first that can't be removed."""
     for segment in complete_segments(folder)[:-keep_count]:
         if not can_remove(segment):
             break
@@ -240,7 +240,7 @@ def last_valid_record_lsn(runtime: Runtime, root: Path, segment: SegmentFile, te
             return 0
         match = _LAST_RECORD_ERROR.search(str(error))
         if match is None:
-            # Never guess from an unknown error: the copy could be taken for shorter than it is.
+            # Don't guess after an unknown error, because the copy could be judged shorter than it is.
             raise
         return (int(match[1], 16) << 32) + int(match[2], 16)
     finally:
@@ -272,7 +272,8 @@ def truncate_to_writer(wal_dir: Path, last_valid_segment: str | None, writer_wal
         and end.is_complete
         and last_segments.get(int(end.name[:8], 16)) == _segment_number(end.name)
     ):
-        # No receiver may start at the end of an earlier timeline. Receiving the segment again leads to the next one.
+        # A receiver can't start at the very end of an earlier timeline. Receiving the segment again moves it on to
+        # the next timeline.
         _make_partial(end.file)
         changed += 1
     return changed
@@ -315,8 +316,8 @@ def copy_wal_for_lagging_nodes(
 ) -> None:
     """Copy earlier segments that some storage node hasn't completed, and history files, to a new `pg_wal`.
 
-    If the new server becomes the writer, the nodes will need the rest of those segments. A base backup doesn't have
-    them and, without a write quorum, no other copy may. Raise ToolError.
+    If the new server becomes the writer, the nodes will need the rest of those segments. A base backup doesn't include
+    them, and if there is no write quorum, no other node may have them either. Raise ToolError.
     """
     copies = list(copies)
     node_ends = [end.name[8:] for copy in copies if (end := newest_segment(copy)) is not None]
@@ -368,7 +369,7 @@ def recent_segment_names(pg_wal: Path, current: str, count: int) -> list[str]:
 def has_all_records(runtime: Runtime, root: Path, pg_wal: Path, replayed_lsn: int, copy: Path) -> bool:
     """Return whether a standby that has stopped receiving has every whole record of `copy`.
 
-    The segments in `copy` have their full names. A standby with all records must not be given the copy: it would
+    The segments in `copy` have no `.partial` suffix. A standby with all records must not be given the copy: it would
     replace its last segment with the copy's shorter one, and lose WAL that it has replayed. Raise ToolError.
     """
     end = newest_segment(copy)

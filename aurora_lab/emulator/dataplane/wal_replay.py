@@ -31,9 +31,9 @@ from aurora_lab.emulator.runtime.ports import find_free_port
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
 REPLAY_STALL_SECONDS = 120.0
-"""How long a replay may make no progress. 128 MB of WAL take about a second."""
+"""The stall timeout for a replay. Replaying 128 MB of WAL takes about a second."""
 BASE_BACKUP_TIMEOUT_SECONDS = 900.0
-"""A base backup of a few GB takes minutes on a busy disk."""
+"""Generous, because a base backup of a few GB takes minutes on a busy disk."""
 RECOVERY_SIGNAL = "recovery.signal"
 _STANDBY_SETTINGS = {"hot_standby": "on", "synchronous_standby_names": ""}
 _TARGET_NOT_REACHED_ERROR = "recovery ended before configured recovery target was reached"
@@ -67,7 +67,8 @@ def restore_image(servers: PostgreSqlServers, image: Path, data: Path, until: fl
         except ServerStartError:
             if _TARGET_NOT_REACHED_ERROR not in _read_server_log(spec):
                 raise
-        # Either nothing was committed after `until`, or the WAL breaks off before it. Replay all of it to find out.
+        # Either nothing was committed after `until`, or the WAL is truncated before then. Replay all of it to find
+        # out.
         spec = replace(spec, settings={**spec.settings, "recovery_target_time": ""})
     server = _start_recovery(servers, spec)
     try:
@@ -164,7 +165,7 @@ def _replay_to_lsn(servers: PostgreSqlServers, spec: ServerSpec, target_lsn: int
         def has_reached_target() -> bool:
             nonlocal replayed_lsn
             if not server.is_running():
-                raise ClusterError("The server that replays WAL for a new base backup has exited.")
+                raise ClusterError("The server that was replaying WAL for a new base backup has exited.")
             login = try_connect_as_admin(servers, server)
             if login is None:
                 return False

@@ -4,7 +4,7 @@ All are loopback addresses, unless ports are published. A dedicated address iden
 send no TLS server name.
 
 Linux accepts connections on all of 127.0.0.0/8, and only from this machine. An endpoint's IP address is a hash of its
-name, so it survives a restart and stays valid in the hosts file. If another program holds it, such as another lab,
+name, so it survives a restart and stays valid in the hosts file. If another program or lab is using that address,
 the name's next hash is used. macOS has only 127.0.0.1, so there each endpoint gets a dedicated port instead.
 """
 
@@ -40,7 +40,7 @@ class DedicatedAddress:
     address: str = ""
     port: int = 0
     listeners: dict[int, socket.socket] = field(default_factory=dict)
-    """By port."""
+    """The listening sockets, by port."""
 
 
 def hash_to_loopback_address(name: str, attempt: int = 0) -> str:
@@ -53,7 +53,7 @@ def create_listener(host: str, port: int) -> socket.socket:
     """Return a non-blocking listening socket. Raise OSError."""
     listener = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
     try:
-        if hasattr(socket, "SO_REUSEPORT"):  # not on Windows, where two processes could have one port
+        if hasattr(socket, "SO_REUSEPORT"):  # on Windows, SO_REUSEADDR would allow port sharing
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind((host, port))
         listener.listen(LISTEN_BACKLOG)

@@ -5,7 +5,7 @@ router also uses it to refuse TLS clients. If the wildcards don't cover a name (
 tutorial), the CA signs a certificate on the spot, so that the client can read the error about the unknown name.
 
 Name constraints limit the CA to `rds.amazonaws.com`, `on.aws` (DSQL's endpoints) and this machine, so clients that
-trust it trust it for nothing else.
+trust this CA won't accept its certificates for any other host.
 """
 
 from __future__ import annotations
@@ -33,17 +33,19 @@ CA_IDENTIFIER = "rds-ca-rsa2048-g1"
 
 CA_LIFETIME = datetime.timedelta(days=40 * 365)
 SERVER_LIFETIME = datetime.timedelta(days=3 * 365)
-"""The lifetime of a server certificate that is not rotated without a restart (FACTS 3.25)."""
+"""The lifetime of a server certificate on AWS, if rotating it requires a restart (FACTS 3.25)."""
 RENEW_BEFORE = datetime.timedelta(days=90)
 """A certificate that expires within this time is renewed when the region starts."""
 
 LABEL_PREFIXES = ("", "cluster-", "cluster-ro-", "cluster-custom-", "proxy-")
 LOOPBACK_NETWORK = ipaddress.IPv4Network("127.0.0.0/8")
 ROUTER_ADDRESSES = tuple(LOOPBACK_NETWORK[number] for number in range(1, 33))
-"""The router's possible addresses. A client that uses an address as its host gets a readable refusal."""
+"""The router's possible addresses. The certificate for localhost covers them, so that a client that connects by IP
+address can read the refusal.
+"""
 
 PERMITTED_DOMAINS = (RDS_DOMAIN, DSQL_DOMAIN, "localhost")
-"""The domains that the CA may sign for. All Regions of a lab have the same, because they share the CA."""
+"""The domains that the CA may sign for. They are the same in all of a lab's Regions, which share one CA."""
 
 _MAX_CACHED_CONTEXTS = 32
 
@@ -96,8 +98,8 @@ class CertificateAuthority:
     ) -> None:
         """`dns_id` and `region` are the labels in the endpoints' names.
 
-        `extra_names` has further names for the server certificate. With `ca_folder`, it signs with the CA in that
-        folder instead of creating one. `now` returns the time in UTC.
+        `extra_names` are added to the server certificate. With `ca_folder`, the CA in that folder is used instead of
+        a new one. `now` returns the time in UTC.
         """
         self.folder = folder
         self._extra_names = extra_names
@@ -133,9 +135,9 @@ class CertificateAuthority:
         return (*clusters, proxies, f"*.{dsql_domain(self.region)}", *self._extra_names)
 
     def ensure_certificates(self) -> bool:
-        """Create certificates that are missing, about to expire or for other names. Return whether any was created.
+        """Create or renew certificates that are missing, expiring or have the wrong names. Return True if any were.
 
-        Each file is replaced atomically, and a key before its certificate, so the next call completes the set after a
+        Each file is replaced atomically, each key before its certificate, so the next call completes the set after a
         `kill -9` at any point. Clients keep working as long as the CA isn't replaced. Raise OSError if the folder
         isn't writable.
         """
@@ -163,7 +165,7 @@ class CertificateAuthority:
             return created
 
     def ensure_in_subprocess(self) -> None:
-        """Run `ensure_certificates` in a subprocess, because it takes 15 MB and is needed only every three years.
+        """Run `ensure_certificates` in a subprocess, because it uses 15 MB and is needed only every three years.
 
         Raise OSError if the subprocess fails.
         """
@@ -176,11 +178,11 @@ class CertificateAuthority:
         )
         if result.returncode:
             last_line = (result.stderr.strip().splitlines() or ["no reason given"])[-1]
-            raise OSError(f"the certificates in {self.folder} could not be made: {last_line}")
+            raise OSError(f"the certificates in {self.folder} could not be created: {last_line}")
 
     def describe_ca(self) -> CaCertificate:
         """Describe the CA for the API. `ensure_certificates` must have run."""
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
+        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
 
         pem = self.ca_file.read_bytes()
         info = signing.inspect_certificate(signing.CertificatePair(pem, self.ca_key.read_bytes()), pem)
@@ -206,14 +208,14 @@ class CertificateAuthority:
     def _create_context(self, name: str) -> ssl.SSLContext:
         if not name:
             return create_refusal_context(self.certificate, self.key)
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
+        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
 
         addresses = ROUTER_ADDRESSES if name == "localhost" else ()
         try:
             pair = signing.create_server_certificate(
                 self._read_ca(), (name,), SERVER_LIFETIME, self._now(), addresses=addresses
             )
-        except ValueError:  # no certificate can have this name
+        except ValueError:  # the name isn't valid in a certificate
             return create_refusal_context(self.certificate, self.key)
         # OpenSSL reads certificates from files only.
         with tempfile.TemporaryDirectory(prefix="aurora-lab-") as folder:
@@ -253,7 +255,7 @@ class CertificateAuthority:
 
     def _read_usable_period(self, certificate: Path, key: Path, names: frozenset[str]) -> UsablePeriod:
         """Return `NEVER_USABLE` if the certificate or its key is invalid, or if it doesn't cover `names`."""
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
+        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
 
         try:
             pair = signing.CertificatePair(certificate.read_bytes(), key.read_bytes())
@@ -263,12 +265,12 @@ class CertificateAuthority:
         return _usable_period(info) if names <= info.names else NEVER_USABLE
 
     def _read_ca(self) -> signing.CertificatePair:
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
+        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
 
         return signing.CertificatePair(self.ca_file.read_bytes(), self.ca_key.read_bytes())
 
     def _create_ca(self, now: datetime.datetime) -> UsablePeriod:
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
+        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
 
         name = f"Aurora Lab {self.region} Root CA RSA2048 G1"
         pair = signing.create_ca_certificate(name, PERMITTED_DOMAINS, LOOPBACK_NETWORK, CA_LIFETIME, now)
@@ -277,7 +279,7 @@ class CertificateAuthority:
         return _usable_period(signing.inspect_certificate(pair, pair.certificate))
 
     def _create_server_certificate(self, now: datetime.datetime) -> UsablePeriod:
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
+        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
 
         pair = signing.create_server_certificate(self._read_ca(), self.server_names(), SERVER_LIFETIME, now)
         _write_atomically(self.key, pair.key, 0o600)
@@ -298,7 +300,7 @@ def main(arguments: Sequence[str]) -> None:
 
 
 def create_shared_ca(folder: Path, region: str) -> None:
-    """Create a CA for short-lived regions to share. Generating its key takes longer than the rest of their start."""
+    """Create a CA for short-lived regions to share, since generating a CA key would dominate their startup time."""
     CertificateAuthority(folder / SHARED_CA_FOLDER, "spare", region).ensure_certificates()
 
 

@@ -1,8 +1,8 @@
 """Parses a TLS ClientHello for the server name (SNI) and the application protocols (ALPN). No I/O.
 
 A ClientHello is one handshake message, which may be split into several records at any byte (RFC 8446, 5.1). Only
-the fields that the router needs are parsed. Bytes outside TLS's grammar are rejected. The protocol limits the size
-of a record, `MAX_HELLO_BYTES` that of the message, and `MAX_BUFFERED_BYTES` that of the buffer.
+the fields that the router needs are parsed. Bytes outside TLS's grammar are rejected. Record size is limited by the
+protocol, message size by `MAX_HELLO_BYTES`, and buffer size by `MAX_BUFFERED_BYTES`.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 MAX_HELLO_BYTES = 32 * 1024
-"""Real ClientHellos have 0.3 to 3 KB."""
+"""Real ClientHellos are 0.3 to 3 KB."""
 MAX_BUFFERED_BYTES = 64 * 1024
 """The buffer limit for an incomplete message. Sent in one-byte records, a message takes six times its size."""
 HANDSHAKE_RECORD = 22

@@ -4,17 +4,17 @@
             |                      |                         |
             +----------------------+-------------------------+--> refuse: send the client an error, then close
 
-Each connection is one coroutine on plain sockets. A client has `handshake_timeout` seconds for its handshake, and as
-long again to read a refusal. An instance has `backend_timeout` seconds to respond, not counting the time to resume
-from a pause. That timeout is long, because a hung server makes clients hang on AWS, too. A client that disconnects
-meanwhile is noticed.
+Each connection is one coroutine on plain sockets. A client has `handshake_timeout` seconds for its handshake, and
+the same time to read a refusal. An instance has `backend_timeout` seconds to respond, not counting the time to resume
+from a pause. That timeout is long, because a hung server makes clients hang on AWS, too. The wait ends early if
+the client disconnects.
 
 In MySQL's protocol the server speaks first, so the client can't name its endpoint. The address or port that it
-connects to must identify it, and `addresses.py` gives each endpoint a dedicated one. On the router's main address, a
+connects to must identify the endpoint, so `addresses.py` gives each a dedicated one. On the router's main address, a
 port identifies an endpoint only if exactly one cluster uses that port.
 
-If a PostgreSQL client sends no server name, the endpoint is recorded here for backends that are listeners in this
-process (see `pop_requested_host`).
+If a PostgreSQL client sends no server name, its endpoint is recorded here, so that a listener in this process can
+look it up (see `pop_requested_host`).
 """
 
 from __future__ import annotations
@@ -66,9 +66,9 @@ _ER_HOST_NOT_PRIVILEGED = 1130
 """MySQL's error number for a refused host. Clients display the message that comes with it."""
 
 _requested_hosts: OrderedDict[Any, str] = OrderedDict()
-"""The requested endpoint of each backend connection, by the router's address in that connection."""
+"""The endpoint that each client requested, keyed by the router-side address of its backend connection."""
 MAX_REQUESTED_HOSTS = 1024
-"""The size limit of `_requested_hosts`. Entries for connections straight to a database server are never popped."""
+"""The size limit of `_requested_hosts`. Only listeners pop their entries, so all others would pile up."""
 
 
 class _RefusedError(Exception):
@@ -109,7 +109,7 @@ class Connector:
     backend_timeout: float
 
     async def connect_client(self, client: socket.socket, endpoint: str | None = None) -> bool:
-        """Connect a client to its backend. Return False if it was refused or left; the caller then closes it.
+        """Connect a client to its backend. Return False if it was refused or disconnected; the caller closes it.
 
         `endpoint` is the endpoint whose dedicated address the client connected to, if any.
         """

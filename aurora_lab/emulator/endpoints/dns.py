@@ -166,7 +166,7 @@ class Resolver:
     def _refresh_target(self, name: str, target: Target) -> Target:
         """Return the zone's current target for the same instance, if it has one.
 
-        The cache only fixes which instance a name resolves to, not which listener is in front of its server.
+        Only the choice of instance is cached. Its address may change, when a listener is put in front of its server.
         """
         record = self.zone.find_record(name)
         matches = (

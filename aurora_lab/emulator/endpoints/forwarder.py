@@ -1,7 +1,7 @@
 """Forwards bytes between clients and backends, in one loop for thousands of connections.
 
-A connection is two sockets, with a flow for each direction. A flow reads from its source and writes to its sink at
-once. In the common case, the poller's registrations don't change:
+A connection is two sockets, with a flow for each direction. A flow reads from its source and immediately writes
+to its sink. In the common case, the poller's registrations don't change:
 
     source readable --> receive at most BUFFER_BYTES --> send --> all sent: wait for the next event
 
@@ -10,7 +10,7 @@ Performance
 
 Each message takes two system calls and a wait, and each round trip wakes two more processes. On Linux, the common
 case runs in C (`runtime/relay`), so nearly all time is spent in the kernel. `aurora-lab bench --only router` measures
-it. Blocking threads, `splice`, spinning and another congestion control were no faster.
+it. Blocking threads, `splice`, busy polling and a different congestion control algorithm were no faster.
 
 Rules
 -----
@@ -107,7 +107,7 @@ class Forwarder:
         self._blackholed: dict[str, list[socket.socket]] = {}
         self._relay: Relay | None = None
         if native and isinstance(self._poller, EpollPoller):
-            with suppress(ImportError, OSError):  # a Python without ctypes, or another processor
+            with suppress(ImportError, OSError):  # ctypes is missing, or the CPU architecture is unsupported
                 from aurora_lab.emulator.runtime import relay  # noqa: PLC0415 - only the forwarder's process needs it
 
                 self._relay = relay.Relay(self._poller.fileno(), self._buffer)
@@ -199,7 +199,7 @@ class Forwarder:
         return events
 
     def _log_and_close(self, flow: Flow) -> None:
-        """Log an unexpected error and close its connection, so that it doesn't end all the others."""
+        """Log an unexpected error and close its connection, so that the other connections survive."""
         log.exception("Unexpected error in the router; closing a connection to %s.", flow.label)
         self._close(flow)
 
@@ -249,7 +249,7 @@ class Forwarder:
     def _handle_eof(self, flow: Flow) -> None:
         """Forward the source's EOF. No bytes are buffered at this point, because the source was being read."""
         flow.at_eof = True
-        if flow.is_counted:  # the client may stay for hours, but must not keep an instance awake
+        if flow.is_counted:  # a lingering client must not keep an instance awake
             self._stop_counting(flow)
         if flow.back.at_eof:
             self._close(flow)
@@ -262,7 +262,7 @@ class Forwarder:
 
     def _drain_and_close(self, flow: Flow) -> None:
         """Forward the bytes that a source had sent before a write to it failed, then close the connection."""
-        with contextlib.suppress(OSError):  # don't wait if it would block
+        with contextlib.suppress(OSError):  # also stops at a call that would block
             if flow.unsent:
                 flow.unsent = flow.unsent[flow.send(flow.unsent) :]
             for _ in range(MAX_DRAIN_READS):
@@ -321,7 +321,7 @@ class ForwarderThread:
         self._submit(lambda: self._forwarder.end_blackhole(label))
 
     def close(self) -> None:
-        """Close every connection and end the thread."""
+        """Close every connection and stop the thread."""
         with self._lock:
             self._submit(None)
             self._thread.join()
@@ -330,7 +330,7 @@ class ForwarderThread:
 
     def _submit(self, request: Callable[[], object] | None) -> None:
         self._requests.put(request)
-        # If the pipe is full, the forwarder wakes anyway.
+        # If the socket's buffer is full, a wake-up is already pending.
         with contextlib.suppress(BlockingIOError):
             self._waker.send(b"\0")
 

@@ -9,7 +9,7 @@ sends both sockets of each connection to this process over a control socket:
     region → forwarder    .                            are all sockets closed?
     forwarder → region    JSON                         the response
 
-However the region exits, its end of the control socket is closed, and the process exits, too. The process takes
+When the region exits for any reason, the control socket closes, and this process exits, too. The process uses
 7 MiB, so the region starts it with the first connection and stops it when it has been idle for a while.
 
 It runs with `python -S`, so this module and its imports may use only the standard library.
@@ -78,7 +78,7 @@ class ForwarderProcess:
         self._send_command(_END_BLACKHOLE, label)
 
     def close(self) -> None:
-        """Close every connection and end the process."""
+        """Close every connection and stop the process."""
         with self._lock:
             self._stop()
 
@@ -104,10 +104,10 @@ class ForwarderProcess:
                 [sys.executable, "-S", "-m", __name__, str(child_end.fileno())],
                 pass_fds=[child_end.fileno()],
                 stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,  # the region's caller waits until its output ends
+                stdout=subprocess.DEVNULL,  # the region's caller waits for EOF on the region's stdout
                 cwd="/",
                 env={**os.environ, "PYTHONPATH": str(Path(__file__).parents[3])},
-                start_new_session=True,  # it gets no Ctrl-C, and exits with the region
+                start_new_session=True,  # so Ctrl-C doesn't reach it; it exits with the region
             )
             on_failure.pop_all()
         self._control, self._stopped = control, threading.Event()

@@ -3,17 +3,17 @@
 Protocol
 --------
 
-A client speaks first. Its first packet has no type byte, only a length of four bytes (which counts itself)
-and a code of four bytes; or its first byte is 0x16, and TLS begins at once:
+The client speaks first. Its first packet has no type byte, only a four-byte length (which includes itself) and a
+four-byte code. Alternatively, its first byte is 0x16, and TLS begins immediately:
 
 - SSLRequest: the client wants TLS. The answer is the one byte `S`, then TLS begins.
-- GSSENCRequest: the client wants GSSAPI encryption. The answer is the one byte `N` (there is none), then the
+- GSSENCRequest: the client wants GSSAPI encryption. The answer is the one byte `N` (not supported), then the
   client continues with SSLRequest or StartupMessage, on the same connection.
 - StartupMessage: the client wants no TLS. Its code is the protocol's version, 3.x.
-- CancelRequest: the client wants to cancel a running statement. The only answer is the connection's end.
+- CancelRequest: the client wants to cancel a running statement. The server just closes the connection.
 - 0x16: direct TLS, `sslnegotiation=direct` of libpq 17 and later.
 
-TLS begins with the ClientHello, in clear text. It has the server name (SNI), by which the router finds the
+TLS begins with the ClientHello, in clear text. It contains the server name (SNI) that the router uses to find the
 instance. The router doesn't interpret the later bytes.
 
 Rules
@@ -46,7 +46,7 @@ FEATURE_NOT_SUPPORTED = "0A000"
 MAX_STARTUP_PACKET_BYTES = 10_000
 """PostgreSQL's limit for a startup packet (MAX_STARTUP_PACKET_LENGTH), in bytes after the length."""
 MAX_CANCEL_REQUEST_BYTES = 4 + 4 + 4 + 256
-"""A CancelRequest's longest form: length, code, process id, a key of protocol 3.2."""
+"""The maximum size of a CancelRequest: length, code, process id, and the longest key in protocol 3.2."""
 CANCEL_REQUEST_CODE = (1234 << 16) | 5678
 SSL_REQUEST_CODE = (1234 << 16) | 5679
 GSSENC_REQUEST_CODE = (1234 << 16) | 5680
@@ -56,9 +56,9 @@ SSL_REQUEST = (8).to_bytes(4, "big") + SSL_REQUEST_CODE.to_bytes(4, "big")
 class HandshakeState(Enum):
     START = auto()
     GSSENC_DECLINED = auto()
-    """GSSENCRequest was answered; it may not come again."""
+    """GSSENCRequest was answered; a second one is a violation."""
     SSL_ACCEPTED = auto()
-    """SSLRequest was answered; a ClientHello must come."""
+    """SSLRequest was answered; a ClientHello must follow."""
     DIRECT_TLS = auto()
     """The first byte began a TLS record; the rest of the ClientHello must follow."""
     DONE = auto()
@@ -129,7 +129,7 @@ class CancelRequest:
 
 @dataclass(frozen=True, slots=True)
 class ProtocolViolation:
-    """Event: the client violated the protocol. If `in_tls`, it can't read a PostgreSQL error message."""
+    """Event: the client violated the protocol. If `in_tls`, the client can't read a PostgreSQL error message."""
 
     message: str
     sqlstate: str = PROTOCOL_VIOLATION
@@ -199,7 +199,7 @@ class HandshakeParser:
     def _transition(self, kind: MessageKind) -> None:
         state = TRANSITIONS.get((self.state, kind))
         if state is None:
-            raise _ViolationError(f"unexpected {kind.name} packet at the connection's start")
+            raise _ViolationError(f"unexpected {kind.name} packet during connection startup")
         self.state = state
 
     def _read_hello(self) -> HandshakeEvent | None:

@@ -1,6 +1,6 @@
 """Maintains a block with the region's endpoints in this machine's hosts file.
 
-Drivers other than libpq resolve an endpoint's name themselves, and no DNS server knows it. The block is enclosed in
+Drivers other than libpq resolve endpoint names themselves, and these names aren't in DNS. The block is enclosed in
 two marker lines, and every line outside them is left unchanged.
 """
 
@@ -31,7 +31,7 @@ def remove_lab_block(text: str) -> str:
     """Return a hosts file's text without the lab's lines and their markers. Raise MarkerError."""
     other_lines: list[str] = []
     inside = False
-    # Not splitlines, because only a newline ends a line here, perhaps after a carriage return.
+    # Don't use splitlines: in a hosts file, only LF or CRLF ends a line.
     for line in text.split("\n"):
         marker = line.rstrip("\r")
         if marker == (END_MARKER if inside else BEGIN_MARKER):

@@ -8,7 +8,7 @@ The label's prefix depends on the kind of endpoint (FACTS 3.1 to 3.4):
     NAME.cluster-custom-ID.REGION.rds.amazonaws.com   custom endpoint NAME
     NAME.ID.REGION.rds.amazonaws.com                  instance NAME
 
-A cluster of Aurora DSQL has one name, made of its identifier: IDENTIFIER.dsql.REGION.on.aws (FACTS 10.1).
+An Aurora DSQL cluster has one name, based on its identifier: IDENTIFIER.dsql.REGION.on.aws (FACTS 10.1).
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ LABEL_PREFIXES = {
     EndpointKind.CUSTOM: "cluster-custom-",
     EndpointKind.INSTANCE: "",
 }
-"""The prefix of the DNS identifier in its label, for each kind."""
+"""The text that precedes the DNS identifier in a host name, for each kind of endpoint."""
 
 
 class HostName(NamedTuple):

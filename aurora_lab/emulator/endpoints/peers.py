@@ -58,8 +58,10 @@ def access_denied_message(uid: int) -> tuple[str, str]:
     owner = user_name(os.geteuid())
     return (
         f"this local Aurora region belongs to another user of this machine, {owner}",
-        f"Start one of your own with `aurora-lab start`. {owner} can let you in with the line `user {user_name(uid)}` "
-        "in the file `guests` in the region's folder.",
+        (
+            f"Start your own region with `aurora-lab start`, or ask {owner} to add the line `user {user_name(uid)}` "
+            "to the file `guests` in this region's folder."
+        ),
     )
 
 
@@ -108,7 +110,7 @@ def _uid_from_sock_diag(local: tuple[str, int], remote: tuple[str, int]) -> int 
     if _NLMSGHDR.unpack_from(response)[1] != SOCK_DIAG_BY_FAMILY:
         return None
     *_, uid, inode = _INET_DIAG_MSG_TAIL.unpack_from(response, _NLMSGHDR.size + 4 + _SOCKID_BYTES)
-    # A socket that its program has closed has no inode any more, and appears to be root's.
+    # A closed socket has no inode, and is reported as belonging to root.
     return int(uid) if inode else CLOSED_PEER_UID
 
 

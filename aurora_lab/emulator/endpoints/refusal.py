@@ -70,8 +70,10 @@ def tls_required_error(startup: PlainStartup, client_host: str) -> Refusal:
         RefusalReason.NO_TLS,
         "28000",
         f'no pg_hba.conf entry for host "{client_host}", user "{user}", database "{database}", no encryption',
-        "Connect with TLS: sslmode=verify-full, or at least sslmode=require. "
-        "The TLS server name also selects your instance.",
+        (
+            "Connect with TLS: use sslmode=verify-full, or at least sslmode=require. The router also needs the TLS "
+            "server name to find your instance."
+        ),
     )
 
 
@@ -86,21 +88,23 @@ def missing_sni_error() -> Refusal:
         RefusalReason.NO_SERVER_NAME,
         "08004",
         "unable to accept connection, sni was not received",
-        "Use the endpoint's name as the host, not an IP address: "
-        "host=NAME.cluster-ID.REGION.rds.amazonaws.com, as `aws rds describe-db-clusters` shows it "
-        "(PGHOSTADDR may stay as it is). A client that cannot send that name, such as pgloader or libpq before 14, "
-        "connects to the endpoint's own address, without PGHOSTADDR: `aurora-lab hosts` prints it.",
+        (
+            "Use the endpoint's name as the host, not an IP address: host=NAME.cluster-ID.REGION.rds.amazonaws.com, "
+            "as shown by `aws rds describe-db-clusters` (you can leave PGHOSTADDR set). If your client cannot send "
+            "that name (pgloader, or libpq before 14), unset PGHOSTADDR and connect to the endpoint's own address, "
+            "which `aurora-lab hosts` prints."
+        ),
     )
 
 
 def unknown_name_error(error: UnknownNameError) -> Refusal:
     """Refuse an unknown endpoint, with the message that the client itself would print with real DNS."""
     if error.existing:
-        hint = "Check the name. These exist: " + ", ".join(error.existing) + "."
+        hint = "Check the name. Existing endpoints: " + ", ".join(error.existing) + "."
     else:
-        hint = "This region has no endpoint yet. Create a cluster first: aws rds create-db-cluster."
+        hint = "This region has no endpoints yet. Create a cluster first, with `aws rds create-db-cluster`."
     if parse_host_name(error.name) is None:
-        hint = "An endpoint is named NAME.cluster-ID.REGION.rds.amazonaws.com. " + hint
+        hint = "Endpoint names look like NAME.cluster-ID.REGION.rds.amazonaws.com. " + hint
     message = f'could not translate host name "{error.name}" to address: Name or service not known'
     return Refusal(RefusalReason.UNKNOWN_NAME, "08001", message, hint)
 
@@ -115,7 +119,7 @@ def wrong_port_error(name: str, port: int, requested_port: int) -> Refusal:
         RefusalReason.WRONG_PORT,
         "08001",
         f"connection refused: {name} accepts connections on port {port}, not on {requested_port}",
-        f"Connect with port={port}, as `aws rds describe-db-clusters` and describe-db-instances show it.",
+        f"Connect with port={port}, as shown by `aws rds describe-db-clusters` or `aws rds describe-db-instances`.",
     )
 
 
@@ -125,8 +129,9 @@ def backend_unavailable_error(name: str, target: Target, cause: str) -> Refusal:
         "57P03",
         f'the instance "{target.instance}" is not accepting connections: {cause}',
         (
-            f"{name} resolved to this instance. After a failover or a restart, DNS may return the old instance until "
-            "the name's TTL expires: try again. If the error persists, `aurora-lab status` says why."
+            f"{name} resolved to this instance. After a failover or a restart, DNS may return the old instance "
+            "until the name's TTL expires, so try again. If the error persists, run `aurora-lab status` to find "
+            "out why."
         ),
     )
 
@@ -136,7 +141,7 @@ def backend_without_tls_error(target: Target) -> Refusal:
         RefusalReason.BACKEND_WITHOUT_TLS,
         "08004",
         f'the instance "{target.instance}" does not support TLS',
-        "Its server runs with ssl = off. Reboot the instance to have its configuration written again.",
+        "The server is running with ssl = off. Reboot the instance to regenerate its configuration.",
     )
 
 
@@ -145,7 +150,7 @@ def protocol_violation_error(violation: ProtocolViolation) -> Refusal:
         RefusalReason.PROTOCOL_VIOLATION,
         violation.sqlstate,
         violation.message,
-        "This port speaks PostgreSQL's protocol. The region's HTTP address is a different one.",
+        "This port speaks PostgreSQL's protocol. The region's HTTP API is on a different port.",
     )
 
 
@@ -164,16 +169,18 @@ def too_many_connections_error() -> Refusal:
         RefusalReason.TOO_MANY_CONNECTIONS,
         "53300",
         "sorry, too many clients already",
-        "The router cannot open more files. Close connections, or raise the limit (ulimit -n) and "
-        "start the region again.",
+        (
+            "The router has reached its limit of open files. Close some connections, or raise the limit (ulimit -n) "
+            "and restart the region."
+        ),
     )
 
 
 class TlsRefusalSession:
     """The server side of a TLS session that only delivers a refusal. It transforms bytes and does no I/O.
 
-    The refusal is sent after the client's startup packet. At that point every client is reading, and none of its
-    bytes are left unread, which would reset the connection when it is closed.
+    The refusal is sent after the client's startup packet. At that point the client is waiting for a response, and
+    all its bytes have been read. Closing a socket with unread bytes would reset the connection.
     """
 
     def __init__(self, context: ssl.SSLContext, refusal: Refusal) -> None:
@@ -225,8 +232,8 @@ def create_refusal_context(certificate: Path, key: Path) -> ssl.SSLContext:
     """Create a server TLS context for `TlsRefusalSession` from two PEM files. Raise OSError if unreadable."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
-    # Direct TLS requires that the server confirms the protocol.
+    # Direct TLS requires the server to confirm the ALPN protocol.
     context.set_alpn_protocols([ALPN_PROTOCOL])
-    # No client resumes a refused session.
+    # Session tickets are useless here, because a refused session is never resumed.
     context.num_tickets = 0
     return context

@@ -53,7 +53,7 @@ ACCEPT_RETRY_SECONDS = 0.1
 OPEN_FILES_LIMIT = 65536
 """The RLIMIT_NOFILE that the process requests. Each open connection takes at least two descriptors."""
 MACOS_MAX_OPEN_FILES = 10240
-"""The highest limit that macOS grants, whatever it reports. Its default of 256 allows about 100 connections."""
+"""The highest limit that macOS grants, even if it reports more. Its default of 256 allows about 100 connections."""
 
 log = logging.getLogger(__name__)
 
@@ -94,7 +94,7 @@ class Router:
     ) -> None:
         """Configure the router. It doesn't listen until `start`.
 
-        - `backends()` returns every server's address. A cancel request names no instance, so it goes to all.
+        - `backends()` returns every server's address. Cancel requests name no instance, so they go to every server.
         - `certificate` and `key` are PEM files for the endpoints' names, used to refuse TLS clients.
         - `tls_context(server_name)` may return a context for that name (`CertificateAuthority.tls_context`).
         - `is_ready(instance)` returns whether an instance accepts connections now. Until it does, the client waits.
@@ -232,7 +232,7 @@ class Router:
         """Simulate a vanished instance: its clients stay connected but get no response, until `end_blackhole`."""
         if self._forwarder is not None:
             self._forwarder.blackhole(instance)
-            self._forwarder.count_connections()  # a round trip, so the request has been carried out
+            self._forwarder.count_connections()  # wait for a round trip, which ensures that the blackhole is in effect
 
     def end_blackhole(self, instance: str) -> None:
         """Reset the client connections that `blackhole` left hanging."""
@@ -359,7 +359,7 @@ def _listen(host: str, port: int) -> socket.socket:
     except OSError as error:
         raise PortTakenError(
             f"The router cannot listen on port {port} of {host} ({error.strerror}). "
-            "Choose another port, or end the program that uses it."
+            "Choose another port, or stop the program that is using this one."
         ) from error
 
 
@@ -367,7 +367,7 @@ def increase_open_files_limit() -> None:
     """Increase this process's limit of open files as far as the system allows, up to `OPEN_FILES_LIMIT`."""
     if sys.platform == "win32":
         return
-    import resource  # noqa: PLC0415 - not on Windows
+    import resource  # noqa: PLC0415 - this module doesn't exist on Windows
 
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     target = OPEN_FILES_LIMIT if hard == resource.RLIM_INFINITY else min(OPEN_FILES_LIMIT, hard)
@@ -377,4 +377,4 @@ def increase_open_files_limit() -> None:
         with contextlib.suppress(OSError, ValueError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
             return
-    log.debug("The limit of open files stays at %d.", soft)
+    log.debug("Could not raise the limit of open files above %d.", soft)

@@ -109,7 +109,7 @@ def inspect_certificate(pair: CertificatePair, ca: bytes) -> CertificateInfo:
     except (TypeError, InvalidSignature) as error:
         raise ValueError(f"the certificate was not issued by this CA: {error}") from error
     if not key_matches:
-        raise ValueError("certificate and key do not belong together")
+        raise ValueError("the certificate does not match the private key")
     names = _dns_names(certificate)
     thumbprint = certificate.fingerprint(hashes.SHA1()).hex()
     return CertificateInfo(
@@ -166,7 +166,7 @@ def _key_usage(*, ca: bool) -> x509.KeyUsage:
 
 
 def _load_private_key(pem: bytes) -> _PrivateKey:
-    # Validating an RSA key takes 50 ms, too long for refusing a client, and the lab wrote the file itself.
+    # Skip RSA key validation. It would add 50 ms to refusing a client, and the lab generated the key itself.
     key = serialization.load_pem_private_key(pem, None, unsafe_skip_rsa_key_validation=True)
     if not isinstance(key, _PrivateKey):
         raise TypeError("the key is neither an RSA key nor an elliptic-curve key")

@@ -17,7 +17,7 @@ class RuntimeUnavailableError(Exception):
 
 
 class ToolError(Exception):
-    """A PostgreSQL tool (initdb, pg_basebackup, pg_rewind …) failed. The message has its last output."""
+    """A PostgreSQL tool (initdb, pg_basebackup, pg_rewind …) failed. The message includes the end of its output."""
 
 
 class ServerStartError(Exception):
@@ -244,7 +244,7 @@ class Runtime(Protocol):
         """Kill all background tools under the folder `below`, and remove their containers."""
 
     def region_host(self) -> str:
-        """Return the host at which servers and tools can reach this process, if it listens there."""
+        """Return the address on which this process must listen, so that servers and tools can reach it."""
 
     def close(self) -> None:
         """Release the runtime's resources. Servers and background tools keep running."""

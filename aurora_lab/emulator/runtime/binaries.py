@@ -76,7 +76,7 @@ def find_binaries() -> Binaries:
     """Return the first working PostgreSQL from $AURORA_LAB_PG_BIN, the lab's cache, or the system.
 
     The default version is downloaded if it is missing, and copied once so that Aurora's extensions can be added.
-    Raises RuntimeUnavailableError with every source that was tried.
+    Raises RuntimeUnavailableError, whose message lists every source that was tried.
     """
     errors = []
     for source, load in _binary_sources():
@@ -86,7 +86,7 @@ def find_binaries() -> Binaries:
             errors.append(f"{source}: {error}")
     raise RuntimeUnavailableError(
         f"No usable PostgreSQL {MIN_MAJOR_VERSION} or newer on this machine ({'; '.join(errors)}). "
-        f"{_install_advice()}, or set {BIN_VARIABLE} to the folder of `postgres`."
+        f"{_install_advice()}, or set {BIN_VARIABLE} to the folder that contains `postgres`."
     )
 
 
@@ -141,7 +141,7 @@ def ensure_downloaded_binaries(version: str) -> Binaries:
 def prepare_binaries(candidate: BinariesCandidate) -> Binaries:
     """Validate a candidate, and make it accessible to the server user. Raises RuntimeUnavailableError."""
     version = _probe_version(candidate)
-    if not candidate.is_downloaded:  # `_ensure_accessible` checks downloads, and only once
+    if not candidate.is_downloaded:  # downloaded binaries are checked just once, in `_ensure_accessible`
         _require_tls(candidate)
     binaries = Binaries(candidate.folder, version, candidate.source, candidate.environment)
     return (
@@ -187,7 +187,7 @@ def _probe_version(candidate: BinariesCandidate) -> str:
     version = parse_version_output(result.stdout)
     if result.returncode or version is None:
         last_line = (result.stderr.strip().splitlines() or ["no error output"])[-1]
-        raise RuntimeUnavailableError(f"postgres does not run here ({last_line})")
+        raise RuntimeUnavailableError(f"postgres can't run on this machine ({last_line})")
     if int(re.split(r"\D", version)[0]) < MIN_MAJOR_VERSION:
         raise RuntimeUnavailableError(f"PostgreSQL {version} is too old")
     return version
@@ -206,7 +206,7 @@ def _run_postgres(candidate: BinariesCandidate, *arguments: str) -> subprocess.C
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise RuntimeUnavailableError(f"postgres does not run here ({error})") from error
+        raise RuntimeUnavailableError(f"postgres can't run on this machine ({error})") from error
 
 
 def _require_tls(candidate: BinariesCandidate) -> None:
@@ -229,8 +229,8 @@ def parse_version_output(output: str) -> str | None:
 def _ensure_accessible(binaries: Binaries, candidate: BinariesCandidate) -> Binaries:
     """Return the binaries at a path that the server user can access. Raises RuntimeUnavailableError.
 
-    Downloaded binaries are always copied. A new environment must not remove the files of a running server, and is
-    often in root's home folder.
+    Downloaded binaries are always copied. Otherwise, recreating an environment could remove the files of a running
+    server. An environment is also often inside root's home folder, which the server user can't enter.
     """
     tree = binaries.folder.parent
     if not candidate.is_downloaded:
@@ -257,7 +257,7 @@ def _ensure_accessible(binaries: Binaries, candidate: BinariesCandidate) -> Bina
                 return binaries  # They work as they are, without the extensions.
             cause = str(error).splitlines()[0][:200]
             raise RuntimeUnavailableError(
-                f"it could not be copied to {target}, where the servers' user can reach it ({cause})"
+                f"PostgreSQL could not be copied to {target}, where the server user can access it ({cause})"
             ) from error
     environment = dict.fromkeys(binaries.environment, str(target / "lib"))
     return Binaries(target / binaries.folder.name, binaries.version, binaries.source, environment)

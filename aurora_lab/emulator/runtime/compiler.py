@@ -17,7 +17,7 @@ def download_zig(folder: Path) -> Zig:
     """Install zig and its cache below an existing folder. Raises RuntimeUnavailableError."""
     installer.download_package(ZIG_PACKAGE, folder / "compiler")
     cache = str(folder / "cache")
-    # No other variable is inherited. CPATH, for example, would add headers.
+    # Inherit no variables, because some affect the build. CPATH, for example, would add headers.
     environment = {"ZIG_GLOBAL_CACHE_DIR": cache, "ZIG_LOCAL_CACHE_DIR": cache}
 
     def zig(arguments: Sequence[str], cwd: Path) -> None:

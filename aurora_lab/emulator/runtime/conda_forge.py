@@ -31,7 +31,7 @@ def export_proxy_settings(http: str | None, https: str | None, no_proxy: list[st
 
 
 async def install_packages(cache: Path, folder: str, final_prefix: str, packages: list[str]) -> None:
-    import rattler  # noqa: PLC0415 - found in LIBRARY
+    import rattler  # noqa: PLC0415 - only importable once LIBRARY is on sys.path
 
     config = rattler.Config.load_from_default_locations("pixi")
     export_proxy_settings(config.proxy_http, config.proxy_https, config.proxy_non_proxy_hosts)
@@ -53,7 +53,7 @@ async def install_packages(cache: Path, folder: str, final_prefix: str, packages
 
 
 def main(library: str, cache: str, folder: str, final_prefix: str, *packages: str) -> None:
-    import asyncio  # noqa: PLC0415 - every `aurora-lab` command imports this module
+    import asyncio  # noqa: PLC0415 - slow, and every `aurora-lab` command imports this module
 
     sys.path.insert(0, library)
     message = ""

@@ -76,7 +76,7 @@ def connect(seconds: float = CALL_TIMEOUT_SECONDS, ping_seconds: float = 5.0) ->
     if "name=rootless" in info.get("SecurityOptions", []):
         client.close()
         raise RuntimeUnavailableError(
-            "This Docker engine is rootless: its containers cannot own files as the servers need. "
+            "This Docker engine is rootless, so servers in its containers can't own their data files. "
             "Use the embedded runtime (`aurora-lab start --runtime embedded`)."
         )
     return client
@@ -113,7 +113,7 @@ def isolation_options(root: Path, user: str) -> dict[str, Any]:
 
 
 def matches_local_platform(client: Any) -> bool:
-    """Whether the engine has this machine's OS and architecture, so that local files can form an image."""
+    """Whether the engine has this machine's OS and architecture, so that an image can be built from local files."""
     with translate_errors():
         engine_version = client.version()
     return platform.system().lower() == engine_version.get("Os") and _normalize_architecture(
@@ -124,8 +124,8 @@ def matches_local_platform(client: Any) -> bool:
 def are_processes_visible(client: Any) -> bool:
     """Whether this process can see the processes in all containers.
 
-    It can if the engine runs on this kernel and this process is in the initial PID namespace. A container whose
-    process is gone has then exited, although the engine notices that a moment later.
+    It can if the engine runs on this kernel and this process is in the initial PID namespace. In that case, a missing
+    process shows that its container has exited, a moment before the engine notices.
     """
     with translate_errors():
         engine_version = client.version()

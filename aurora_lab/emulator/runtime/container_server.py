@@ -186,7 +186,10 @@ class ContainerServer:
                 return False
 
     def _wait_for_condition(self, condition: str, seconds: float) -> bool:
-        """Wait through the engine. Inspect the container first, because a long wait looks like a hung engine."""
+        """Wait for `condition` through the engine.
+
+        The container is inspected first, because a hung engine would otherwise look like a long wait.
+        """
         if not self._inspect_state():
             return True
         try:

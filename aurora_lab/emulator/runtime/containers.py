@@ -81,7 +81,7 @@ class ContainerRuntime(files.ServerFiles):
     def old_bindir(self, version: str) -> str:
         if version.partition(".")[0] not in self.image.older_majors:
             raise RuntimeUnavailableError(
-                f"The image {self.image.name} has no programs of PostgreSQL {version}, which an upgrade needs."
+                f"The image {self.image.name} lacks the PostgreSQL {version} binaries, which the upgrade needs."
             )
         return image.old_bindir(version)
 
@@ -214,7 +214,7 @@ class ContainerRuntime(files.ServerFiles):
                 if "address already in use" in message or "port is already allocated" in message:
                     raise ServerStartError(startup_failure_message(spec)) from error
                 raise ServerStartError(
-                    f"The container of PostgreSQL {spec.name} could not start: {files.add_disk_full_advice(message)}."
+                    f"The container for PostgreSQL {spec.name} could not start: {files.add_disk_full_advice(message)}."
                 ) from error
             finally:
                 # This closes only the container object's client. The server keeps running.
@@ -253,7 +253,7 @@ class ContainerRuntime(files.ServerFiles):
         for container in containers:
             if container["Labels"].get(f"{LABEL_PREFIX}data") != str(spec.data):
                 raise ServerStartError(
-                    f"Another container has the name {spec.name}, which this server needs. "
+                    f"Another container is using the name {spec.name}, which this server needs. "
                     f"Remove it with `docker rm -f {spec.name}`."
                 )
             server = self._server_handle(spec, container["Id"])

@@ -49,7 +49,7 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 
 POLL_SECONDS = 0.004
-"""The interval at which a starting server is polled. It needs about 30 ms to start."""
+"""The polling interval while a server starts, which takes about 30 ms."""
 _KILL_WAIT_SECONDS = 5.0
 _STOP_SIGNALS = {"smart": signal.SIGTERM, "fast": signal.SIGINT, "immediate": signal.SIGQUIT}
 _RECOVERY_TITLE = re.compile(r"\b(startup|checkpointer) \S")
@@ -191,7 +191,7 @@ class EmbeddedRuntime(files.ServerFiles):
             except subprocess.TimeoutExpired:
                 _kill_process_group(process.pid)
                 process.communicate()
-                raise ToolError(f"{name} did not end within {seconds:g} s and was stopped") from None
+                raise ToolError(f"{name} did not finish within {seconds:g} s and was stopped") from None
             except BaseException:
                 _kill_process_group(process.pid)
                 raise
@@ -329,8 +329,8 @@ class EmbeddedRuntime(files.ServerFiles):
 def _remove_stale_pid_file(data: Path) -> None:
     """Remove `postmaster.pid` if its server has exited.
 
-    PostgreSQL only checks whether some process has that id. One may, because ids are reused, and because a zombie
-    keeps its id in a container without an init process.
+    PostgreSQL only checks whether some process has that id. That check can give a false positive, because ids are
+    reused, and because a zombie keeps its id in a container without an init process.
     """
     pid_file, stale_file = data / "postmaster.pid", data / "postmaster.pid.stale"
     with contextlib.suppress(FileNotFoundError):

@@ -74,7 +74,7 @@ DATABASE_REDIRECT_VARIABLES = (
 )
 """Variables that name another server or user, or require what the region doesn't offer. Always dropped."""
 SESSION_OPTIONS = ("PGOPTIONS", "PGTARGETSESSIONATTRS", "PGLOADBALANCEHOSTS")
-"""Dropped because they were meant for another database. A program under test keeps them as part of the test."""
+"""Variables that are dropped because they were meant for another database. Only a program under test keeps them."""
 PREFERENCE_VARIABLES = (
     # libpq and psql
     "PGAPPNAME",
@@ -139,7 +139,7 @@ PYTHON_OPTIONS = (
 """Variables that change Python's behavior. Paths to packages and bytecode are kept, as the lab may need them."""
 CLIENT_PREFIXES = ("AWS_", "BOTO", "PG", "PSQL", "MYSQL_", "LIBMYSQL_")
 JUPYTER_PREFIXES = ("JUPYTER_", "JUPYTERLAB_", "JPY_", "IPYTHON", "MPLBACKEND")
-"""Another Jupyter's variables could move our files, let others in, or hide plots."""
+"""Variables from another Jupyter setup, which could relocate our files, open access to others, or hide plots."""
 LOCALE_PREFIXES = ("LC_", "LANGUAGE")
 UTF8_LOCALE = "en_US.UTF-8" if sys.platform == "darwin" else "C.UTF-8"
 PROXY_VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
@@ -148,7 +148,7 @@ LOOPBACK_HOSTS = ("127.0.0.1", "localhost")
 MISSING_FILE = f"{os.devnull}/none"
 """A path that can't exist. With the null device itself, libpq would warn that it isn't a plain file."""
 NO_DOTFILES_VARIABLE = "AURORA_LAB_NO_DOTFILES"
-"""Set in kernels, and read by the launcher of MySQL's clients, which have no variable to skip option files."""
+"""Set in kernels to make the lab's launcher skip MySQL's option files. The clients have no such variable."""
 PYTHON_COMMAND = (sys.executable, "-P")
 """Runs the lab's Python code. With `-P`, no file in the working folder can shadow a module."""
 
@@ -204,7 +204,7 @@ def jupyter_environment(environ: Mapping[str, str]) -> dict[str, str]:
 
 
 def internal_environment(environ: Mapping[str, str]) -> dict[str, str]:
-    """Return the environment for an internal process, which passes address and credentials in each call."""
+    """Return the environment for an internal process, which passes its endpoint and credentials explicitly."""
     variables = {
         name: value
         for name, value in _without_python_options(environ).items()
@@ -258,7 +258,7 @@ def no_proxy_for_loopback(environ: Mapping[str, str]) -> dict[str, str]:
 
 def _without_python_options(environ: Mapping[str, str]) -> dict[str, str]:
     variables = {name: value for name, value in environ.items() if name not in PYTHON_OPTIONS}
-    # `PYTHONPATH=$PYTHONPATH:…` leaves an empty entry, which means the working folder, also with `-P`.
+    # `PYTHONPATH=$PYTHONPATH:…` can leave an empty entry, which adds the working folder to the path even with `-P`.
     folders = [
         folder for folder in variables.pop("PYTHONPATH", "").split(os.pathsep) if Path(folder).is_absolute()
     ]

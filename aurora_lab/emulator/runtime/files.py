@@ -31,13 +31,14 @@ A data directory has a thousand small files, and cp takes a third longer if it a
 """
 LARGE_FILE_BYTES = 256 << 20
 COPY_CHUNK_BYTES = 64 << 20
-"""How much of a large file is flushed at once.
+"""How much of a large file is copied between flushes.
 
-Commits of all clusters, and API requests that write, wait for the whole disk queue. That takes a second per GB.
+Chunks keep the disk queue short. All commits, and API requests that write, wait for that queue to drain, which takes a
+second per GB.
 """
 _MAX_OPEN_FILES = 64
 _FICLONE = 0x40049409
-"""Linux's ioctl for a reflink. Python defines it from 3.12 on."""
+"""Linux's ioctl for a reflink. Python's `fcntl` only defines it from version 3.12."""
 
 
 class PopenUserOptions(TypedDict, total=False):
@@ -148,7 +149,7 @@ class ServerFiles:
 
     def copy_tree(self, source: Path, target: Path) -> None:
         if target.exists():
-            raise ToolError(f"{target} exists already; remove it before copying to it")
+            raise ToolError(f"{target} already exists; remove it before copying to it")
         try:
             if _needs_chunked_copy(source, target) or not self._copy_with_cp(source, target):
                 shutil.copytree(source, target, symlinks=True, copy_function=_copy_with_owner)
@@ -280,7 +281,7 @@ def _copy_in_chunks(source: str, target: str) -> None:
             copied_bytes = os.sendfile(target_fd, source_fd, None, COPY_CHUNK_BYTES)
             flushed.result()
             if not os.fstat(target_fd).st_nlink:
-                # After an OSError, copytree would continue with the next file.
+                # Not an OSError, because copytree would catch that and continue with the next file.
                 raise ToolError("the copy was removed before it was finished")
 
 

@@ -40,7 +40,7 @@ UTILITIES = (
     *("cat", "cp", "mv", "rm", "ls", "mkdir", "df", "du", "gzip"),
     *("grep", "head", "sed", "tail", "tr"),
 )
-"""A shell, the programs for archive and restore commands, and some with which a learner can explore."""
+"""A shell, the programs that archive and restore commands need, and a few tools for learners to explore with."""
 _PATH = f"/{INSTALL_PREFIX}/bin:/usr/local/bin:/usr/bin:/bin"
 _LDD_LINE = re.compile(r"(?:=>\s+)?(/\S+)\s+\(0x")
 _GENERATED_FILES = {
@@ -97,7 +97,7 @@ def _read_postgres_version(client: Any, image: Any) -> str:
     version = parse_version_output(output)
     if version is None:
         raise RuntimeUnavailableError(
-            f"The image {image.tags or image.id} has no PostgreSQL that runs: {output.strip()}"
+            f"The image {image.tags or image.id} has no working PostgreSQL: {output.strip()}"
         )
     return version
 
@@ -195,7 +195,9 @@ def _build_image(
                         archive.add(zoneinfo, str(zoneinfo).lstrip("/"), filter=_filter_zoneinfo)
             file.flush()
         except OSError as error:
-            raise RuntimeUnavailableError(f"The image {name} could not be packed ({error}).") from error
+            raise RuntimeUnavailableError(
+                f"The archive for the image {name} could not be created ({error})."
+            ) from error
         with container_engine.translate_errors():
             try:
                 client.api.import_image(src=file.name, repository=repository, tag=tag, changes=changes)
@@ -288,7 +290,7 @@ def main() -> int:
     except RuntimeUnavailableError as error:
         sys.stdout.write(f"{error}\n")
         return 1
-    verb = "made" if image.newly_built else "has"
+    verb = "built" if image.newly_built else "found"
     sys.stdout.write(f"{verb} the image {image.name} with PostgreSQL {image.version}\n")
     return 0
 

@@ -1,4 +1,4 @@
-"""Downloads PyPI packages with the user's uv or pip, so that its settings, such as a company index, apply."""
+"""Downloads PyPI packages with the user's uv or pip, so that their settings, such as a company index, apply."""
 
 from __future__ import annotations
 
@@ -14,14 +14,17 @@ from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 WHEEL_PYTHON_VERSION = "3.12"
-"""Some packages require at least this version, although the files that the lab uses from them don't."""
+"""The Python version to request wheels for.
+
+Some packages require at least this version, but the lab only uses files from them that don't depend on it.
+"""
 INSTALL_TIMEOUT_SECONDS = 300.0
 _INSTALLER_ENVIRONMENT = {
     "UV_PYTHON_DOWNLOADS": "never",
-    "UV_NO_CACHE": "1",  # nothing is downloaded twice
+    "UV_NO_CACHE": "1",  # a cache wouldn't help, because nothing is downloaded twice
     "UV_HTTP_RETRIES": "1",  # without a network, three retries take ten seconds per package
     "PIP_RETRIES": "1",
-    # These are meant for environments. With the first two set, pip refuses to install into a folder.
+    # Override settings that are meant for environments. With either of the first two on, pip refuses `--target`.
     "PIP_USER": "0",
     "PIP_REQUIRE_VIRTUALENV": "0",
     "PIP_IGNORE_REQUIRES_PYTHON": "1",  # before 23.3, pip checks against its own Python version

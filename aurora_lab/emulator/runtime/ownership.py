@@ -92,7 +92,10 @@ def popen_owned(command: Sequence[str], **options: Any) -> subprocess.Popen[Any]
 
 @contextmanager
 def _defer_signals() -> Iterator[None]:
-    """Defer the handlers of terminating signals until after the block. Children would inherit a signal mask."""
+    """Defer the handlers of terminating signals until after the block.
+
+    A signal mask isn't used, because child processes would inherit it.
+    """
     received: list[int] = []
 
     def deliver() -> None:

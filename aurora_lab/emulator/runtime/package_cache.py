@@ -97,7 +97,7 @@ def _fallback_cache_folder() -> Path:
     if info.st_uid != os.geteuid() or not stat.S_ISDIR(info.st_mode) or info.st_mode & 0o022:
         # Anyone with write access could replace the binaries.
         raise RuntimeUnavailableError(
-            f"{folder} isn't private to you. Set XDG_CACHE_HOME to a folder that is."
+            f"{folder} isn't private to your user. Set XDG_CACHE_HOME to a folder that only you can write to."
         )
     return folder
 
@@ -195,11 +195,11 @@ def _download_postgres(version: str, target: Path) -> Path:
         if f"(PostgreSQL) {version}\n" not in output:
             if "(PostgreSQL)" not in output:
                 errors.append(output)
-            cause = ", which needs the network once" if has_installer() else ""
+            cause = ". The first use needs network access" if has_installer() else ""
             raise RuntimeUnavailableError(
                 f"PostgreSQL {version} is not on this machine yet, and could not be fetched{cause}. "
                 f"{download_advice()}. What was tried: "
-                f"{'; '.join(filter(None, errors)) or 'no source is known for this system'}"
+                f"{'; '.join(filter(None, errors)) or 'no download is available for this system'}"
             )
         _remove_unused_files(tree)
         deduplicate_libraries(tree, target.parent)
@@ -231,7 +231,7 @@ def install_conda_packages(packages: Sequence[str], staging: Path, target: Path)
     download_package(RATTLER_PACKAGE, library)
     folders = map(str, (library, staging, installed, target))
     command = [sys.executable, "-I", conda_forge.__file__, *folders, *packages]
-    run_installer(command, f"{packages[0]} of conda-forge", staging)
+    run_installer(command, f"{packages[0]} from conda-forge", staging)
     installed.rename(staging / "tree")
 
 

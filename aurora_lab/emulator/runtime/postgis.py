@@ -34,8 +34,10 @@ EXTENSIONS = (
 )
 REQUEST_FILE = "pg_stat_tmp/postgis_wanted"
 DISABLE_VARIABLE = "AURORA_LAB_NO_POSTGIS"
-"""Set for a region that runs other people's notebooks. PostGIS's scripts run as a superuser on tables that the master
-user may own, and privilege escalation hasn't been ruled out.
+"""Disables PostGIS in a region that runs other people's notebooks.
+
+PostGIS's scripts run as a superuser on tables that the master user may own, and privilege escalation hasn't been
+ruled out.
 """
 _REQUIRED_FILES = (
     *("lib/lib*.so*", "lib/postgis*.so", "lib/address_standardizer*.so", "share/gdal/*", "share/proj/*"),
@@ -61,7 +63,11 @@ BEGIN
     END LOOP;
 END
 $rds$;"""
-"""In AWS's guide, a member of `rds_superuser` transfers two extensions' schemas and tables to another role."""
+"""Gives an extension's tables to `rds_superuser`.
+
+In AWS's guide, a member of that role transfers two extensions' schemas and tables to another role, so it must own
+them.
+"""
 _GRANTS = {
     "postgis": "GRANT SELECT, INSERT, UPDATE, DELETE ON spatial_ref_sys TO rds_superuser WITH GRANT OPTION;",
     "postgis_tiger_geocoder": f"{_TRANSFER_OWNERSHIP_SQL} ALTER SCHEMA tiger_data OWNER TO rds_superuser;",
@@ -84,7 +90,8 @@ def server_environment() -> dict[str, str]:
         "AURORA_LAB_POSTGIS": f"{os.devnull}/postgis"
         if DISABLE_VARIABLE in os.environ
         else _path_prefix(package_cache.cache_folder()),
-        # No driver is enabled by default, and other drivers can be made to read the server's files.
+        # PostGIS enables no GDAL driver by default. Enable only these, because others can be made to read the
+        # server's files.
         "POSTGIS_GDAL_ENABLED_DRIVERS": "GTiff PNG JPEG",
     }
 
@@ -98,7 +105,7 @@ def _path_prefix(folder: Path) -> str:
 
 
 def write_placeholder_controls(tree: Path, major: int) -> None:
-    """List PostGIS in `pg_available_extensions` of the PostgreSQL in `tree`, which programs check first."""
+    """Make `pg_available_extensions` list PostGIS before it is downloaded, because programs check that view first."""
     text = f"comment = 'A part of PostGIS, fetched at its first use'\ndefault_version = '{POSTGIS_VERSIONS[major]}'\n"
     for sibling in list(tree.rglob("plpgsql.control")):
         for name in EXTENSIONS:
@@ -127,7 +134,9 @@ def ensure_postgis(major: int) -> Path:
                 else:
                     _download_postgis(major, target)
     except OSError as error:
-        message = f"PostGIS could not be put into {target.parent} ({error.strerror}): fix that, and try again"
+        message = (
+            f"PostGIS could not be installed in {target.parent} ({error.strerror}): fix that, and try again"
+        )
         raise PostgisUnavailableError(message, error) from error
     return target
 
@@ -157,7 +166,8 @@ def _install_packages(major: int, staging: Path, target: Path) -> None:
     )
     if major not in POSTGIS_VERSIONS:
         raise PostgisUnavailableError(
-            no_build_message, f"There is one for {' and '.join(map(str, POSTGIS_VERSIONS))}."
+            no_build_message,
+            f"PostGIS is available for PostgreSQL {' and '.join(map(str, POSTGIS_VERSIONS))}.",
         )
     # Without a constraint, the solver may pick an SQLite from 2020, whose library replaces the one that GDAL needs.
     packages = (f"postgis =={POSTGIS_VERSIONS[major]}", f"postgresql {major}.*", "sqlite >=3.45")
@@ -165,13 +175,13 @@ def _install_packages(major: int, staging: Path, target: Path) -> None:
         package_cache.install_conda_packages(packages, staging, target)
     except RuntimeUnavailableError as error:
         message = (
-            f"PostGIS for PostgreSQL {major} is not on this machine yet, and could not be fetched from conda-forge, "
-            "which needs the network once: connect to it, and try again"
+            f"PostGIS for PostgreSQL {major} is not on this machine yet, and could not be fetched from "
+            "conda-forge: connect to the network, and try again"
         )
         if not installer.has_installer():
             message = "PostGIS is not on this machine yet, and fetching it needs uv or pip: install uv, and try again"
         if "No space left" in str(error):
-            message = f"the disk of {target.parent} has no room for PostGIS: free 1 GB, and try again"
+            message = f"the disk that holds {target.parent} has no room for PostGIS: free 1 GB, and try again"
         raise PostgisUnavailableError(
             no_build_message if "Cannot solve" in str(error) else message, error
         ) from error

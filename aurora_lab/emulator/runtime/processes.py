@@ -192,7 +192,7 @@ def current_owner_id() -> str:
 
 
 def is_owner_alive(owner_id: str) -> bool:
-    """Whether the process with this owner id is alive. One in another PID namespace is assumed to be."""
+    """Whether the process with this owner id is alive. A process in another PID namespace is assumed to be alive."""
     namespace, _, rest = owner_id.partition(":")
     pid, _, start_time = rest.partition(":")
     return namespace != _pid_namespace() or (pid.isdigit() and _start_time(int(pid)) == start_time)
@@ -331,7 +331,8 @@ def _wait_until_stopped(processes: Sequence[psutil.Process]) -> None:
 def thaw(main: psutil.Process) -> None:
     """Resume frozen processes, children first, so that the main process doesn't consider them dead."""
     members = server_processes(main)
-    # Finding grandchildren scans every process on the machine, and a failover thaws each reader.
+    # Look for grandchildren only if something is frozen. The search scans every process on the machine, and a
+    # failover calls this for each reader.
     send_signal(reversed(process_tree(main) if any(map(is_frozen, members)) else members), signal.SIGCONT)
 
 

@@ -54,15 +54,15 @@ def startup_failure_message(spec: ServerSpec) -> str:
             "program. Stop that program, or let the region choose another port."
         )
     if _is_disk_full(spec.data):  # the log may not have had room to record it
-        return f"PostgreSQL {spec.name} could not start: the disk is full. Free some space below {spec.root}."
+        return f"PostgreSQL {spec.name} could not start: the disk is full. Free some space in {spec.root}."
     log_tail = files.add_disk_full_advice(read_log_tail(spec.log_file))
-    return f"PostgreSQL {spec.name} exited during startup. Its log {spec.log_file} ends: {log_tail}"
+    return f"PostgreSQL {spec.name} exited during startup. Its log {spec.log_file} ends with: {log_tail}"
 
 
 def startup_timeout_message(spec: ServerSpec, seconds: float) -> str:
     return (
         f"PostgreSQL {spec.name} did not accept connections within {seconds:g} s "
-        f"and was stopped. Its log {spec.log_file} ends: {read_log_tail(spec.log_file)}"
+        f"and was stopped. Its log {spec.log_file} ends with: {read_log_tail(spec.log_file)}"
     )
 
 

@@ -68,7 +68,7 @@ class ToolContainers:
                 if attempt == 2:
                     raise ToolError(f"{name} could not be run: {error.engine_message}") from error
         if exit_code == _KILLED_EXIT_CODE:
-            raise ToolError(f"{name} did not end within {seconds:g} s and was stopped")
+            raise ToolError(f"{name} did not finish within {seconds:g} s and was stopped")
         if exit_code:
             raise ToolError(f"{name} failed: {files.add_disk_full_advice(output_tail(errors or output))}")
         return output
@@ -154,8 +154,8 @@ class ToolContainers:
                 self._client.api.remove_container(container.get_container_id(), force=True)
             if "bind source path does not exist" in message:
                 raise RuntimeUnavailableError(
-                    f"The container engine does not see the folder {root}: it runs on another machine, or in "
-                    "another container than the region. Use the embedded runtime (`--runtime embedded`)."
+                    f"The container engine can't see the folder {root}, because the engine is on another machine or in "
+                    "a different container from the region. Use the embedded runtime (`--runtime embedded`)."
                 ) from error
             raise RuntimeUnavailableError(f"The container for tools could not start: {message}.") from error
         finally:

@@ -52,7 +52,7 @@ def ensure_binaries(version: str) -> Binaries:
         for candidate in offered_versions(version)[::-1]
         if candidate in OFFERED_VERSIONS and _satisfies(candidate, requested)
     ]
-    reasons = [f"PostgreSQL {version} is not on this machine, and aurora-lab does not know where to get it."]
+    reasons = [f"PostgreSQL {version} is not on this machine, and aurora-lab has no download source for it."]
     for candidate in [*([version] if version in downloadable else []), *([] if local else downloadable)]:
         try:
             return ensure_downloaded_binaries(candidate)

@@ -222,7 +222,7 @@ class ZoneContainers:
             except container_engine.RequestRejectedError as error:
                 if not container_engine.is_name_conflict(error.engine_message) or attempt == 2:
                     raise
-                # A dead region's container is reused if it runs.
+                # Reuse a container that a dead region left running.
                 if container_id := self._find_reusable_container(name, root):
                     return container_id
             finally:
@@ -236,7 +236,7 @@ class ZoneContainers:
         for container in containers:
             if container["Labels"].get(f"{LABEL_PREFIX}root") != str(root):
                 raise RuntimeUnavailableError(
-                    f"Another container has the name {name}, which this cluster needs. "
+                    f"Another container is using the name {name}, which this cluster needs. "
                     f"Remove it with `docker rm -f {name}`."
                 )
             if container["State"] == "running":

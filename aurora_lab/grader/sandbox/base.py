@@ -33,7 +33,7 @@ class ResourceLimits:
     """The resource limits of one submission."""
 
     memory_bytes: int = 2048 * MEBIBYTE
-    """For all its processes together."""
+    """The total for all of the submission's processes."""
     processes: int = 100
     tmpfs_bytes: int = 256 * MEBIBYTE
     address_space_bytes: int = 6144 * MEBIBYTE
@@ -134,18 +134,18 @@ def describe_exit_code(code: int | None, limits: ResourceLimits) -> str:
         return ""
     reasons = {
         supervisor.EXIT_MEMORY_LIMIT: (
-            f"It took more than {limits.memory_bytes // MEBIBYTE} MiB of memory and was ended."
+            f"It used more than {limits.memory_bytes // MEBIBYTE} MiB of memory and was killed."
         ),
-        supervisor.EXIT_PROCESS_LIMIT: f"It started more than {limits.processes} processes, and all were ended.",
+        supervisor.EXIT_PROCESS_LIMIT: f"It started more than {limits.processes} processes, and all were killed.",
         supervisor.EXIT_FILE_LIMIT: (
-            f"It kept more than {limits.files} files, or more than {limits.total_file_bytes // MEBIBYTE} MiB in files, "
-            "and was ended."
+            f"It stored more than {limits.files} files, or more than {limits.total_file_bytes // MEBIBYTE} MiB in "
+            "files, and was killed."
         ),
-        0: "It ended itself.",
+        0: "It exited on its own.",
     }
     if code > 128 and code - 128 in set(signal.Signals):
-        return f"It was ended by {signal.Signals(code - 128).name}."
-    return reasons.get(code, f"It ended itself with the exit code {code}.")
+        return f"It was killed by {signal.Signals(code - 128).name}."
+    return reasons.get(code, f"It ended with exit code {code}.")
 
 
 def visible_paths() -> list[Path]:

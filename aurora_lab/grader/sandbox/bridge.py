@@ -53,7 +53,7 @@ class NetworkBridge:
 
     def _receive_listeners(self) -> None:
         with contextlib.suppress(OSError), self._listener:
-            # Keep it open: when it closes, the sandbox knows that the grader has exited.
+            # Keep this connection open, because the sandbox takes its closing to mean that the grader has exited.
             init_connection = self._track_socket(self._listener.accept()[0])
             init_connection.settimeout(TIMEOUT_SECONDS)
             _, fds, _, _ = socket.recv_fds(init_connection, 16, len(self._backends))

@@ -36,7 +36,7 @@ class ContainerSandbox:
     level = "container"
     has_private_network = True
     guest_uid: int | None = None
-    description = "in a container of its own, without a network other than its region"
+    description = "in a container of its own, with network access only to its region"
 
     def __init__(self) -> None:
         """Raise RuntimeUnavailableError unless a container engine for this machine's platform responds."""

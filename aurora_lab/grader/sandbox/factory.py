@@ -71,7 +71,7 @@ def _create_user_sandbox(shared: SharedResources) -> Sandbox:
     if not has_namespaces and _command_fails([*PYTHON_COMMAND, "-c", "import aurora_lab"], user.uid):
         user.release()
         raise SandboxError(
-            f"this machine allows no namespaces, and another user may not read {sys.executable} and aurora-lab"
+            f"this machine doesn't allow namespaces, and other users can't read {sys.executable} and aurora-lab"
         )
     return ProcessSandbox(user, namespaces=has_namespaces, shared=shared)
 

@@ -107,20 +107,20 @@ class ProcessSandbox:
         self.level = "user" if user else "limits"
         if user and namespaces:
             self.description = (
-                "as another user, in namespaces of its own, without a network other than its region"
+                "as another user, in namespaces of its own, with network access only to its region"
             )
         elif user:
             self.description = (
-                "as another user with limits; this machine allows no namespaces, so that files which everybody "
-                "may read, and the network, are open to it"
+                "as another user with resource limits; this machine doesn't allow namespaces, so a submission "
+                "can use the network and read world-readable files"
             )
         else:
             requirement = (
                 "Python and aurora-lab in folders that every user may read" if os.geteuid() == 0 else "root"
             )
             self.description = (
-                "as you, with limits only: a submission can read what you can read, the checks and solutions "
-                f"too (a container engine, or {requirement}, would keep it apart)"
+                "as you, with limits only: a submission can read what you can read, including the checks and "
+                f"solutions (isolating it needs a container engine, or {requirement})"
             )
 
     def chown_to_user(self, path: Path) -> None:

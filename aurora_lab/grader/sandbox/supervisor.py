@@ -105,7 +105,8 @@ def _enforce_limits(child: int, spec: Spec, list_pids: Callable[[], list[int]], 
         pids = list_pids()
         if len(pids) > spec["limits"]["processes"]:
             return EXIT_PROCESS_LIMIT
-        # Shared pages must count only once. That is slower to measure, so it is the second test.
+        # Private memory is quick to measure, but can count a page twice. So confirm with PSS, which is slower but
+        # counts shared pages only once.
         if all(
             sum(map(measure, pids)) > spec["limits"]["memory"]
             for measure in (_private_memory_bytes, _proportional_memory_bytes)

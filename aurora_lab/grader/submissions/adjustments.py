@@ -5,7 +5,7 @@
     Ann Smith    05         8           Explained it in person.
     Bo Lee       05         on time     Was ill until Monday.
     everybody    05.6       1           The question was unclear.
-    late                    50%         Half the points for what is late.
+    late                    50%         Half the points for late work.
 
 Points are final values, not differences. If rows conflict, a row for one learner beats a row for everybody. Next, a
 row for one lesson beats a row for all lessons. Otherwise the later row wins.
@@ -78,7 +78,7 @@ def read_adjustments(path: Path, learners: LearnerIndex, get_max_points: MaxPoin
     table = read_csv_table(path, lambda lines: len(_find_columns(lines[0])))
     if table is None or not {"learner", "points"} <= set(_find_columns(table.header)):
         raise TableError(
-            f"No line of {path} names its columns. Put this one above the others: learner,exercise,points,reason"
+            f"{path} has no header line. Add this one at the top: learner,exercise,points,reason"
         )
     lines, errors = [], []
     for number, cells in table.rows:
@@ -137,26 +137,28 @@ def _parse_adjustment(
     elif normalize_text(points) in ON_TIME_WORDS:
         adjustment = replace(adjustment, exercise="")  # lateness applies to a whole lesson
     else:
-        raise ValueError(f"“{points}” is neither a number of points, nor a share as 50%, nor `on time`.")
+        raise ValueError(f"“{points}” is not a number of points, a percentage such as 50%, or `on time`.")
     if adjustment.is_for_late and adjustment.exercise:
-        raise ValueError(f"only a whole lesson can be late. Write {lesson} for {exercise}.")
+        raise ValueError(f"only a whole lesson can be late. Write {lesson} instead of {exercise}.")
     if adjustment.points is not None and not lesson:
-        raise ValueError("it has points, but names no exercise or lesson.")
+        raise ValueError("the row has points, but names no exercise or lesson.")
     return adjustment
 
 
 def _resolve_learner(text: str, learners: LearnerIndex) -> Learner:
     if not text:
-        raise ValueError("it names no learner. For all of them, write `everybody`.")
+        raise ValueError("the row names no learner. For the whole class, write `everybody`.")
     matches = learners.find(text)
     if len(matches) == 1:
         return matches[0]
     if matches:
         raise ValueError(
-            f"{text} may be {' or '.join(learner.name for learner in matches)}. Write an id or an address."
+            f"{text} may be {' or '.join(learner.name for learner in matches)}. Use an id or an email address instead."
         )
     suggestions = get_close_matches(text, learners.all_names(), 1)
-    raise ValueError(f"nobody is called {text}.{f' Is it {suggestions[0]}?' if suggestions else ''}")
+    raise ValueError(
+        f"no learner is named {text}.{f' Did you mean {suggestions[0]}?' if suggestions else ''}"
+    )
 
 
 def _parse_exercise_id(text: str, get_max_points: MaxPointsLookup) -> tuple[str, str]:
@@ -166,7 +168,7 @@ def _parse_exercise_id(text: str, get_max_points: MaxPointsLookup) -> tuple[str,
     without_year = YEAR_SUFFIX_PATTERN.sub("", text)
     match = re.search(r"(?<!\d)(\d{1,2})(?!\d)(?:[.,]0?(\d{1,2})(?!\d))?", without_year)
     if match is None:
-        raise ValueError(f"“{text}” names no exercise. Write it as 05.4, or a lesson as 05.")
+        raise ValueError(f"“{text}” names no exercise. Write an exercise as 05.4, or a lesson as 05.")
     lesson, exercise = match[1].zfill(2), match[2]
     if date := re.search(r"\d[. -]+([^\W\d]{3})", without_year):
         exercise = next(
@@ -177,7 +179,9 @@ def _parse_exercise_id(text: str, get_max_points: MaxPointsLookup) -> tuple[str,
     if re.search(r"(?<![^\W\d_])\d", remainder) or (
         exercise is None and DAY_MONTH_PATTERN.fullmatch(without_year)
     ):
-        raise ValueError(f"“{text}” may be a date, or several exercises. Write one, as `exercise 05.4`.")
+        raise ValueError(
+            f"“{text}” may be a date, or several exercises. Write a single exercise, such as `exercise 05.4`."
+        )
     exercises = get_max_points(lesson)
     if not exercises:
         raise ValueError(f"there is no lesson {lesson}.")

@@ -45,7 +45,7 @@ def _lesson_rows(home: Home, lessons: Sequence[CatalogEntry]) -> Iterator[list[s
 def _shift_rows(home: Home) -> Iterator[list[str]]:
     if (shift := load_recent_shift(home)) is not None and shift.outcomes:
         handled = sum(not outcome.is_missed for outcome in shift.outcomes)
-        title = f"{SHIFT_TITLE} (what was missed before)" if shift.again else SHIFT_TITLE
+        title = f"{SHIFT_TITLE} (retry of missed incidents)" if shift.again else SHIFT_TITLE
         is_done = len(shift.outcomes) == shift.planned
         yield [title, str(handled), str(shift.planned), "yes" if is_done else "no", "", "", ""]
 

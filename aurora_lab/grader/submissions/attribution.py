@@ -61,7 +61,7 @@ def _strip_group_prefixes(submitters: Sequence[Submitter], roster: Roster) -> li
     names = {submitter.name for submitter in submitters if submitter.feedback_path.startswith("moodle/")}
     if not all("-" in name for name in names):
         return list(submitters)
-    # A single Mary-Ann Smith who isn't in the roster must not be taken for Ann Smith.
+    # A lone Mary-Ann Smith who isn't in the roster must not be mistaken for Ann Smith of group Mary.
     groups = [name.partition("-")[0] for name in names]
     if len(groups) == 1 and not re.search(r"[\s\d]", groups[0]):
         return list(submitters)

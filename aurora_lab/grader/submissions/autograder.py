@@ -4,7 +4,7 @@
     Gradescope     /autograder/results/results.json
 
 Outside the platform, both files go into the current folder. Both platforms read the file only after exit code 0, so
-the learner's mistakes are reported in the file. Of several notebooks for one lesson, the best counts.
+the learner's mistakes are reported in the file. If a lesson has several notebooks, the best one counts.
 
 Neither format can express "no score". So no file is written if the grader itself fails, as on an overloaded machine.
 """
@@ -113,7 +113,7 @@ def autograder_results_path(platform: str) -> Path:
 def write_autograder_results(platform: str, submissions: Sequence[Submission]) -> Path:
     """Write the platform's results file and return its path. Raise OSError."""
     path, build_report = autograder_results_path(platform), AUTOGRADER_FORMATS[platform][1]
-    submissions = submissions or [Submission("notebook", trouble="There is no notebook of a lesson.")]
+    submissions = submissions or [Submission("notebook", trouble="No lesson notebook was found.")]
     path.write_text(
         json.dumps(build_report(_select_submissions(submissions), os.environ), indent=1) + "\n",
         encoding="utf-8",

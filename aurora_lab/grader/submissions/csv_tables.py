@@ -136,7 +136,7 @@ def _read_and_decode(path: Path) -> tuple[str, CsvDialect]:
     if len(content) > MAX_TABLE_BYTES:
         raise TableError(f"{path} is larger than {MAX_TABLE_BYTES // 1_000_000} MB.")
     if content.startswith(WORKBOOK_SIGNATURES):
-        raise TableError(f"{path} is a workbook. Save it as CSV.")
+        raise TableError(f"{path} is a spreadsheet workbook. Save it as CSV.")
     try:
         text, dialect = decode_text(content), _detect_unicode_dialect(content)
     except UnicodeDecodeError:

@@ -30,7 +30,7 @@ from zipfile import BadZipFile, ZipFile, ZipInfo
 from aurora_lab.course.notebooks import MAX_NOTEBOOK_BYTES
 
 MAX_FILES = 20_000
-"""Per run, including the files in zips."""
+"""The limit per run, including the files in zips."""
 MAX_UNZIPPED_BYTES = 4_000_000_000
 NOTEBOOK_NAME_PATTERN = re.compile(r"\.ipynb(?:\.txt|\.json| ?\(\d+\))?$", re.IGNORECASE)
 IGNORED_SUFFIXES = frozenset(
@@ -125,7 +125,7 @@ class _Collector:
         self._file_count += 1
         if self._file_count > MAX_FILES:
             raise TooManyFilesError(
-                f"There are more than {MAX_FILES:,} files. Name the folder that holds only what was handed in."
+                f"There are more than {MAX_FILES:,} files. Specify a folder that contains only the submissions."
             )
 
     def _skip(self, name: str, reason: str) -> None:
@@ -184,7 +184,7 @@ class _Collector:
                 or suffix in ("json", "py")
                 or suffix not in IGNORED_SUFFIXES
             ):
-                self._skip(name, "it has a password")
+                self._skip(name, "it is password-protected")
             return
         if not (kind := _detect_kind(file.path, partial(archive.open, member))):
             if suffix not in IGNORED_SUFFIXES:
@@ -245,10 +245,10 @@ def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
 
 def _skip_reason(suffix: str) -> str:
     if suffix in ("html", "htm", "pdf"):
-        return "it cannot run; ask for the .ipynb file"
+        return "it can't be run; ask for the .ipynb file"
     if suffix in ("rar", "7z", "gz", "tgz", "tar", "xz", "bz2"):
-        return "only zips are opened; unpack it"
-    return "it is no notebook"
+        return "only zip archives are supported; unpack it first"
+    return "it is not a notebook"
 
 
 def _decode_member_name(member: ZipInfo) -> str:

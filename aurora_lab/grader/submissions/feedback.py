@@ -1,6 +1,6 @@
 """Writes HTML feedback with each exercise's points, explanation, answer and output.
 
-There is a page for each learner, and a zip for each platform with a page for each file that came from it. To upload:
+Each learner gets a page. Each platform gets a zip with one page per file submitted there. To upload a zip:
 
     feedback-moodle.zip   View all submissions > Upload multiple feedback files in a zip
     feedback-canvas.zip   Re-Upload Submissions, on the assignment's page (each page becomes a comment)
@@ -173,7 +173,7 @@ def _result_card(result: Result) -> Card:
     if not result.answered:
         return Card(Status.PENDING, title, (("", result.seen),))
     if result.passed:
-        remarks = [("Remark", f"An error that cost nothing, in {cell}") for cell in result.cells]
+        remarks = [("Remark", f"No points were lost for an error in {cell}") for cell in result.cells]
         return Card(Status.PASS, title, (("Seen", result.seen), *remarks))
     rows = (("Seen", result.seen), ("Expected", result.expected), ("Why", result.explanation))
     return Card(Status.FAIL, title, tuple(row for row in rows if row[1]))

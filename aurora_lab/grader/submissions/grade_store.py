@@ -51,7 +51,7 @@ def _checks_digest(lesson: str) -> bytes:
 class GradeStore:
     """The newest grades of each notebook, by path. Thread-safe.
 
-    Writes are throttled, so that they don't slow down a large class. Call `save` to write the rest.
+    Writes are throttled, so that they don't slow down a large class. Call `save` to flush any unsaved grades.
     """
 
     def __init__(self, folder: Path | None, *, regrade: bool = False) -> None:
@@ -168,12 +168,15 @@ class GradeStore:
 
 
 def _attempts_with_other_files(earlier: Sequence[Attempt], submission: Submission) -> list[Attempt]:
-    """Drop the attempts with the submission's own file. Regrading with other checks isn't a new attempt."""
+    """Drop the attempts that are the same file as `submission`. Regrading a file isn't a new attempt."""
     return [attempt for attempt in earlier if not is_same_file(attempt, submission.as_attempt())]
 
 
 def is_same_file(first: Attempt, second: Attempt) -> bool:
-    """Return whether two attempts of a learner are the same file. Earlier releases stored only its time."""
+    """Return whether two attempts of a learner are the same file.
+
+    Earlier releases stored no content hash, so their attempts are compared by time.
+    """
     if first.content and second.content:
         return first.content == second.content
     return first.handed_in == second.handed_in

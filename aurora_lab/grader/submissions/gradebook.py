@@ -87,8 +87,8 @@ def write_gradebook(
         column = columns.matched.get(lesson)
         if column is None and lesson in unassigned:
             notes.append(
-                f"Lesson {lesson} gets no column, since hardly anybody handed it in. If it should have one, grade "
-                "its files by themselves."
+                f"Lesson {lesson} gets no column, because very few learners submitted it. To add a column, "
+                "grade that lesson's files in a separate run."
             )
             continue
         if column is None:
@@ -98,7 +98,8 @@ def write_gradebook(
             notes.append(f"Lesson {lesson} goes into the column “{book.header[column]}”.")
         if candidates := columns.ambiguous.get(lesson):
             notes.append(
-                f"It may be one of {', '.join(candidates)}: then name it with --column {lesson}=NAME."
+                f"Several columns match it: {', '.join(candidates)}. To use one of them, add --column "
+                f"{lesson}=NAME."
             )
         if extras := extra_exercise_ids(lesson):
             notes.append(
@@ -113,7 +114,8 @@ def write_gradebook(
         ]
         if any(conflicts):
             notes.append(
-                f"Left as they are, unless you add --overwrite: {'; '.join(filter(None, conflicts))}."
+                "These existing grades were kept (add --overwrite to replace them): "
+                f"{'; '.join(filter(None, conflicts))}."
             )
     write_csv(path, [list(map(escape_formula, book.header)), *book.rows], roster.dialect)
     (path.parent / ENTERED_POINTS_FILE).write_text(
@@ -164,13 +166,14 @@ class _Gradebook:
             elif _parse_points(cell) != grade.points:
                 foreign_values.append(cell.strip())
         conflict = " and ".join(dict.fromkeys(foreign_values))
-        return f"{grade.student} has {conflict} there and {points} here" if conflict else ""
+        return f"{grade.student} has {conflict} in the gradebook but earned {points}" if conflict else ""
 
 
 def _detect_decimal_mark(roster: Roster) -> str:
     """Return the decimal mark that the roster's numbers use.
 
-    If it has none, a semicolon separator implies a comma: such a spreadsheet would read 2.5 as a date.
+    If the roster has no decimals but uses semicolons as separators, return a comma, because such a spreadsheet would
+    read 2.5 as a date.
     """
     cells = (
         cell.strip() for row in roster.rows for role, cell in zip(roster.roles, row, strict=False) if not role

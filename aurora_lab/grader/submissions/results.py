@@ -71,14 +71,15 @@ def write_class_results(
     late = sorted({item.student for item in grades if item.attempt.late})
     if late and not any(line.is_for_late for line in adjustments.entries):
         messages.notes.append(
-            f"Handed in late: {', '.join(late)}. A line for `late` in {ADJUSTMENTS_FILE} says what that costs."
+            f"Handed in late: {', '.join(late)}. No late penalty was applied. To set one, add a `late` line to "
+            f"{ADJUSTMENTS_FILE}."
         )
     if above_maximum := [
         f"{item.student} has {format_points(item.points)} of {item.attempt.of} points in lesson {item.attempt.lesson}"
         for item in grades
         if item.points > item.attempt.of
     ]:
-        messages.notes.append(f"By {ADJUSTMENTS_FILE}, {'; '.join(above_maximum)}.")
+        messages.notes.append(f"Because of {ADJUSTMENTS_FILE}, {'; '.join(above_maximum)}.")
     if roster is not None:
         titles = {entry.number: entry.title for entry in read_catalog(find_places().lessons)} | {
             SHIFT_LESSON_NUMBER: SHIFT_TITLE
@@ -95,10 +96,11 @@ def _report_unmatched_learners(learners: LearnerIndex, roster: Roster, messages:
     ambiguous = [learner for learner in unmatched if len(roster.matching_rows(Submitter(learner.name))) > 1]
     if ambiguous:
         messages.notes.append(
-            f"Several people of the roster may be meant, and get no points: {_join_names(ambiguous)}."
+            "These names match more than one roster entry, so their points aren't in the gradebook: "
+            f"{_join_names(ambiguous)}."
         )
     if unmatched and len(unmatched) == len(people):
-        messages.errors.append(f"Nobody who handed something in is in the roster: {_join_names(unmatched)}.")
+        messages.errors.append(f"None of the submitters is in the roster: {_join_names(unmatched)}.")
     elif len(unmatched) > len(ambiguous):
         messages.notes.append(
             f"Not in the roster: {_join_names([learner for learner in unmatched if learner not in ambiguous])}."
@@ -110,7 +112,9 @@ def _report_unmatched_learners(learners: LearnerIndex, roster: Roster, messages:
             name for name in names if normalize_text(learner.name) in map(normalize_text, name.split())
         ]
         if len(similar) == 1:
-            messages.notes.append(f"If {learner.name} is {similar[0]}, give the folder that name.")
+            messages.notes.append(
+                f"If {learner.name} is {similar[0]}, rename the folder to match the roster."
+            )
 
 
 def _join_names(learners: Sequence[Learner]) -> str:

@@ -34,7 +34,7 @@ PARTICIPANT_PATTERN = re.compile(r"[^\W\d]{4,}(?:/[^\W\d]+)? ?(\d+)")
 def variant_identity(header: Sequence[str], row: Sequence[str]) -> str:
     """Return the text from which a learner's variant is derived: the first id, else the name, else the first cell.
 
-    This result, including the KEY_ column sets, must never change: classes have courses that were handed out with it.
+    The result and the KEY_ column sets must never change, because courses that were already handed out depend on them.
     """
     columns = [_normalize_identity(name) for name in header]
 
@@ -188,11 +188,11 @@ def read_roster(path: Path) -> Roster:
         raise RosterError(str(error)) from error
     if table is None:
         raise RosterError(
-            f"No line of {path} names its columns. Put one above the first learner, as `Name,Email`."
+            f"{path} has no header line. Add one above the first learner, such as `Name,Email`."
         )
     if not table.rows:
         raise RosterError(
-            f"{path} names nobody: it needs a line with the columns' names, and a line for each learner."
+            f"{path} lists no learners. It needs a header line, followed by a line for each learner."
         )
     return Roster(table.header, [cells for _, cells in table.rows], roles, table.dialect)
 

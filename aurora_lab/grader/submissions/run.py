@@ -32,8 +32,8 @@ from aurora_lab.grader.submissions.similarity import extract_fingerprints
 from aurora_lab.grader.submissions.variants import ClassVariants
 
 NO_SEED_MESSAGE = (
-    "The clusters in this copy of the lesson have names of the learner's own. Grade with the --roster and the "
-    "--seed that `handout` was given."
+    "This copy of the lesson has personalized cluster names. Grade with the --roster and the --seed that were "
+    "passed to `handout`."
 )
 CONFLICT_MARKER_PATTERN = re.compile(r"^(?:<{7}|>{7})(?: |$)", re.MULTILINE)
 
@@ -146,7 +146,9 @@ def grade_submissions(
 
             def on_retry(paths: Sequence[Path]) -> None:
                 names = ", ".join(to_grade[str(path)].name for path in paths)
-                notify(f"These timed out, and are retried one at a time with longer timeouts: {names}.")
+                notify(
+                    f"These notebooks timed out and will be retried one at a time with longer timeouts: {names}."
+                )
 
             grade_notebooks([Path(path) for path in to_grade], options, jobs, on_graded, on_retry)
         failed = [submission.name for submission in to_grade.values() if submissions[submission.name].trouble]
@@ -222,8 +224,8 @@ def _describe_read_error(file: SubmittedFile, content: bytes, error: NotebookErr
     if not _is_text_lesson(file.path) and (marker := CONFLICT_MARKER_PATTERN.search(text)):
         line = text.count("\n", 0, marker.start()) + 1
         return (
-            f"{original_name} has merge marks from git, the first in line {line}. In a text editor, keep one side "
-            "of each conflict, remove the marks, and hand it in again."
+            f"{original_name} has git conflict markers, starting at line {line}. In a text editor, keep one side "
+            "of each conflict, remove the markers, and submit the file again."
         )
     return str(error).replace(str(file.path), file.name).replace(file.path.name, original_name)
 

@@ -26,9 +26,9 @@ from aurora_lab.grader.report import Submission
 MIN_RARITY_LIMIT, MAX_RARITY_LIMIT = 5, 10
 """A feature is rare if at most a quarter of the class has it. That count is clamped to these limits."""
 MIN_SHARED_TRIGRAMS, MIN_SHARED_EXERCISES = 24, 3
-"""The least that two submissions must share. Two people may well have the same idea, even in two exercises."""
+"""The minimum overlap for a report. Two people may well have the same idea, even in two exercises."""
 MIN_SHARED_FRACTION = 0.6
-"""Relative to the submission that has more trigrams."""
+"""The minimum share of common trigrams, relative to the submission that has more of them."""
 MIN_SHARED_FINGERPRINTS = 2
 FINGERPRINT_PATTERNS = (
     re.compile(rb'id": ?"([0-9a-f-]{32,36})"'),
@@ -70,7 +70,10 @@ def find_similar_submissions(
         {owner: owner_features.fingerprints for owner, owner_features in features.items()}
     )
     findings = [
-        f"{_join_names(group)} began as one file: they share ids of cells, or times to the microsecond."
+        (
+            f"{_join_names(group)} come from the same file: they share cell ids, or timestamps down to the "
+            "microsecond."
+        )
         for group in _connected_groups(
             pair for pair, count in shared_fingerprints.items() if count >= MIN_SHARED_FINGERPRINTS
         )
@@ -95,9 +98,10 @@ def find_similar_submissions(
             key=lambda name: (len(name), name),
         )
         findings.append(
-            f"{_join_names(group)} have much the same words, and not the course's, in {', '.join(shared_exercises)}."
+            f"{_join_names(group)} have unusually similar wording, not taken from the course, in "
+            f"{', '.join(shared_exercises)}."
         )
-    return [f"Alike in lesson {lesson}: the hand-ins of {finding}" for finding in findings]
+    return [f"Similar work in lesson {lesson}: the submissions of {finding}" for finding in findings]
 
 
 def _course_features(lesson: str) -> tuple[set[str], set[bytes]]:

@@ -37,11 +37,11 @@ def read_teams(path: Path, roster: Roster) -> TeamMembers:
         row = roster.find_row(Submitter(name, team_list.stable_id(number)))
         if row is None:
             raise RosterError(
-                f"{path} has {name} in {team}, but the roster has nobody like that, or several."
+                f"{path} has {name} in {team}, but that name doesn't match exactly one roster entry."
             )
         if normalize_text(team_by_row.setdefault(row, team)) != normalize_text(team):
             raise RosterError(
-                f"{path} has {name} in {team_by_row[row]} and in {team}. Leave one of the two lines."
+                f"{path} has {name} in {team_by_row[row]} and in {team}. Remove one of the two lines."
             )
     first_spelling = {normalize_text(team): team for team in reversed(team_by_row.values())}
     teams = defaultdict(list)
@@ -66,8 +66,8 @@ class Teams:
             self._build_indexes()
         except (OSError, ValueError, TypeError, AttributeError) as error:
             raise RosterError(
-                f"The teams in {folder / TEAMS_FILE} cannot be read ({error}). Remove that file, and name them "
-                "with --teams."
+                f"The teams in {folder / TEAMS_FILE} cannot be read ({error}). Remove that file, and specify "
+                "the teams again with --teams."
             ) from error
 
     def set_teams(self, lessons: Iterable[str], members: TeamMembers) -> None:
@@ -107,11 +107,16 @@ class Teams:
         ]
 
     def describe_team_sizes(self, lessons: Iterable[str]) -> list[str]:
-        """Return a note on each lesson's team sizes, which reveals a column that lists class sections instead."""
+        """Return a note on each lesson's team sizes.
+
+        Large sizes show the teacher that the team column really lists class sections.
+        """
         sizes = {lesson: [*map(len, self._members.get(lesson, {}).values())] for lesson in sorted(lessons)}
         return [
-            f"In lesson {lesson}, a hand-in counts for the whole team. Teams: {len(team_sizes)}, the largest of "
-            f"{max(team_sizes)}."
+            (
+                f"In lesson {lesson}, a submission counts for the whole team. Teams: {len(team_sizes)}, largest team "
+                f"size: {max(team_sizes)}."
+            )
             for lesson, team_sizes in sizes.items()
             if team_sizes
         ]

@@ -1,8 +1,8 @@
-"""Packs a class's personalized courses into one zip, from which a learning platform gives each learner theirs.
+"""Packs a class's personalized courses into one zip, which a learning platform distributes.
 
-Moodle, Canvas and ILIAS accept such a zip of feedback files, and a course can be one of them. The name of each file
-identifies its learner. The platform chooses these names, so they are read from Moodle's grading worksheet or from an
-assignment's zip.
+Moodle, Canvas and ILIAS accept a zip of feedback files, so each learner's course is uploaded as their feedback file.
+The name of each file identifies its learner. The platform chooses these names, so they are read from Moodle's grading
+worksheet or from an assignment's zip.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ def read_upload_paths(export_file: Path, roster: Roster) -> dict[int, str]:
     )
     if not upload_paths:
         raise RosterError(
-            f"{export_file} names nobody of the class. It has to be Moodle's grading worksheet, or the zip of "
-            "an assignment's submissions."
+            f"{export_file} lists no learner from the roster. It must be Moodle's grading worksheet, or the "
+            "zip of an assignment's submissions."
         )
     return upload_paths
 

@@ -26,15 +26,15 @@ from aurora_lab.course.places import CoursePaths
 from aurora_lab.grader.grade import Result
 
 NOT_IN_ROSTER_MESSAGE = (
-    "The roster doesn't name this learner, so the names in their copy of the lesson aren't known."
+    "This learner isn't in the roster, so the personalized names in their copy of the lesson are unknown."
 )
 OTHER_CLASS_MESSAGE = (
-    "The names in this copy of the lesson aren't from this class. Grade with the --roster and the --seed that "
-    "`handout` was given."
+    "The personalized names in this copy of the lesson aren't from this class. Grade with the --roster and the "
+    "--seed that were passed to `handout`."
 )
 OTHER_SHIFT_MESSAGE = (
-    "This is another learner's night, or one for practice. The one that counts is played by `aurora-lab shift`, "
-    "without --seed, in the folder with the learner's name."
+    "This is another learner's night on call, or a practice night. To play the graded night, run `aurora-lab "
+    "shift` without --seed in the folder with the learner's name."
 )
 ORIGINAL_ROW = -1
 """A pseudo row that stands for the original lesson."""
@@ -104,8 +104,8 @@ class ClassVariants:
         if keys and row not in keys:
             owner = "the original course" if ORIGINAL_ROW in keys else f"{self._join_names(keys)}'s course"
             raise NotebookError(
-                f"This has the names of {owner}. Each learner has a course of their own: open the folder with your "
-                "name, and hand in what you do there."
+                f"This notebook uses the names of {owner}. Each learner has a personalized course: work in the "
+                "folder with your name, and submit the notebook from there."
             )
         return keys.get(row, self.keys_by_row[row])
 

@@ -10,7 +10,10 @@ from typing import Any
 from aurora_lab.testing.drill.recorder import Recorder, RowChange
 
 MAX_UNEXPLAINED_DUPLICATES = 3
-"""Up to this many other pairs of equal transactions may be retries that the drill didn't see."""
+"""The number of equal transaction pairs that are tolerated besides the unacknowledged ones.
+
+A few may be retries that the drill didn't see. More suggest that transactions are equal by chance.
+"""
 
 
 def count_duplicate_transactions(recorder: Recorder, unacknowledged: set[str], since: float) -> int | None:

@@ -42,7 +42,7 @@ POSTGRESQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
             "new Pool({ connectionString, connectionTimeoutMillis: 3000, query_timeout: 3000 });",
         ),
         "libpq": (
-            "# in the connection string, or one a line under [NAME] in ~/.pg_service.conf, with PGSERVICE=NAME",
+            "# in the connection string, or one per line under [NAME] in ~/.pg_service.conf, with PGSERVICE=NAME",
             "connect_timeout=3 tcp_user_timeout=3000",
             "keepalives_idle=1 keepalives_interval=1 keepalives_count=3",
         ),
@@ -78,7 +78,7 @@ POSTGRESQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
     CONFIRMS_TOO_EARLY: {ANY_DRIVER: ("INSERT INTO orders …;", "COMMIT;", "-- only now tell the customer")},
     STORES_TWICE: {
         ANY_DRIVER: (
-            "-- $1 is made once, before the first try",
+            "-- $1 is generated once, before the first attempt",
             "INSERT INTO orders (id, item) VALUES ($1, $2)",
             "ON CONFLICT (id) DO NOTHING;",
         )
@@ -109,7 +109,7 @@ MYSQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
     CONFIRMS_TOO_EARLY: POSTGRESQL_EXAMPLES[CONFIRMS_TOO_EARLY],
     STORES_TWICE: {
         ANY_DRIVER: (
-            "-- the id is made once, before the first try",
+            "-- the id is generated once, before the first attempt",
             "INSERT INTO orders (id, item) VALUES (?, ?)",
             "ON DUPLICATE KEY UPDATE id = id;",
         )
@@ -122,8 +122,8 @@ def example_fix_lines(mistake: str, driver: str, engine: str = POSTGRESQL) -> li
     if mistake == LONG_BACKOFF:
         return [
             (
-                "A longer --gap SECONDS shows whether it has paused or stopped, and allows a pause that you can "
-                "accept."
+                "Use a longer --gap SECONDS to find out whether the program paused or stopped, or to allow an "
+                "acceptable pause."
             )
         ]
     by_driver = (MYSQL_EXAMPLES if engine == MYSQL else POSTGRESQL_EXAMPLES).get(mistake, {})

@@ -63,7 +63,7 @@ class Outcome:
     away: float = 0.0
     """The longest time in which the database accepted no writes, in seconds."""
     gap: float = 0.0
-    """The longest time without a write of the program, in seconds."""
+    """The longest time in which the program wrote nothing, in seconds."""
     wrote_again: bool = True
     lost: list[str] = field(default_factory=list)
     """Rows that the program confirmed but that were never stored."""
@@ -87,7 +87,7 @@ class Outcome:
     mistakes: list[str] = field(default_factory=list)
     """Keys of MISTAKES."""
     pace: float = 0.0
-    """The longest time between two writes of the program before the incident, in seconds."""
+    """The longest interval between the program's writes before the incident, in seconds."""
     silent: list[str] = field(default_factory=list)
     """Tables that the program wrote steadily before the incident and no longer writes, though it writes others."""
     unread: list[str] = field(default_factory=list)
@@ -155,19 +155,19 @@ class Outcome:
     @property
     def summary(self) -> str:
         if self.skipped:
-            return f"Left out: {self.skipped}."
+            return f"Skipped: {self.skipped}."
         if self.mistakes:
             return " ".join(MISTAKES[name].describe(self) for name in self.mistakes)
-        text = "It wrote on as if nothing had happened."
+        text = "It kept writing as if nothing had happened."
         if self.gap >= NOTICEABLE_SECONDS + self.pace:
             when = (
                 f"{self.recovery_delay:.1f} s after"
                 if self.recovery_delay >= NOTICEABLE_SECONDS
                 else "as soon as"
             )
-            text = f"It wrote again {when} the database could."
+            text = f"It wrote again {when} the database was back."
         elif self.last_line or self.has_fewer_sessions:
-            text = "It wrote on without a pause."
+            text = "It kept writing without a pause."
         if self.confirmed and not (self.unchecked or self.lost):
             text += " Nothing that it confirmed is missing."
         if self.alike:
@@ -178,24 +178,27 @@ class Outcome:
         elif self.unanswered and not self.twice:
             text += " There's no sign that it stored a transaction twice."
         if self.has_fewer_sessions:
-            advice = _advice_for_workers(self, "Has a worker ended, or does its pool just need fewer?")
+            advice = _advice_for_workers(self, "Did a worker exit, or did the pool just shrink?")
             text += (
-                f" But only {self.sessions_after} of its connections wrote afterwards, and {self.sessions_before} "
-                f"before. {advice}{_quote_last_line(self)}"
+                f" But only {self.sessions_after} of its connections wrote afterwards, compared with "
+                f"{self.sessions_before} before. {advice}{_quote_last_line(self)}"
             )
         elif self.is_stuck_on_reader:
             text += f" {_advice_for_workers(self, '')}"
         if self.waiting:
-            text += f" But {_describe_hung_requests(self)} Was anything still waiting for it? If so, limit that wait."
+            text += (
+                f" But {_describe_hung_requests(self)} Was anything still waiting for a response? If so, set a "
+                "timeout."
+            )
         elif self.woke and not self.last_line:
             text += (
-                " But it printed its first error only when the drill closed the silent connections. Was something "
-                "waiting on one all that time? If so, limit that wait."
+                " But it printed its first error only when the drill closed the unresponsive connections. Was a "
+                "request waiting on one of them all that time? If so, set a timeout."
             )
         if self.unchecked:
             text += (
                 f" Not checked: whether the rows that it confirmed in {', '.join(self.unchecked)} were stored. No "
-                "column with a unique index has the keys that it printed."
+                "column with a unique index contains the keys that the program printed."
             )
         return f"{text} {self.note}".rstrip()
 
@@ -219,7 +222,8 @@ def has_recurring_errors(lines: Sequence[tuple[float, str]], baseline: Sequence[
     """Return whether new connection errors keep coming. The lines of a single error all arrive at once."""
     is_new = _new_error_filter(baseline)
     timestamps = [at for at, line in lines if is_new(line) and last_error_line([line])]
-    # If a program retries without any pause, the buffer holds only its very latest lines.
+    # If a program retries without any pause, the output buffer spans less than a second. So very recent errors count,
+    # too.
     return len(timestamps) > 1 and (
         timestamps[-1] - timestamps[0] > 1 or now - timestamps[-1] < NOTICEABLE_SECONDS
     )
@@ -252,23 +256,23 @@ def _pluralize(count: int, noun: str) -> str:
 def _quote_last_line(outcome: Outcome) -> str:
     last = outcome.last_line
     truncated = f"{last[:MAX_QUOTED_CHARACTERS]}…" if len(last) > MAX_QUOTED_CHARACTERS else last
-    return f" It said: {truncated}" if last else ""
+    return f" It printed: {truncated}" if last else ""
 
 
 def _describe_program_exit(outcome: Outcome) -> str:
     advice = (
-        "Catch the error, open a new connection, and repeat the whole transaction. If something starts "
-        "it again in production, try the drill with --restart."
+        "Catch the error, open a new connection, and retry the whole transaction. If something starts it again "
+        "in production, run the drill with --restart."
     )
     if NODE_UNHANDLED_ERROR in outcome.last_line:
         advice = (
-            "Node.js ends at an error event that nobody listens to, and connections have one when they break. Add "
+            "Node.js exits on an unhandled 'error' event, and a connection emits one when it breaks. Add "
             "listeners: pool.on('error', …) for idle connections, and client.on('error', …) for those in use."
         )
     if -(outcome.exit_code or 0) in CRASH_SIGNALS:
         advice = (
-            "That's a crash in native code, which no error handler can catch. Does it, or its driver, go on with a "
-            "connection that it has closed? A debugger's backtrace shows where."
+            "That's a crash in native code, which no error handler can catch. Does the program or its driver use "
+            "a connection after closing it? A debugger's backtrace shows where it crashed."
         )
     return f"It {describe_exit(outcome.exit_code or 0)}.{_quote_last_line(outcome)}\n{advice}"
 
@@ -276,12 +280,15 @@ def _describe_program_exit(outcome: Outcome) -> str:
 def _describe_stale_credentials(outcome: Outcome) -> str:
     return (
         f"{_pluralize(outcome.refused_logins, 'login')} failed: its password or token was no longer valid.\nFor "
-        "each new connection, read the password from Secrets Manager, or make a new token."
+        "each new connection, read the password from Secrets Manager, or generate a new token."
     )
 
 
 def _reader_advice(outcome: Outcome) -> str:
-    return f"A pool's usual test (SELECT 1) works on a reader, too. {ENGINE_ADVICE[outcome.engine].detect_reader}"
+    return (
+        "A pool's usual health check (SELECT 1) also passes on a reader. "
+        f"{ENGINE_ADVICE[outcome.engine].detect_reader}"
+    )
 
 
 def _format_refused_writes(outcome: Outcome) -> str:
@@ -290,7 +297,7 @@ def _format_refused_writes(outcome: Outcome) -> str:
 
 def _describe_writes_to_reader(outcome: Outcome) -> str:
     return (
-        "Its connections led to a reader, which refused "
+        "It was connected to a reader, which refused "
         f"{_format_refused_writes(outcome)}.\n{_reader_advice(outcome)}"
     )
 
@@ -299,7 +306,7 @@ def _advice_for_workers(outcome: Outcome, question: str) -> str:
     """Return advice for a program that has only partly recovered. `question` asks whether workers have exited."""
     if outcome.is_stuck_on_reader:
         return (
-            f"Some of its connections stayed with a reader, which refused {_format_refused_writes(outcome)}. "
+            f"Some of its connections stayed on a reader, which refused {_format_refused_writes(outcome)}. "
             f"{_reader_advice(outcome)}"
         )
     if outcome.refused_writes:  # A worker may have exited at the refusal, or be waiting to retry.
@@ -328,12 +335,12 @@ def _likely_hang_causes(outcome: Outcome) -> list[str]:
 
 
 def _describe_hang(outcome: Outcome) -> str:
-    database_state = "took writes all the time"
+    database_state = "accepted writes the whole time"
     if outcome.away >= NOTICEABLE_SECONDS:
         database_state = f"was back after {outcome.away:.1f} s"
     conclusion = "Then it wrote again." if outcome.wrote_again else "Then the drill stopped waiting."
     if not outcome.wrote_again and any(outcome.transactions[-FINAL_BUCKETS:]):
-        conclusion = "It had only just written again when the drill stopped waiting."
+        conclusion = "It had only just resumed writing when the drill stopped waiting."
     if outcome.refused_writes:
         conclusion += f" A reader had refused {_pluralize(outcome.refused_writes, 'write')}."
     observation = (
@@ -341,24 +348,25 @@ def _describe_hang(outcome: Outcome) -> str:
         f"{conclusion}{_quote_last_line(outcome)}"
     )
     backoff_advice = (
-        "Does it pause before it tries again? Many programs wait ten seconds or more, and have a setting for "
-        "it."
+        "Does it pause before retrying? Many programs wait ten seconds or more, and have a setting for that "
+        "delay."
     )
     if not outcome.wrote_again:
         backoff_advice += (
-            " If not, has an error ended a worker, or left its work locked? Or does it go on with a dead connection, "
-            "and not say so?"
+            " If not, did an error kill a worker, or leave a job locked? Or does the program silently keep using "
+            "a dead connection?"
         )
     uses_libpq = outcome.driver in ("psycopg", "libpq")
-    keepalives = "in libpq: keepalives_idle=1, keepalives_interval=1" if uses_libpq else "by TCP keepalives"
+    keepalives = "in libpq: keepalives_idle=1, keepalives_interval=1" if uses_libpq else "with TCP keepalives"
     advice = {
         examples.KEEPS_BAD_CONNECTION: (
-            "Its errors went on while the database took writes. Have it close its connections after an error, so that "
-            "the next try opens a new one. Many libraries go on with a dead connection, and a pool may have several."
+            "It kept printing errors after the database accepted writes again. Close its connections after an "
+            "error, so that the next attempt opens a new one. Many libraries keep using a dead connection, and a "
+            "pool may hold several."
         ),
         examples.NO_TIMEOUT: (
-            f"Have it notice a dead connection ({keepalives}), or limit how long it waits for an answer. Then have it "
-            "connect again, and release any work that it had locked."
+            f"Detect dead connections ({keepalives}), or set a timeout for each request. Then reconnect, and "
+            "release any work that the program had locked."
         ),
         examples.LONG_BACKOFF: backoff_advice,
     }
@@ -366,25 +374,25 @@ def _describe_hang(outcome: Outcome) -> str:
 
 
 def _describe_hung_requests(outcome: Outcome) -> str:
-    return (
-        f"it kept {_pluralize(outcome.waiting, 'connection')} to the old writer open, with a request that had no "
-        "answer."
-    )
+    return f"it kept {_pluralize(outcome.waiting, 'connection')} to the old writer open, with an unanswered request."
 
 
 def _describe_partial_hang(outcome: Outcome) -> str:
     return (
-        f"It wrote on over new connections, but {_describe_hung_requests(outcome)} When the drill ended that wait, it "
-        "printed an error.\nLimit how long each request waits for an answer, or have TCP keepalives find a dead "
-        "connection."
+        f"It kept writing on new connections, but {_describe_hung_requests(outcome)} When the drill ended that "
+        "wait, the program printed an error.\nSet a timeout for each request, or use TCP keepalives to detect "
+        "dead connections."
     )
 
 
 def _describe_stopped_writes(outcome: Outcome) -> str:
     quote = _quote_last_line(outcome)
-    question = "Did a thread or a worker end at its first error? Each one has to catch it, and open a new connection."
+    question = (
+        "Did a thread or a worker exit at its first error? Each worker must catch connection errors and "
+        "reconnect."
+    )
     return (
-        f"It went on, but wrote nothing more to {', '.join(outcome.silent)}, which it had written steadily "
+        f"It kept running, but stopped writing to {', '.join(outcome.silent)}, which it had written to steadily "
         f"before.{quote}\n"
         f"{_advice_for_workers(outcome, question)}"
     )
@@ -392,12 +400,13 @@ def _describe_stopped_writes(outcome: Outcome) -> str:
 
 def _describe_lost_workers(outcome: Outcome) -> str:
     question = (
-        "Did threads or workers end at an error, or do they pause for long? Each one has to catch it, and open a new "
-        "connection."
+        "Did threads or workers exit after an error, or do they pause for a long time? Each worker must catch "
+        "connection errors and reconnect."
     )
     return (
-        f"It went on with {outcome.sessions_after} of its {outcome.sessions_before} connections, and stored only "
-        f"{outcome.work_left:.0%} as much as after a new start.{_quote_last_line(outcome)}\n"
+        f"It continued with {outcome.sessions_after} of its {outcome.sessions_before} connections, and its "
+        "write rate was only "
+        f"{outcome.work_left:.0%} of the rate after a restart.{_quote_last_line(outcome)}\n"
         f"{_advice_for_workers(outcome, question)}"
     )
 
@@ -405,10 +414,10 @@ def _describe_lost_workers(outcome: Outcome) -> str:
 def _describe_stopped_reads(outcome: Outcome) -> str:
     quote = _quote_last_line(outcome)
     return (
-        f"It wrote on, but read nothing more from {', '.join(outcome.unread)}, which it had read steadily "
+        f"It kept writing, but stopped reading from {', '.join(outcome.unread)}, which it had read steadily "
         f"before.{quote}\n"
-        "Does it show errors now, or old data? Connections for reading have to be replaced after an error, too, and "
-        "need a limit for how long they wait."
+        "Does it now show errors or stale data? Read connections must be replaced after an error, too, and "
+        "they need a timeout."
     )
 
 
@@ -421,9 +430,10 @@ def _describe_lost_writes(outcome: Outcome) -> str:
 
 def _describe_duplicates(outcome: Outcome) -> str:
     return (
-        f"It stored {_pluralize(outcome.twice, 'transaction')} twice: no answer came the first time, so it "
-        "tried again.\n"
-        "Give each one a key before the first try, and use the same key in all tries, with "
+        f"It stored {_pluralize(outcome.twice, 'transaction')} twice: the first commit wasn't acknowledged, so "
+        "the program "
+        "retried.\n"
+        "Give each transaction a key before the first attempt, and reuse that key in every retry, with "
         f"{ENGINE_ADVICE[outcome.engine].upsert_clause}."
     )
 
@@ -473,7 +483,8 @@ MISTAKES = {
         _describe_stopped_reads,
         lambda outcome: examples.NO_TIMEOUT if outcome.mute else examples.KEEPS_BAD_CONNECTION,
     ),
-    # Both symptoms are required, because each has a harmless cause: a slowly closing connection, or an idle one.
+    # Both symptoms are required, because each alone may be harmless: a connection may be slow to close, or an idle
+    # connection may report the error.
     "waits in part": MistakeRule(
         lambda outcome, limits: (
             outcome.waiting > 0 and outcome.woke and _has_recovered_in_time(outcome, limits)

@@ -23,8 +23,8 @@ UNSUPPORTED_INCIDENTS = {
     MYSQL: {
         "lag": "the lab can't slow down the readers of Aurora MySQL",
         "upgrade": "the lab has no newer minor version of Aurora MySQL",
-        "switchover": "the lab makes no blue/green deployments of Aurora MySQL",
-        "token": "the lab makes a user with a token only on PostgreSQL",
+        "switchover": "the lab doesn't support blue/green deployments of Aurora MySQL",
+        "token": "the lab supports auth tokens only on PostgreSQL",
     }
 }
 """The incidents that each engine doesn't support, with the reasons."""
@@ -95,7 +95,7 @@ def _fail_over_writer(context: IncidentContext) -> Iterator[None]:
     cluster, writer = context.cluster, context.cluster.writer_and_readers()[0]
     _request_failover(context)
     # The API call is asynchronous. Until the failover happens, even a broken program keeps writing.
-    cluster.wait_for(lambda: cluster.writer_and_readers()[0] != writer, "another instance writes")
+    cluster.wait_for(lambda: cluster.writer_and_readers()[0] != writer, "another instance is the writer")
     yield
 
 
@@ -108,7 +108,9 @@ def _crash_writer(context: IncidentContext) -> Iterator[None]:
 
 def _cut_connection(context: IncidentContext) -> Iterator[None]:
     if not context.recorder.interrupt_transaction():
-        raise UnsupportedIncidentError("the program writes so seldom that none of its writes could be caught")
+        raise UnsupportedIncidentError(
+            "the program writes so seldom that the drill couldn't interrupt any of its writes"
+        )
     yield
 
 
@@ -170,8 +172,8 @@ def _delay_readers(context: IncidentContext) -> Iterator[None]:
     original_lag = client.region_status(home)["replica_lag_ms"]
     if context.has_reader_session():
         context.note = (
-            "It reads from readers, though, and what it had just written was missing there for a while. "
-            "Where that matters, read from the writer."
+            "However, it reads from readers, where its latest writes were missing for a while. Where that "
+            "matters, read from the writer."
         )
     try:
         client.call_lab_api(home, "replica-lag", {"milliseconds": REPLICA_LAG_MS})
@@ -244,7 +246,7 @@ def _rotate_password(context: IncidentContext) -> Iterator[None]:
     cluster = context.cluster
     if not cluster.login.secret:
         raise UnsupportedIncidentError(
-            "a program with a fixed password can't survive it: start the drill with --sign-in secret"
+            "a program with a fixed password can't survive a password rotation: start the drill with --sign-in secret"
         )
     cluster.rds.modify_db_cluster(
         DBClusterIdentifier=cluster.name, RotateMasterUserPassword=True, ApplyImmediately=True
@@ -273,7 +275,7 @@ def _force_reconnect(context: IncidentContext) -> None:
 
 INCIDENTS = (
     Incident("failover", "the writer failed over", _fail_over_writer),
-    Incident("crash", "the writer crashed while commits were on their way", _crash_writer),
+    Incident("crash", "the writer crashed while commits were in flight", _crash_writer),
     Incident("cut", "a connection broke in the middle of a transaction", _cut_connection),
     Incident("old-names", "DNS kept its old answers after a failover", _fail_over_with_stale_dns),
     Incident(

@@ -15,9 +15,12 @@ from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.recorder import Recorder
 
 KEY_SAMPLE_SIZE = 20
-"""The program confirms its first rows before any incident, so they reveal which column has the keys."""
+"""The number of confirmed keys that are used to find the key column.
+
+The program confirms its first rows before any incident, so those rows were certainly stored.
+"""
 COMMIT_GRACE_SECONDS = 1.0
-"""A program may confirm a row shortly before its transaction commits."""
+"""How long to wait before looking again, because a program may confirm a row shortly before it commits."""
 
 
 class LostWriteDetector:

@@ -42,8 +42,8 @@ def lines_before_exit(lines: Sequence[tuple[float, str]]) -> list[str]:
 def find_exit_message(lines: Sequence[str]) -> str:
     """Return the reason why a program exited: its uncaught error, or else its last message.
 
-    The last line with the word "error" won't do. The program may have caught that error, and many errors have other
-    names.
+    Searching for the word "error" isn't enough: the program may have caught that error, and many error messages lack
+    the word.
     """
     uncaught = _find_node_error(lines) or _find_other_uncaught_error(lines) or _find_python_error(lines)
     return uncaught or next(reversed(_message_lines(lines)), "")

@@ -23,7 +23,9 @@ from aurora_lab.testing.name_resolution import ResolutionStrategy
 CONFIRMATION_PATTERN = re.compile(r"\bconfirmed (\S+) (\S+)\s*$")
 """Matches the line with which a program reports a row as stored. The groups are the table and the key."""
 MAX_OUTPUT_LINES = 1000
-"""After an error in node-postgres, Node.js prints the whole connection object, which takes nearly 500 lines."""
+"""The number of output lines to keep. After an error in node-postgres, Node.js prints the whole connection object,
+which takes nearly 500 lines.
+"""
 STOP_TIMEOUT_SECONDS = 5.0
 
 

@@ -15,7 +15,7 @@ from aurora_lab.testing.write_probe import DrillProbe
 RECORDER_USER = "aurora_lab_drill"
 """The drill's database user. The schema with its records has the same name."""
 TRANSACTION_WAIT_SECONDS = 2.0
-"""The longest time that an incident waits for a commit or an open transaction to interrupt."""
+"""How long an incident waits for a commit or an open transaction that it can interrupt."""
 MAX_RECORDS = 200_000
 """Above this number, the records are deleted after an incident."""
 MAX_COMPARED_ROWS = 20_000
@@ -46,7 +46,7 @@ class Recorder(ABC):
     def stop(self, history_table: str = "") -> None:
         """Stop recording. On PostgreSQL, keep the recorded writes in a table named `history_table`, if given."""
 
-    def prepare_for_fault(self) -> None:  # noqa: B027 - most engines need nothing
+    def prepare_for_fault(self) -> None:  # noqa: B027 - an optional hook: most engines need no preparation
         """Keep the next fault from exposing the program to a bug that only the lab's servers have."""
 
     @abstractmethod

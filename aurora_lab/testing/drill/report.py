@@ -52,7 +52,7 @@ def print_report(outcomes: Sequence[Outcome], console: Console, *, examples: boo
         table.add_column("held", justify="right")
     for name in ("database\naway", "your program\nback after", "lost", "twice"):
         table.add_column(name, justify="right")
-    table.add_column(f"\nstored transactions, a mark for {BUCKET_SECONDS:g} s")
+    table.add_column(f"\nstored transactions, one bar per {BUCKET_SECONDS:g} s")
     for outcome in outcomes:
         if outcome.skipped:
             table.add_row(f"[dim]- {outcome.incident}[/]")

@@ -38,7 +38,7 @@ from aurora_lab.testing.drill.recorder_factory import create_recorder
 from aurora_lab.testing.write_probe import DrillProbe
 
 FIRST_WRITE_TIMEOUT_SECONDS = 60.0
-"""On a busy machine, even a small Java program needs more than half of this."""
+"""Generous, because even a small Java program needs over 30 seconds on a busy machine."""
 STEADY_SECONDS = 1.0
 """The time for which the program must write steadily before and after an incident."""
 TOLERATED_PAUSE_SECONDS = 0.5
@@ -68,8 +68,9 @@ class DrillError(Exception):
 def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
     """Return whether to inject an incident again, given the outcomes so far.
 
-    It is repeated until the first mistake, or until `repeats` injections in a row have cost no session. The remaining
-    workers hide one that has exited, so the count restarts whenever the number of writing sessions reaches a new low.
+    An incident is repeated until the first mistake, or until `repeats` injections in a row have cost no session. The
+    surviving workers can mask a worker's exit, so the count restarts whenever the number of writing sessions reaches a
+    new low.
     """
     if not outcomes:
         return True
@@ -114,7 +115,7 @@ class Drill:
     ) -> None:
         """Start recording the program's writes.
 
-        - `skip_reasons` maps the names of incidents to skip to the reason.
+        - `skip_reasons` gives the reason for each incident that is skipped, by name.
         - `restart_on_exit` restarts the program when it exits, which then isn't a mistake.
         - `first_write_timeout` is the number of seconds that the program has for its first write.
         - `history_table` names a table that keeps all of the program's writes and their times.
@@ -188,9 +189,9 @@ class Drill:
                 )
             if timeout.expired():
                 raise DrillError(
-                    f"The program wrote nothing to the cluster in {self._first_write_timeout:.0f} s. It has to "
-                    "connect with $DATABASE_URL, or the other variables that `aurora-lab drill --help` lists, and to "
-                    f"keep writing. {self._describe_output()}"
+                    f"The program wrote nothing to the cluster in {self._first_write_timeout:.0f} s. It must "
+                    "connect with $DATABASE_URL (or the other variables that `aurora-lab drill --help` lists) "
+                    f"and keep writing. {self._describe_output()}"
                 )
             time.sleep(POLL_SECONDS)
 
@@ -270,7 +271,7 @@ class Drill:
                     outcome.waiting = self._count_hung_connections()
                 idle_seconds = time.time() - probe.last_program_write
                 if (outcome.silent or outcome.unread) and idle_seconds > self._limits.gap + write_interval:
-                    # It only finished the work in progress. The whole program has stopped, not just a part.
+                    # The program only finished its work in progress. All of it has stopped, not just one part.
                     recovered_at, end, outcome.silent, outcome.unread = None, time.time(), [], []
             outcome.wrote_again = recovered_at is not None
             # Read these now, because undoing the fault may break a connection that only hung.
@@ -373,7 +374,7 @@ class Drill:
             else describe_exit(code)
         )
         raise DrillError(
-            f"The program {problem}, though nothing had happened to its cluster since its start. It has to keep "
+            f"The program {problem}, although no fault had been injected since it started. It has to keep "
             f"writing. {self._describe_output()}"
         )
 
@@ -447,15 +448,16 @@ class Drill:
         return len(waiting)
 
     def _find_tables_read_without_faults(self, tables: list[str], probe: DrillProbe) -> list[str]:
-        """Restart the program without faults and return the `tables` that it still reads at the same age.
+        """Restart the program, and return the `tables` that it still reads when no fault is injected.
 
-        It may only have been filling a cache, and have finished just as the incident began.
+        This control run lasts as long as the previous run, up to a limit. The program may only have been filling a
+        cache, and have finished just as the incident began.
         """
         assert self._read_monitor is not None
         age = min(time.time() - self._started_at, MAX_CONTROL_RUN_SECONDS)
         self._program.stop()
         self._start_program(probe)
-        self._progress("watching whether the program stops reading by itself")
+        self._progress("checking whether the program stops reading by itself")
         time.sleep(max(0.0, self._started_at + age - time.time()))
         self._is_program_healthy = True
         return sorted(set(tables) - set(self._read_monitor.find_unread_tables(set(tables), self._limits.gap)))
@@ -466,7 +468,7 @@ class Drill:
         Workers have exited if the program commits fewer than `baseline_rate` transactions per second, and a restart
         brings back both the connections and the throughput.
         """
-        self._progress("watching whether all its workers come back")
+        self._progress("checking whether all of the program's workers recover")
         timeout = StallTimeout(self._limits.gap)
         count_refusals = self._recorder.start_refusal_counter()
         while True:

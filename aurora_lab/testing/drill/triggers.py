@@ -248,8 +248,9 @@ class TriggerRecorder(Recorder):
     def prepare_for_fault(self) -> None:
         """Make the readers write new unlogged sequences to disk.
 
-        In PostgreSQL 17.10, if a standby is promoted before it has written them, their files contain zeros and it
-        reports "bad magic number in sequence". Aurora's readers aren't standbys, so they don't have this bug.
+        In PostgreSQL 17.10, if a standby is promoted before it has written those sequences, their files contain zeros
+        and the server reports "bad magic number in sequence". Aurora's readers aren't standbys, so they don't have this
+        bug.
         """
         cluster = self._cluster
         new_sequences = (

@@ -1,6 +1,7 @@
 """Leases databases in the cluster on AWS that `pytest --aurora-url` names.
 
-It uses only SQL and the RDS API, with the user's AWS settings. Operations that need more skip the test.
+It uses only SQL and the RDS API, with the user's AWS settings. If an operation needs anything else, the test is
+skipped.
 """
 
 from __future__ import annotations
@@ -77,7 +78,7 @@ class AwsLease(Lease):
     def environment(self, environ: Mapping[str, str]) -> dict[str, str]:
         return {**environ, **self.connection_variables()}
 
-    def with_names(self, environ: Mapping[str, str]) -> list[str]:  # noqa: ARG002 - real DNS resolves the names
+    def with_names(self, environ: Mapping[str, str]) -> list[str]:  # noqa: ARG002 - unused: real DNS resolves the names
         return []
 
     def rds_client_options(self) -> dict[str, str]:
@@ -102,7 +103,7 @@ class AwsLease(Lease):
             lambda: self._is_available() and self.writer_and_readers()[0] != old_writer,
             "the cluster has failed over",
         )
-        self._wait_for(self._accepts_writes, "the new writer answers")
+        self._wait_for(self._accepts_writes, "the new writer accepts writes")
 
     def crash(self) -> None:
         with psycopg.connect(self.url, autocommit=True) as idle_connection:
@@ -136,7 +137,7 @@ class AwsLease(Lease):
                 cursor = writer.execute(statement.encode(), values or None)
                 return [list(row) for row in cursor.fetchall()] if cursor.description else []
         except psycopg.errors.InsufficientPrivilege as error:
-            _raise_unsupported(f"the user {self.login.user} may not do this: {error}")
+            _raise_unsupported(f"the user {self.login.user} lacks the required privileges: {error}")
 
     def _describe_cluster(self) -> dict[str, Any]:
         response = self._rds.describe_db_clusters(DBClusterIdentifier=self._host.name)
@@ -177,7 +178,7 @@ def _is_alive(connection: psycopg.Connection[Any]) -> bool:
 
 
 def _raise_unsupported(reason: str) -> NoReturn:
-    raise UnsupportedIncidentError(f"On AWS, this can't be done: {reason}")
+    raise UnsupportedIncidentError(f"Not supported on AWS: {reason}")
 
 
 class AwsLeaseProvider:

@@ -86,7 +86,7 @@ class Lease(ABC):
         results: dict[str, float | None] = {}
         count_refusals = self._start_refusal_counter()
         with closing(self._recorder.start_probe()) as probe:
-            wait_or_raise(lambda: probe.is_up, "the database takes writes", FIRST_HEARTBEAT_TIMEOUT_SECONDS)
+            wait_or_raise(lambda: probe.is_up, "the database accepts writes", FIRST_HEARTBEAT_TIMEOUT_SECONDS)
             begin = time.time()
             yield results
             end = time.time()

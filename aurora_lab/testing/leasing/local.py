@@ -138,7 +138,7 @@ class LocalLease(Lease):
 
     def _require_supported(self, incident: str) -> None:
         if reason := UNSUPPORTED_INCIDENTS.get(self._cluster.engine, {}).get(incident):
-            raise UnsupportedIncidentError(f"This can't be done: {reason}")
+            raise UnsupportedIncidentError(f"Not supported: {reason}")
 
     def _wait_for_recovery(self) -> None:
         """Wait until the cluster is healthy, then update DNS unless it is frozen."""
@@ -196,15 +196,15 @@ class LocalLeaseProvider:
             self._pending_drops.append(name)
 
     @contextmanager
-    def lease(self, database: str, *, for_test: bool) -> Iterator[LocalLease]:  # noqa: ARG002 - only AWS needs it
+    def lease(self, database: str, *, for_test: bool) -> Iterator[LocalLease]:  # noqa: ARG002 - unused: only AWS leases take turns
         """Lease `database` and repair the cluster afterwards.
 
         Raise LookupError if the database was lost with a broken cluster.
         """
         if database not in self._databases_in_use:
             raise LookupError(
-                "An earlier test has broken the cluster beyond repair, and the database that the tests share is gone "
-                "with it. Run that test separately."
+                "An earlier test broke the cluster beyond repair, so the database that the tests share was "
+                "lost. Run that test separately."
             )
         cluster, cleanup = copy(self._cluster), ExitStack()
         cluster.login = replace(cluster.login, database=database)

@@ -87,7 +87,7 @@ class LeaseServer:
         return getattr(self._open_contexts[lease_handle][0], method)(*arguments)
 
     def enter_context(self, lease_handle: int, method: str, *arguments: Any) -> int:
-        """Enter a context manager of a lease and return its handle. It exits with the lease at the latest."""
+        """Enter a context manager of a lease and return its handle. It is exited when the lease ends, if not before."""
         return self._register_context(
             self.call(lease_handle, method, *arguments), self._open_contexts[lease_handle][0].cleanup
         )

@@ -7,7 +7,7 @@ from typing import Any
 
 def _read_hosts_file() -> dict[str, str]:
     addresses = {}
-    with open(os.environ["AURORA_LAB_HOSTS"], encoding="utf-8") as file:  # noqa: PTH123 - keeps start-up fast
+    with open(os.environ["AURORA_LAB_HOSTS"], encoding="utf-8") as file:  # noqa: PTH123 - importing pathlib would slow down startup
         for line in file:
             address, *names = line.partition("#")[0].split() or [""]
             addresses.update(dict.fromkeys(map(str.lower, names), address))

@@ -55,7 +55,7 @@ def test_start_refuses_new_home_on_nearly_full_disk(run_cli: RunCli, monkeypatch
     monkeypatch.setattr(context.shutil, "disk_usage", lambda _: Usage(10**9, 10**9, 3 * 2**20))
     result = run_cli("start")
     assert result.exit_code == 1
-    assert "is full: 3 MB are left, and a small cluster needs 200 MB" in error_line(result.stderr)
+    assert "is full: 3 MB are free, and a small cluster needs 200 MB" in error_line(result.stderr)
 
 
 def test_start_accepts_existing_home_on_nearly_full_disk(
@@ -115,8 +115,8 @@ def test_taken_port_suggests_port_option(run_cli: RunCli) -> None:
     [
         (OSError(errno.ENOSPC, "No space left on device"), "The disk is full."),
         (OSError(errno.ENOSPC, "No space left on device", "/x/y"), "The disk that holds /x/y is full."),
-        (PermissionError(errno.EACCES, "Permission denied", "/x"), "You have no permission for /x."),
-        (OSError(errno.EROFS, "Read-only file system", "/x"), "You have no permission for /x."),
+        (PermissionError(errno.EACCES, "Permission denied", "/x"), "You don't have permission to access /x."),
+        (OSError(errno.EROFS, "Read-only file system", "/x"), "You don't have permission to access /x."),
         (NotADirectoryError(errno.ENOTDIR, "Not a directory", "/x"), "/x is in the way"),
     ],
 )

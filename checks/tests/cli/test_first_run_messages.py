@@ -39,9 +39,9 @@ def test_doctor_recognizes_port_5432_held_by_region(home: Home, region: StubLabA
     info = home.info()
     assert info is not None
     home.write_info(replace(info, address="127.0.0.1", port=5432))
-    assert check_ports(home).found == "the region has 127.0.0.1:5432"
+    assert check_ports(home).found == "the region listens on 127.0.0.1:5432"
     home.write_info(replace(info, port=5433))
-    assert "the region has" not in check_ports(home).found
+    assert "the region listens" not in check_ports(home).found
 
 
 def test_sandbox_description_suggests_root_only_to_other_users(monkeypatch: pytest.MonkeyPatch) -> None:

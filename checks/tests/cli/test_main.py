@@ -121,7 +121,7 @@ def test_start_on_running_region_sets_scale_only_if_given(run_cli: RunCli, regio
     assert region.calls == []
     result = run_cli("start", "--scale", "50", "--runtime", "containers")
     assert region.calls == [("scale", {"scale": 50.0})]
-    assert "It runs with the embedded runtime." in result.stderr
+    assert "It uses the embedded runtime." in result.stderr
 
 
 def test_start_keeps_region_of_later_release_and_suggests_stop(run_cli: RunCli, region: StubLabApi) -> None:
@@ -134,7 +134,7 @@ def test_start_keeps_region_of_later_release_and_suggests_stop(run_cli: RunCli, 
 
 
 def test_lag_prints_or_sets_replica_lag(run_cli: RunCli, region: StubLabApi) -> None:
-    assert run_cli("lag").stdout == "Readers show a commit 20 ms after it was made.\n"
+    assert run_cli("lag").stdout == "A commit is visible on readers 20 ms after it was made.\n"
     assert region.calls == []
     assert run_cli("lag", "500").exit_code == 0
     assert region.calls == [("replica-lag", {"milliseconds": 500})]
@@ -191,7 +191,7 @@ def test_psql_resolves_target_to_endpoint_and_forwards_arguments(
         (["psql", "store"], "There is no cluster 'store'. The clusters are: shop."),
         (
             ["psql", "shop", "shop-9"],
-            "has no instance or endpoint 'shop-9'. There are: writer, reader, shop-1",
+            "has no instance or endpoint 'shop-9'. Choose from: writer, reader, shop-1",
         ),
         (["start", "--scale", "nan"], "it must be a number from 0.1 to 1000"),
         (["start", "--runtime", "podman"], "'podman' is not one of 'auto', 'embedded', 'containers'"),

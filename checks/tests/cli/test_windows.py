@@ -23,9 +23,7 @@ def no_import(name, *rest, **more):
     return real(name, *rest, **more)
 builtins.__import__ = no_import
 """
-WSL2_MESSAGE = (
-    "aurora-lab does not run in Windows itself but in WSL2, its Linux: type `wsl --install` in PowerShell"
-)
+WSL2_MESSAGE = "aurora-lab needs Linux, so on Windows it runs in WSL2. Type `wsl --install` in PowerShell"
 
 
 @pytest.mark.parametrize("module", ["aurora_lab.cli.main", "aurora_lab.cli"])

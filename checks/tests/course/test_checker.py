@@ -83,14 +83,14 @@ def test_invalid_request_raises_course_error_and_checker_stays_usable(checker: C
         checker.request(op="check", exercise="99.9")
     with pytest.raises(CourseError, match="lesson 77 has no checks"):
         checker.request(op="about", lesson="77")
-    with pytest.raises(CourseError, match="could not answer"):
+    with pytest.raises(CourseError, match="could not handle the request"):
         checker.request(op="about")
     assert checker.request(op="check", exercise="99.1", evidence={"x": 3})["passed"] is True
 
 
 def test_checker_restarts_after_check_kills_its_process(home: Home) -> None:
     with closing(CheckerClient(home)) as checker:
-        with pytest.raises(CheckerUnavailableError, match="ended twice"):
+        with pytest.raises(CheckerUnavailableError, match="exited unexpectedly, twice"):
             checker.request(op="check", exercise="99.2")
         assert checker.request(op="check", exercise="99.1", evidence={"x": 3})["passed"] is True
 

@@ -119,7 +119,7 @@ def test_select_lesson_accepts_loose_numbers_and_rejects_unknown(learners: Path)
         for typed in ("5", "05", " 7 ", "")
     }
     assert selected == {"5": "05", "05": "05", " 7 ": "07", "": "05"}
-    with pytest.raises(NoClassError, match=r"no lesson 99\. There are 00 to"):
+    with pytest.raises(NoClassError, match=r"no lesson 99\. The lessons are 00 to"):
         select_lesson("99", [], entries)
 
 
@@ -136,7 +136,7 @@ def test_class_command_prints_current_lesson_and_prediction_bars(learners: Path)
     assert result.exit_code == 0, result.output
     assert "05 Hands-on with psql" in result.output
     assert "✗3 no-database" in result.output
-    assert "not begun" in result.output
+    assert "not started" in result.output
     bars = CliRunner().invoke(main, ["class", str(learners), "--predictions", "05.1"]).output
     assert "█" in bars
 

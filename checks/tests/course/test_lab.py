@@ -102,7 +102,7 @@ def test_failed_check_after_later_pass_suggests_later_exercise_as_cause(notebook
     notebook.variables["x"] = 4
     assert "later exercise" not in repr(notebook.lab.check("99.1"))
     notebook.lab._lesson_record("99.2").record_pass("99.2")
-    assert "Has a later exercise changed this" in repr(notebook.lab.check("99.1"))
+    assert "Has a later exercise changed the region" in repr(notebook.lab.check("99.1"))
 
 
 def test_answer_filled_in_by_checkpoint_does_not_count_as_solved(
@@ -159,13 +159,13 @@ def test_predict_accepts_only_valid_letter_and_keeps_first_prediction(notebook: 
     assert "Choose one of a, b, c" in repr(notebook.lab.predict("99.1", "?"))
     assert "Choose one of a, b, c" in repr(notebook.lab.predict("99.1", "ab"))
     assert "Noted: b" in repr(notebook.lab.predict("99.1", " B "))
-    assert "first prediction, b, stands" in repr(notebook.lab.predict("99.1", "c"))
+    assert "first prediction, b, is the one that counts" in repr(notebook.lab.predict("99.1", "c"))
 
 
 def test_predict_is_refused_after_exercise_has_passed(notebook: FakeNotebook) -> None:
     notebook.variables["x"] = 3
     notebook.lab.check("99.1")
-    assert "seen the experiment already" in repr(notebook.lab.predict("99.1", "b"))
+    assert "already run this experiment" in repr(notebook.lab.predict("99.1", "b"))
 
 
 def test_check_reads_current_values_of_variables(notebook: FakeNotebook) -> None:

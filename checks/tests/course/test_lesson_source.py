@@ -97,7 +97,7 @@ def test_identical_cells_get_different_ids(tmp_path: Path) -> None:
             "not an exercise of lesson 99",
         ),
         (FRONT_MATTER + '\n# %% exercise="99.1"\nx = 1\n', "no solution"),
-        (FRONT_MATTER + '\n# %% exercise="99.1" check="99.1"\nx = 1\n', "a cell is one of"),
+        (FRONT_MATTER + '\n# %% exercise="99.1" check="99.1"\nx = 1\n', "only one of the markers"),
         (FRONT_MATTER + '\n# %% exercise="99.1"\n### END SOLUTION\n### BEGIN SOLUTION\n', "no solution"),
     ],
 )

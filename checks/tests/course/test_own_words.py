@@ -101,13 +101,13 @@ def test_handout_with_roster_writes_variant_per_learner(tmp_path: Path) -> None:
     assert lesson_text(ann, "04") == lesson_text(ben, "04")
     assert not list(target.rglob(WORD_TABLE_FILE))
     without = CliRunner().invoke(main, ["grade", str(ann.notebook_path("05"))])
-    assert "have names of the learner's own. Grade with the --roster and the --seed" in without.output
+    assert "has personalized cluster names. Grade with the --roster and the --seed" in without.output
 
 
 def test_handout_seed_without_roster_is_rejected(tmp_path: Path) -> None:
     result = CliRunner().invoke(handout_command, [str(tmp_path / "class"), "--seed", "autumn"])
     assert result.exit_code == 1
-    assert "go together" in result.output
+    assert "must be used together" in result.output
 
 
 def write_solved_variant(lesson: str, key: str, folder: Path) -> Path:

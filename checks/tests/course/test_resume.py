@@ -50,7 +50,7 @@ def test_every_lesson_can_be_resumed_at_its_end(lesson: str, shell: Any, tmp_pat
     home = Home(tmp_path)
     LessonRecord(home, lesson).record_pass(f"{lesson}.9")
     card = resume.resume_lesson(home, lesson, shell)
-    assert "definitions back" in card.title
+    assert "definitions are restored" in card.title
     assert {"boto3", "lab"} <= set(shell.user_ns)
 
 

@@ -188,7 +188,7 @@ def test_review_command_normalizes_answer_and_exits_on_eof(
 def test_review_without_solved_exercises_explains_where_questions_come_from(home: Home) -> None:
     displayed: list[Card | str] = []
     ask_due_questions(PLACES, home, displayed.append, lambda _prompt: pytest.fail("nothing to ask"))
-    assert "exercises that you've solved" in str(displayed[0])
+    assert "after you solve it" in str(displayed[0])
 
 
 @pytest.mark.parametrize("exercise", PREDICTION_EXERCISES)
@@ -289,4 +289,4 @@ def test_home_page_offers_shift_when_ready_and_shows_last_result(home: Home, tmp
     save_shift(home, ShiftRecord(7, 45, "2027-01-02", 2, [outcome, replace(outcome, name="read only")]))
     assert "1 of 2 went well. In a terminal, `aurora-lab shift --missed`" in render_page()
     save_shift(home, ShiftRecord(7, 45, "2027-01-02", 1, [outcome]))
-    assert "1 of 1 went well. In a terminal, `aurora-lab shift` plays another one" in render_page()
+    assert "1 of 1 went well. In a terminal, `aurora-lab shift` starts a new night" in render_page()

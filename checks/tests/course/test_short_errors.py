@@ -54,7 +54,7 @@ def test_aws_error_shows_code_message_and_failing_line() -> None:
     assert lines[1] == "    line 2: create('InvalidDBClusterStateFault')"
     assert "raise ClientError" in lines[2]
     assert len(lines) == 3
-    assert exists_error.splitlines()[-1].startswith("It is there already")
+    assert exists_error.splitlines()[-1].startswith("The resource already exists")
 
 
 def test_psycopg_and_parameter_errors_show_no_library_frames() -> None:

@@ -94,9 +94,9 @@ def test_incomplete_report_counts_as_not_graded(tmp_path: Path, monkeypatch: pyt
     ]
     assert [(item.max_points, item.trouble[:29]) for item in submissions] == [
         (10, ""),
-        (0, "It was not graded to its end."),
+        (0, "Grading stopped unexpectedly."),
     ]
-    with pytest.raises(GradeError, match="was not graded to its end"):
+    with pytest.raises(GradeError, match="was only partly graded"):
         grade.grade_notebook(paths[1], GradeOptions(sandbox="limits", runtime="embedded"))
 
 

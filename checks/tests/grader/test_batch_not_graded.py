@@ -112,7 +112,7 @@ def test_zeros_cached_after_crash_are_withdrawn_when_other_files_are_graded(
     write_answered_notebook(graded_class.folder / "more" / "bo", "00", {})
     stub_grade_batch(monkeypatch, SOLVED)
     output = graded_class.grade("--sandbox", "limits", paths=["more"]).output
-    assert "ann/00_start_here.ipynb has no grade any more" in output
+    assert "ann/00_start_here.ipynb no longer has a grade" in output
     assert {row[0] for row in graded_class.read_csv("grades.csv")[1:]} == {"bo"}
 
 
@@ -168,6 +168,6 @@ def test_failed_setup_cell_is_not_graded_unless_the_learner_broke_it(
     (graded,) = grade_notebooks([path], GradeOptions(until="00.2", runtime="embedded"), 1)
     if broken_by == "lesson":
         assert not graded.results
-        assert "A cell of the lesson itself has failed: OSError: no luck" in graded.trouble
+        assert "One of the lesson's own cells failed: OSError: no luck" in graded.trouble
     else:
         assert (graded.trouble, graded.points, graded.max_points) == ("", 1, 2)

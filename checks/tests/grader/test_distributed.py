@@ -93,4 +93,4 @@ def test_unreachable_scheduler_prints_error(tmp_path: Path, monkeypatch: pytest.
     shutil.copy(find_places().notebook_path("00"), tmp_path)
     result = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", "tcp://127.0.0.1:9"])
     assert result.exit_code == 1
-    assert "No Dask scheduler answers at tcp://127.0.0.1:9" in result.output
+    assert "Can't connect to a Dask scheduler at tcp://127.0.0.1:9" in result.output

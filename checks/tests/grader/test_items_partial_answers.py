@@ -135,9 +135,9 @@ def test_without_solutions_dependent_failure_names_earlier_exercise(
     (graded,) = grade_notebooks([notebook], GradeOptions(until="05.3", runtime="embedded"), 1)
     first, second, third = graded.results
     assert [item.passed for item in graded.results] == [False] * 3
-    assert "follows from 05.1" in second.explanation
+    assert "consequence of 05.1" in second.explanation
     # An unanswered exercise isn't blamed on an earlier one.
-    assert "follows from" not in first.explanation + third.explanation
+    assert "consequence of" not in first.explanation + third.explanation
 
 
 @pytest.mark.timeout(900)  # as long as a solved lesson may take

@@ -109,7 +109,7 @@ rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
     (graded,) = grade_notebooks([path], GradeOptions(runtime="embedded", use_solutions=False), 1)
     failed = {item.exercise: item.explanation for item in graded.results if not item.passed}
     assert list(failed) == ["05.7", "05.8"], graded
-    assert "follows from" not in failed["05.8"]
+    assert "consequence of" not in failed["05.8"]
 
 
 @marks.grading

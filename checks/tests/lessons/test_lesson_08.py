@@ -160,7 +160,7 @@ def test_idempotency_key_made_of_purchase_gets_specific_mistake() -> None:
     [
         (
             [(0, True, 1), (1, True, 1), (2, True, 0)],
-            r"1 of 2 trials held. Seed 2 left 0 rows: see `lab.replay\(2\)`",
+            r"1 of 2 trials passed. Seed 2 left 0 rows: see `lab.replay\(2\)`",
         ),
         ([(0, True, 1), (1, False, 1)], "Seed 1 never ended"),
     ],
@@ -175,5 +175,6 @@ def test_retry_check_fails_if_trial_lost_row_or_hung(trials: list[tuple[int, boo
 def test_retry_check_passes_without_trials_or_with_successful_ones() -> None:
     assert "28 rows for 28 payments" in RETRY.check(region_with_ledger(CROSSED, []), {}).seen
     assert (
-        "held 1 of 1 times" in RETRY.check(region_with_ledger(CROSSED, [(0, True, 1), (1, True, 1)]), {}).seen
+        "passed 1 of 1 trials"
+        in RETRY.check(region_with_ledger(CROSSED, [(0, True, 1), (1, True, 1)]), {}).seen
     )

@@ -110,7 +110,7 @@ def test_check_fails_if_program_ends_before_failover() -> None:
 
 @pytest.mark.parametrize(
     ("line", "message"),
-    [("", "as in: %%drill toll crash"), ("toll", "One or more of"), ("toll quake", "crash")],
+    [("", "as in: %%drill toll crash"), ("toll", "one or more of"), ("toll quake", "crash")],
 )
 def test_drill_magic_without_valid_incident_prints_usage(
     line: str, message: str, capsys: pytest.CaptureFixture[str]

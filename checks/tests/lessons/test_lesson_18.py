@@ -131,7 +131,7 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
         *(r"ERROR 1227 \S+ at line 4:", r"ERROR 1227 \S+ at line 5:", "Access denied for user 'teacher'"),
         *(r"\| Maximiliana  \|", "Data too long"),
         r"Relay_Log_File: relay\.",
-        "DNS still says school-1",
+        "DNS still resolves to school-1",
         r"\| 1,2,3,4,5,6,7,8,9 \|",
         r"Gtid .*\nQuery .*\nTable_map .*\nUpdate_rows +20,0\d\d bytes\nXid ",
         "0 events were logged",

@@ -136,7 +136,7 @@ def test_build_creates_both_notebooks_and_check_detects_drift(course: CoursePath
     course.source_path("98").write_text(
         course.source_path("98").read_text().replace("one writer", "1 writer")
     )
-    assert "98_tiny.ipynb is not what 98_tiny.py gives" in run_aurora_lab("build", "98", "--check").stderr
+    assert "98_tiny.ipynb doesn't match 98_tiny.py" in run_aurora_lab("build", "98", "--check").stderr
     course.source_path("98").write_text(
         course.source_path("98").read_text().replace("1 writer", "one writer")
     )

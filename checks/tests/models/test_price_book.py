@@ -61,9 +61,11 @@ def test_unlisted_io_optimized_or_multi_az_price_is_derived_from_base_price() ->
 
 def test_unlisted_instance_class_raises_price_book_error() -> None:
     """FACTS 8.20."""
-    with pytest.raises(PriceBookError, match=r"no price of instance.db.r9g.large. It has .*db.r8g.large"):
+    with pytest.raises(
+        PriceBookError, match=r"no price for instance.db.r9g.large. Similar items are .*db.r8g.large"
+    ):
         price_book().aurora_instance_price("db.r9g.large")
-    with pytest.raises(PriceBookError, match=r"no price of instance.db.r9g.large"):
+    with pytest.raises(PriceBookError, match=r"no price for instance.db.r9g.large"):
         price_book().aurora_instance_price("db.r9g.large", io_optimized=True)
 
 
@@ -79,7 +81,7 @@ def test_custom_price_book_is_parsed_with_its_region_and_prices() -> None:
         ("prices = [", "mine.toml is not valid TOML"),
         (book_toml(ROW, head=""), "names no Region"),
         (book_toml(ROW, head='region = "x"\ncurrency = "EUR"'), "only USD"),
-        (book_toml(ROW, head='region = "x"\nprice = 1'), "'price', which is not one of"),
+        (book_toml(ROW, head='region = "x"\nprice = 1'), "the unknown key 'price'"),
         (book_toml(), "has no rows"),
         ('region = "x"\nprices = 3', "has no rows"),
         (book_toml("1"), "Row 1 of mine.toml must be a table"),
@@ -88,12 +90,12 @@ def test_custom_price_book_is_parsed_with_its_region_and_prices() -> None:
         (book_toml(ROW.replace("io.standard", "io.standart")), "Did you mean io.standard"),
         (book_toml(ROW.replace('"io.standard"', "7")), "has the unknown item 7"),
         (book_toml(ROW.replace("million I/Os", "I/O")), "is priced by the million I/Os, not by the I/O"),
-        (book_toml(ROW.replace("0.20", "-0.20")), "must be a number of at least 0, and is"),
+        (book_toml(ROW.replace("0.20", "-0.20")), "must be a number of at least 0, not"),
         (book_toml(ROW.replace("0.20", "nan")), "must be a number of at least 0"),
         (book_toml(ROW.replace("0.20", '"0.20"')), "must be a number of at least 0"),
         (book_toml(ROW.replace("0.20", "true")), "must be a number of at least 0"),
         (book_toml(ROW.replace("date =", "vcpu = 1.5, date =")), "must be a whole number"),
-        (book_toml(ROW.replace("date =", "note = 5, date =")), "note must be a text in quotes"),
+        (book_toml(ROW.replace("date =", "note = 5, date =")), "note must be a quoted string"),
         (book_toml(ROW.replace("date =", "cost = 5, date =")), "unknown field 'cost'"),
     ],
 )

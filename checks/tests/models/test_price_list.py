@@ -89,7 +89,7 @@ def test_book_for_other_region_marks_prices_inherited_from_us_east_1() -> None:
     assert (book.region, float(book.get("acu.standard").price)) == ("eu-west-2", 0.14)
     assert book.get("backup").note == "the price of us-east-1"
     assert float(book.aurora_instance_price("db.r6g.large", io_optimized=True).price) == pytest.approx(0.39)
-    with pytest.raises(PriceBookError, match="no price of instance"):
+    with pytest.raises(PriceBookError, match="no price for instance"):
         book.aurora_instance_price("db.r7g.large")
 
 
@@ -105,15 +105,15 @@ def test_price_book_round_trips_through_toml(book: Any) -> None:
 @pytest.mark.parametrize(
     ("products", "message"),
     [
-        ([], "has no price of Aurora PostgreSQL in us-east-1"),
+        ([], "has no prices for Aurora PostgreSQL in us-east-1"),
         (["{"], "isn't valid JSON"),
         (["{}"], "has no product"),
-        ([product("Aurora:StorageUsage", "free")], "no price of storage.standard in USD"),
+        ([product("Aurora:StorageUsage", "free")], "no USD price for storage.standard"),
         ([product("Aurora:StorageUsage", "-1")], "is -1, which is not a valid price"),
         ([product("Aurora:StorageUsage", "NaN")], "is NaN, which is not a valid price"),
         (
             [product("Aurora:StorageUsage", "1"), product("Aurora:StorageUsage", "2")],
-            "two prices of storage.standard",
+            "two prices for storage.standard",
         ),
     ],
 )

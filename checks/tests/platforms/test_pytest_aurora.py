@@ -139,5 +139,5 @@ def test_first_run_offline_reports_error_and_leaves_no_partial_install(machine: 
     offline = {"UV_OFFLINE": "1", "UV_NO_CACHE": "1", "PIP_NO_INDEX": "1"}
     output = machine.run_pytest("offline", cache="empty", **offline)
     assert "1 error" in output, output
-    assert "The local region could not be installed. That needs the network once" in output
+    assert "The local region could not be installed. Installing it needs network access" in output
     assert [path.name for path in (machine.folder / "empty" / "pytest-aurora").iterdir()] == ["lock"]

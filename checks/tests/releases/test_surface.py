@@ -96,35 +96,35 @@ def test_additions_and_new_defaults_are_not_breaking_changes() -> None:
         ),
         (
             lambda now: fault_command(now)["options"]["--runtime"]["choices"].pop(),
-            "aurora-lab fault --runtime: embedded can be chosen no more",
+            "aurora-lab fault --runtime: no longer accepts embedded",
         ),
         (
             lambda now: fault_command(now)["options"].update({"--why": {"type": "text", "required": True}}),
-            "aurora-lab fault: needs --why now",
+            "aurora-lab fault: now requires --why",
         ),
-        (lambda now: fault_command(now)["arguments"].pop(), "aurora-lab fault: takes no NAME any more"),
+        (lambda now: fault_command(now)["arguments"].pop(), "aurora-lab fault: no longer accepts NAME"),
         (
             lambda now: fault_command(now)["arguments"][1].update(required=True),
-            "aurora-lab fault NAME: is required now",
+            "aurora-lab fault NAME: is now required",
         ),
         (
             lambda now: fault_command(now)["arguments"][1].update(choices=["a1"]),
-            "aurora-lab fault NAME: any can be chosen no more",
+            "aurora-lab fault NAME: no longer accepts any",
         ),
         (lambda now: now["environment"]["named"].clear(), "environment: named: AURORA_LAB_HOME is gone"),
         (lambda now: now["files"]["region.json"].pop(), "files: region.json: token is gone"),
         (
             lambda now: now["files"].update(progress="done.txt"),
-            "files: progress: was progress.txt, is done.txt",
+            "files: progress: was progress.txt, is now done.txt",
         ),
         (lambda now: now["lab"]["methods"].pop("check"), "lab.check is gone"),
         (
             lambda now: now["lab"]["methods"].update(check="(exercise: 'str', why: 'str') -> 'Card'"),
-            "lab.check: needs why now",
+            "lab.check: now requires why",
         ),
         (
             lambda now: now["lab"]["methods"].update(map="(region: 'str' = '') -> 'Card'"),
-            "lab.map: takes no cluster any more",
+            "lab.map: no longer accepts cluster",
         ),
         (lambda now: now["lab"]["properties"].clear(), "lab properties: aws is gone"),
         (lambda now: now["lessons"]["05"]["exercises"].pop(0), "lessons: 05: exercises: 05.1 is gone"),

@@ -25,12 +25,12 @@ def find_or_install_aws_cli_v2(folder: Path) -> str:
             [sys.executable, "-I", conda_forge.__file__, *paths, "awscli 2.*"], "awscli", folder
         )
     except RuntimeUnavailableError as error:
-        pytest.skip(f"This machine has no version 2 of the AWS CLI, and can't fetch one: {error}")
+        pytest.skip(f"AWS CLI v2 isn't installed and can't be downloaded: {error}")
     return str(tree / "bin" / "aws")
 
 
 def write_fake_aws_cli(folder: Path, version: str, interpreter: str = sys.executable) -> Path:
-    """Write an `aws` program that prints `version`. In Python, it also prints its arguments and counts its calls."""
+    """Write an `aws` program that prints `version`. A Python one also prints its arguments and counts its calls."""
     folder.mkdir(exist_ok=True)
     program = folder / "aws"
     if "python" in interpreter:

@@ -1,7 +1,7 @@
 """Marks for secondary tests on real servers. `uv run pytest` runs them only if their component has changed.
 
-Don't put such a mark on a component's main test. Nor on the only fast test of a guarantee: that no commit is lost,
-that stored data opens, that programs keep working, or that a guard holds.
+Don't put such a mark on a component's main test, or on the only fast test of a guarantee, such as that no commit is
+lost, that stored data can be opened, that users' programs keep working, or that a safety check works.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import pytest
 
 
 def _ci_unless_changed(component: str, *paths: str) -> pytest.MarkDecorator:
-    return pytest.mark.ci(f"more of {component}", unless=paths)
+    return pytest.mark.ci(f"extra tests of {component}", unless=paths)
 
 
 blue_green = _ci_unless_changed(
@@ -43,7 +43,7 @@ mysql = _ci_unless_changed(
     "aurora_lab/emulator/controlplane/engines/",
     "aurora_lab/emulator/controlplane/clusters/backtrack",
 )
-shift = _ci_unless_changed("the night on call", "aurora_lab/course/shift/", "aurora_lab/grader/shift.py")
+shift = _ci_unless_changed("the on-call shift", "aurora_lab/course/shift/", "aurora_lab/grader/shift.py")
 proxies = _ci_unless_changed(
     "RDS Proxy", "aurora_lab/emulator/controlplane/proxies/", "aurora_lab/emulator/controlplane/pgwire/"
 )

@@ -15,13 +15,16 @@ LOCAL_NAMES = ("localhost", "")
 
 @contextmanager
 def block_network() -> Iterator[list[str]]:
-    """Block lookups of and connections to other machines. Yield their list, since code may swallow the error."""
+    """Block lookups of and connections to other machines.
+
+    Yield the list of blocked hosts, because the code under test may swallow the error.
+    """
     blocked_hosts: list[str] = []
 
     def require_local(host: object) -> None:
         if not _is_local(host):
             blocked_hosts.append(str(host))
-            raise socket.gaierror(f"the test holds back {host}")
+            raise socket.gaierror(f"the test blocks access to {host}")
 
     def guard_lookup(real: Callable[..., Any]) -> Callable[..., Any]:
         def lookup(host: object, *args: Any, **kwargs: Any) -> Any:

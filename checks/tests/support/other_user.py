@@ -18,7 +18,7 @@ os.setresgid(user, user, user)
 os.setresuid(user, user, user)
 exec(sys.argv.pop(1))
 """
-"""Root's Python may be in a folder that others can't enter, so it imports these modules before it changes user."""
+"""Root's Python may be in a folder that others can't enter, so modules are imported before switching users."""
 
 
 def run_as_user(uid: int, program: str, *arguments: str, stdin: str = "") -> str:
@@ -31,4 +31,4 @@ def skip_unless_world_accessible(python: Path | None = None) -> None:
     """Skip the test unless other users can reach this checkout, its packages and, if given, `python`."""
     paths = [Path(aurora_lab.__file__), Path(sys.prefix), *([python] if python else [])]
     if not all(parent.stat().st_mode & 0o001 for path in paths for parent in path.parents):
-        pytest.skip("this checkout or its Python lies in a folder that other users may not enter")
+        pytest.skip("this checkout or its Python is in a folder that other users can't access")

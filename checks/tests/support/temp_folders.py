@@ -44,7 +44,7 @@ def mount_small_disk(megabytes: float) -> Iterator[Path]:
         options = f"size={int(megabytes * 1024)}k,mode=0755"
         result = run_command(["mount", "-t", "tmpfs", "-o", options, "tmpfs", str(disk)], timeout=None)
         if result.returncode:
-            pytest.skip(f"no small disk can be mounted here: {result.stderr.strip()}")
+            pytest.skip(f"can't mount a tmpfs here: {result.stderr.strip()}")
         try:
             yield disk
         finally:

@@ -74,9 +74,9 @@ class AccessControl:
         if host and _is_in_domains(host, tuple(_loopback_host_names())):
             return ""
         return (
-            f"The local Aurora region does not answer to the name {header}: a web page could have pointed it here. Use "
-            f"127.0.0.1 or localhost. If the name is yours, add the line `host {host or 'NAME'}` to the file `guests` "
-            "in the region's folder."
+            f"The local Aurora region does not answer to the name {header}, because a web page could have pointed "
+            "that name at this machine. Use 127.0.0.1 or localhost. If you control the name, add the line `host "
+            f"{host or 'NAME'}` to the file `guests` in the region's folder."
         )
 
     def _browser_denial_reason(self, request: HttpRequest) -> str:
@@ -94,8 +94,8 @@ class AccessControl:
         if _is_read_only(request) and (not is_cross_origin or request.header("sec-fetch-dest") == "document"):
             return ""
         return (
-            "The local Aurora region takes no requests from web pages, because any page in your browser could send "
-            "them. Use a program: the AWS CLI, an SDK, curl. If the page is yours, add the line "
+            "The local Aurora region rejects requests from web pages, because any page in your browser could send "
+            "them. Use the AWS CLI, an SDK or curl instead. If this is your own page, add the line "
             f"`page {origin if origin not in ('', 'null') else 'ORIGIN'}` to the file `guests` in the region's folder."
         )
 
@@ -129,7 +129,7 @@ def _is_in_domains(host: str, domains: tuple[str, ...]) -> bool:
 
 
 def _loopback_host_names() -> Iterator[str]:
-    """Yield the loopback names in the hosts file, such as `aurora-lab hosts` adds. Only root can write there."""
+    """Yield the loopback names in the hosts file, such as those from `aurora-lab hosts`. Only root can add any."""
     with suppress(OSError):
         for line in HOSTS_FILE.read_text(encoding="utf-8", errors="replace").splitlines():
             address, *names = line.partition("#")[0].lower().split() or [""]

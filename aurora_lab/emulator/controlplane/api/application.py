@@ -59,7 +59,7 @@ BOTOCORE_NAMES = {"monitoring": "cloudwatch", "tagging": "resourcegroupstagginga
 """Services whose signing name differs from botocore's name."""
 
 GLOBAL_SERVICES = {"iam": "us-east-1", "sts": "us-east-1", "s3": "us-east-1"}
-"""Services that clients in any Region may sign for the Region given here."""
+"""Global services, each with the Region that clients may sign requests for, whichever Region they use otherwise."""
 
 
 class FallbackServices(Protocol):
@@ -200,7 +200,7 @@ class ApiApplication:
             raise AwsError(
                 "SignatureDoesNotMatch",
                 f"Credential should be scoped to a valid Region, not '{region}'. This lab is in {self._region}: "
-                "ask for that Region (--region, region_name, AWS_REGION), or for another one that has RDS.",
+                "specify that Region (with --region, region_name or AWS_REGION), or any other Region that has RDS.",
                 403,
             )
         return application

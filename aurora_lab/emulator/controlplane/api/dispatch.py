@@ -27,7 +27,7 @@ ProviderMethod = Callable[..., dict[str, Any] | None]
 KNOWN_PARAMETERS_FILE = Path(__file__).with_name("known_parameters.txt")
 """The parameters that the actions were written for; see `known_parameters.py`."""
 SDK_HEADER = "amz-sdk-invocation-id"
-"""AWS's SDKs and its CLI send it with every request."""
+"""AWS's SDKs and its CLI send this header with every request."""
 
 
 def provider_method_name(operation: str) -> str:
@@ -65,7 +65,7 @@ def dispatch_request(
 def _refuse_newer_params(
     codec: Codec, operation: OperationModel, request: HttpRequest, params: Mapping[str, Any]
 ) -> None:
-    """Refuse parameters that the actions predate. They come from a newer botocore here, or a newer client SDK."""
+    """Refuse parameters that are newer than the actions, because our botocore or the client's SDK was updated."""
     service = operation.service_model.service_name
     newer = _find_newer_params(service, operation.name, operation.input_shape, params)
     # AWS ignores unknown fields. But an SDK sends only real ones, so one that our model lacks is a new feature.
@@ -124,7 +124,7 @@ def _paginator_for_method(operation: OperationModel, method: ProviderMethod) -> 
 def refuse_unsupported_params(
     method: ProviderMethod, operation: OperationModel, params: Mapping[str, Any]
 ) -> None:
-    """Refuse parameters that AWS knows and the provider's method does not, rather than ignore them."""
+    """Refuse parameters that AWS supports but the provider's method doesn't, instead of ignoring them."""
     names, accepts_any = _accepted_keywords(method)
     unsupported = [] if accepts_any else [name for name in params if name not in names]
     if unsupported:
@@ -162,5 +162,5 @@ def find_provider_mismatches(service: str, provider: type) -> list[str]:
             if parameter.name not in known:
                 mismatches.append(f"{name}: {parameter.name} is not a parameter of the operation")
             elif parameter.default is parameter.empty and parameter.name not in required:
-                mismatches.append(f"{name}: {parameter.name} needs a default, clients may leave it out")
+                mismatches.append(f"{name}: {parameter.name} needs a default, because clients may omit it")
     return mismatches

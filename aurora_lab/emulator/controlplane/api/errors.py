@@ -76,7 +76,7 @@ def region_down_error(region: str) -> AwsError:
     On AWS, a client waits until it times out. Here it gets HTTP 501 at once, which no SDK retries.
     """
     return AwsError(
-        "ServiceUnavailable", f"The Region {region} is down and does not answer.", 501, sender=False
+        "ServiceUnavailable", f"The Region {region} is down and is not responding.", 501, sender=False
     )
 
 
@@ -84,8 +84,10 @@ def disk_full_error(subject: str) -> AwsError:
     """Return the error for a full disk. It is HTTP 507, which no SDK retries, since retrying frees no space."""
     return AwsError(
         "DiskFull",
-        f"The local Aurora region could not carry out {subject}, because the disk of this machine is full. Free some "
-        "space, and try again. Its servers restart automatically.",
+        (
+            f"The local Aurora region could not complete {subject}, because the disk of this machine is full. Free "
+            "some space and try again. The region's servers will restart automatically."
+        ),
         507,
         sender=False,
     )

@@ -66,8 +66,8 @@ def long_poll_context(user_agent: str, slots: LongPollSlots) -> Iterator[None]:
 def is_waiter(user_agent: str) -> bool:
     """Return whether a User-Agent is a waiter's. SDKs list the features in use as `m/B,E,b`.
 
-    Tools such as Ansible send only their name. They count as waiters, because they also poll, a minute at a time, and
-    nobody reads their responses.
+    Tools such as Ansible send only their name. They count as waiters, because they also poll (once a minute), and
+    no person sees the intermediate responses.
     """
     if user_agent.startswith(PARTNER_TOOL_PREFIX):
         return True

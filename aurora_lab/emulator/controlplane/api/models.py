@@ -21,7 +21,7 @@ PARAMS_WITH_DOCUMENTED_LIMITS = frozenset({"Filters", "MaxRecords", "MaxResults"
 
 
 class _CompactFileLoader:
-    """Loads botocore's JSON files without most of their documentation, which would be half of their memory."""
+    """Loads botocore's JSON files without most of their documentation, which would double their memory use."""
 
     def exists(self, name: str) -> bool:
         return Path(f"{name}.json").is_file() or Path(f"{name}.json.gz").is_file()
@@ -35,7 +35,9 @@ class _CompactFileLoader:
 
 
 def _compact_object(references: dict[str, dict[str, Any]], items: dict[str, Any]) -> dict[str, Any]:
-    """Drop documentation, and intern shape references such as {"shape": "String"}, which are most of the rest."""
+    """Drop documentation, and intern shape references such as {"shape": "String"}, which use most of the remaining
+    memory.
+    """
     for name, item in items.items():
         if type(item) is not dict:
             continue

@@ -116,7 +116,7 @@ def find_paginator(service: str, operation: str) -> Paginator | None:
 
 
 def _infer_paginator_config(model: OperationModel) -> dict[str, Any] | None:
-    """Infer the definition for a paginated operation that botocore has none for (DescribeDBShardGroups)."""
+    """Infer the definition of a paginator that botocore lacks (DescribeDBShardGroups)."""
     inputs: Any = model.input_shape.members if model.input_shape else {}
     output: Any = model.output_shape.members if model.output_shape else {}
     lists = [name for name, shape in output.items() if shape.type_name == "list"]

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 MAX_THREADS = 48
-"""Each held response needs a thread, and 32 may be held. Threads start on demand, since each takes 16 kB."""
+"""Up to 32 long polls each occupy a thread. Threads are started on demand, since each uses 16 kB."""
 
 MAX_BODY_BYTES = 256 << 20
 """The maximum size of an upload to S3. Bodies above 512 kB are buffered on disk."""
@@ -136,7 +136,7 @@ class HttpServer:
 
     def __init__(self, app: WSGIApplication, host: str, port: int) -> None:
         self._app = app
-        # Bound here and not by waitress, which would leave its threads behind if that failed.
+        # Bind the socket here, because waitress would leak its threads if binding failed.
         listener = _bind_socket(host, port)
         self._socket_map: dict[int, Any] = {}
         self._closed = False
@@ -150,7 +150,7 @@ class HttpServer:
             channel_timeout=IDLE_TIMEOUT_SECONDS,
             cleanup_interval=10,
             max_request_body_size=MAX_BODY_BYTES,
-            asyncore_loop_timeout=10,  # only for that cleanup, since a response wakes the loop
+            asyncore_loop_timeout=10,  # only the cleanup needs this timeout; a response wakes the loop
             asyncore_use_poll=True,  # select() can't handle file descriptors from 1024 up
             ident=None,
         )

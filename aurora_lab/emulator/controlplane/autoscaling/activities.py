@@ -4,9 +4,9 @@ An activity's status determines its next step, so a killed region resumes it:
 
     status        action                                                 → next status
     Pending       create and delete readers through the RDS API          → InProgress, Failed
-    InProgress    wait until each of them is available or deleted        → Successful, Failed
+    InProgress    wait until each reader is available or deleted         → Successful, Failed
 
-AWS has not published its descriptions and messages for Aurora. These follow the pattern that it documents for other
+AWS has not published its descriptions and messages for Aurora. Ours follow the pattern that AWS documents for other
 services ("Setting desired count to 1.", "Change successfully fulfilled by ecs.").
 """
 
@@ -136,7 +136,7 @@ def apply_scaling_decision(
 
 
 def scale_out_cooldowns(region: RegionState, resource_id: str) -> dict[str, float]:
-    """Map the id of each scale-out by a policy to the ScaleOutCooldown, in seconds, that it started with."""
+    """Map the activity id of each policy-triggered scale-out to its ScaleOutCooldown, in seconds."""
     return {
         item["ActivityId"]: seconds
         for item in list_activities(region, resource_id)
@@ -169,7 +169,7 @@ def advance_activity(region: RegionState, instance_actions: InstanceActions, act
     """Run the next step of an unfinished activity."""
     cluster = find_target_cluster(region, activity["ResourceId"])
     if cluster is None:
-        _finish_activity(region, activity, "the DB cluster is gone")
+        _finish_activity(region, activity, "the DB cluster no longer exists")
     elif activity["StatusCode"] == "Pending":
         try:
             _create_and_delete_readers(region, instance_actions, cluster, activity)
@@ -248,7 +248,7 @@ def _finish_activity(region: RegionState, activity: Activity, failure: str | Non
 def _record_not_scaled(
     region: RegionState, resource_id: str, not_scaled_reason: NotScaledReason, cause: str, readers: int
 ) -> None:
-    """Record why an alarm did not cause scaling. Skip repeats, because the alarm stays in its state."""
+    """Record why an alarm did not cause scaling. Skip the reason if it repeats the latest activity's."""
     newest = next(iter(list_activities(region, resource_id)), None)
     code = not_scaled_reason.value
     if newest and [reason["Code"] for reason in newest.get("NotScaledReasons", [])] == [code]:

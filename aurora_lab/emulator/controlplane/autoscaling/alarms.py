@@ -42,7 +42,7 @@ PERIOD_SECONDS = 60
 MAX_SAMPLE_DELAY_MINUTES = 3.5
 """After this many lab minutes without a sample, a minute is recorded as a missing datapoint."""
 MIN_SAMPLE_INTERVAL_SECONDS = 1.0
-"""In real seconds."""
+"""The shortest time between two samples, in real seconds."""
 STATISTICS: dict[str, Callable[[Sequence[float]], DataPoint]] = {
     "Average": average_metric,
     "Sum": sum,

@@ -31,7 +31,7 @@ SERVICE_LINKED_ROLE = (
 ALARM_SIDES = ("High", "Low")
 UNFINISHED_STATUSES = ("Pending", "InProgress")
 MAX_ACTIVITIES_PER_TARGET = 200
-"""AWS limits them by age instead, to six weeks."""
+"""How many scaling activities are kept. AWS limits them by age instead, to six weeks."""
 PREDEFINED_METRICS = {
     "RDSReaderAverageCPUUtilization": "CPUUtilization",
     "RDSReaderAverageDatabaseConnections": "DatabaseConnections",
@@ -42,7 +42,10 @@ PREDEFINED_METRICS = {
 class TargetPrivate(TypedDict):
     tags: dict[str, str]
     past: dict[str, Any]
-    """The last scaling by a policy: `out_to` readers, at the Unix times `out_at` and `in_at`."""
+    """When a policy last scaled out (`out_at`) and in (`in_at`), as Unix times.
+
+    `out_to` is the number of readers after the last scale-out.
+    """
 
 
 class Target(ScalableTarget):

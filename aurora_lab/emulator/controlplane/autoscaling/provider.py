@@ -20,7 +20,7 @@ MAX_POLICIES_PER_TARGET = 50
 
 
 class ScalingProvider(Actions):
-    """Has one method for each supported action. Other actions are reported as not implemented."""
+    """Implements each supported action as a method. Other actions are reported as not implemented."""
 
     def register_scalable_target(
         self,
@@ -129,7 +129,7 @@ class ScalingProvider(Actions):
                     validation.SERVICE,
                 )
             if policy is None or _policy_metric(policy) != metric:
-                # Start without datapoints, because those of another metric don't apply.
+                # Start without datapoints, because the previous metric's datapoints don't apply.
                 identity = pick_fields(current, ("PolicyARN", "CreationTime"))
                 policy = documents.build_policy(region, resource_id, PolicyName)
                 policy.update(identity)

@@ -51,8 +51,8 @@ def normalize_resource_id(namespace: str, resource_id: str, dimension: str) -> s
     kind, _, name = resource_id.partition(":")
     if dimension != SCALABLE_DIMENSION or kind != "cluster" or not name:
         raise validation_error(
-            "Unsupported service namespace, resource type or scalable dimension: for rds the resource ID is "
-            f"cluster:NAME and the scalable dimension {SCALABLE_DIMENSION}."
+            "Unsupported service namespace, resource type or scalable dimension: for rds, the resource ID must "
+            f"be cluster:NAME and the scalable dimension must be {SCALABLE_DIMENSION}."
         )
     return f"cluster:{name.lower()}"
 
@@ -161,6 +161,6 @@ def _validate_custom_metric(resource_id: str, custom: Document) -> None:
     dimensions = {item["Name"]: item["Value"] for item in custom.get("Dimensions") or []}
     if custom["Namespace"] != RDS_METRICS or dimensions != supported:
         raise not_implemented_error(
-            f"A customized metric other than one of {RDS_METRICS} with the dimensions "
+            f"A customized metric that is not in {RDS_METRICS} with the dimensions "
             f"DBClusterIdentifier={supported['DBClusterIdentifier']} and Role=READER"
         )

@@ -1,1 +1,1 @@
-"""Blue/green deployments: a clone replicates a cluster, is changed, and then replaces it (FACTS 16.10)."""
+"""Blue/green deployments: change a replicating clone of a cluster, then switch over to it (FACTS 16.10)."""

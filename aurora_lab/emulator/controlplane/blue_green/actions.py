@@ -40,7 +40,7 @@ VALID_TIMEOUT_SECONDS = range(30, 3601)
 DEFAULT_TIMEOUT_SECONDS = 300
 
 PRODUCT = "Aurora"
-RDS_INSTANCES_ONLY = "it is for RDS DB instances, and the source is an Aurora cluster"
+RDS_INSTANCES_ONLY = "it applies only to RDS DB instances, but the source is an Aurora cluster"
 CREATE_DEPLOYMENT_RULES = RequestRules(
     "CreateBlueGreenDeployment",
     applied="""BlueGreenDeploymentName Source Tags TargetDBClusterParameterGroupName TargetDBParameterGroupName
@@ -186,12 +186,12 @@ class BlueGreenActions(Actions):
                 )
             if cluster["DbClusterResourceId"] in (other["_lab"]["blue"], other["_lab"]["green"]):
                 raise _unsupported_source_error(
-                    cluster, f"it belongs to {other['BlueGreenDeploymentName']} already"
+                    cluster, f"it already belongs to the deployment {other['BlueGreenDeploymentName']}"
                 )
         if find_global_database(region, cluster) is not None:
             raise _unsupported_source_error(cluster, "it belongs to a global cluster")
         if "MasterUserSecret" in cluster:
-            raise _unsupported_source_error(cluster, "Secrets Manager has its master password")
+            raise _unsupported_source_error(cluster, "its master password is managed by Secrets Manager")
         writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
         if writer is None:
             raise _unsupported_source_error(cluster, "it has no DB instance")

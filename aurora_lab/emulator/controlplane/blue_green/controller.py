@@ -1,4 +1,4 @@
-"""The controller of blue/green deployments. The steps that it takes for each are in `steps.py`."""
+"""The controller of blue/green deployments. Its reconcile steps are in `steps.py`."""
 
 from __future__ import annotations
 

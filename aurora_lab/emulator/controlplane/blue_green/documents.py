@@ -80,7 +80,7 @@ def load_cluster(region: RegionState, resource_id: str | None) -> Cluster | None
 def blue_and_green_clusters(
     region: RegionState, deployment: Deployment
 ) -> tuple[Cluster | None, Cluster | None]:
-    """Return the blue cluster and the green one, with None for one that doesn't exist."""
+    """Return the blue and green clusters. A cluster that doesn't exist is returned as None."""
     private = deployment["_lab"]
     return load_cluster(region, private["blue"]), load_cluster(region, private["green"])
 

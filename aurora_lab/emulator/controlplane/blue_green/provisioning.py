@@ -92,14 +92,14 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
         blue_replication = build_logical_replication(region, deployment, blue, blue)
         if other_replication := blue_replication.list_other_slots_and_subscriptions():
             raise ProvisioningError(
-                f"the blue cluster takes part in other logical replication ({', '.join(other_replication)}): "
-                "drop that first"
+                f"the blue cluster already uses other logical replication ({', '.join(other_replication)}): drop "
+                "those slots and subscriptions first"
             )
         if (database_count := blue_replication.publish()) > subscriptions.MAX_SUBSCRIPTIONS:
             blue_replication.unpublish()
             raise ProvisioningError(
-                f"the blue cluster has {database_count} databases, and this region replicates "
-                f"{subscriptions.MAX_SUBSCRIPTIONS} at most"
+                f"the blue cluster has {database_count} databases, but this region can replicate at most "
+                f"{subscriptions.MAX_SUBSCRIPTIONS}"
             )
         fingerprints = blue_replication.unreplicated_fingerprints()
         name = f"{blue['DBClusterIdentifier']}-{private['suffix']}"
@@ -121,7 +121,8 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
         return False
     if green["Status"] in FAILED_STATUSES:
         raise ProvisioningError(
-            f"the blue cluster could not be cloned: the events of {green['DBClusterIdentifier']} say why"
+            f"the blue cluster could not be cloned: see the events of {green['DBClusterIdentifier']} for the "
+            "reason"
         )
     if green["Status"] != "available":
         return False
@@ -155,8 +156,8 @@ def upgrade_green_cluster(region: RegionState, deployment: Deployment, _blue: Cl
         return True
     if private.get("upgrading"):
         raise ProvisioningError(
-            f"the green cluster could not be upgraded to {green_spec['EngineVersion']}: the events of "
-            f"{green['DBClusterIdentifier']} say why"
+            f"the green cluster could not be upgraded to {green_spec['EngineVersion']}: see the events of "
+            f"{green['DBClusterIdentifier']} for the reason"
         )
     params = {name: value for name, value in green_spec["groups"].items() if value is not None}
     ClusterApi(region).modify_db_cluster(
@@ -206,7 +207,7 @@ def build_logical_replication(
 
 
 def writer_server(region: RegionState, cluster: Cluster) -> tuple[PostgreSqlServers, str]:
-    """Return the cluster's servers and the name of its writer among them."""
+    """Return the cluster's servers and the server name of its writer."""
     controller = get_cluster_controller(region, cluster)
     writer = controller.writer(cluster)
     assert writer is not None, "a cluster in a deployment has an instance"

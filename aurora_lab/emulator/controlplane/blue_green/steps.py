@@ -54,7 +54,7 @@ STEADY_POLL_SECONDS = 2.0
 
 
 class DeploymentSteps:
-    """Takes a deployment one step further, according to its status."""
+    """Runs a deployment's next step, according to its status."""
 
     def __init__(self, region: RegionState, retries: RetryLimit) -> None:
         self.region = region
@@ -151,8 +151,8 @@ class DeploymentSteps:
         warnings = []
         if grants_changed:
             warnings.append(
-                "Warning: roles or privileges have changed in the blue cluster. They are not replicated: change them "
-                "in the green cluster, too."
+                "Warning: roles or privileges have changed in the blue cluster. They are not replicated, so make "
+                "the same changes in the green cluster."
             )
         if stall_reason:
             warnings.append(f"Replication has stalled: {stall_reason}.")
@@ -181,7 +181,7 @@ class DeploymentSteps:
             replication = build_logical_replication(region, deployment, blue, green)
             self._try_cleanup(deployment, replication.unsubscribe)
             self._try_cleanup(deployment, replication.unpublish)
-        for cluster in (blue, green):  # One of them is read-only.
+        for cluster in (blue, green):  # Green is read-only before the switchover, blue after it.
             if cluster is not None and load_cluster_instances(region, cluster):
                 writer = writer_server(region, cluster)
                 self._try_cleanup(deployment, partial(logical_copy.set_read_only, *writer, False))

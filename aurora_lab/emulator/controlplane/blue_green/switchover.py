@@ -52,11 +52,11 @@ from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
 MAX_LAG_BYTES = 64 << 20
-"""The most WAL that the green cluster may be behind when a switchover begins."""
+"""The maximum replication lag, in bytes of WAL, at which a switchover may begin."""
 MAX_WRITE_TRANSACTION_LAB_SECONDS = 60.0
 """A switchover is canceled if, at its start, a write transaction is older than this."""
 CLEANUP_GRACE_SECONDS = 60.0
-"""How long after the switchover timeout the cleanup of an unreachable blue cluster is still retried."""
+"""How long past the switchover timeout to keep retrying the cleanup of an unreachable blue cluster."""
 SESSION_EXIT_SECONDS = 5.0
 """The time limit for terminated sessions to exit."""
 
@@ -136,7 +136,7 @@ def find_unreplicated_change(
 ) -> str:
     """Compare two fingerprints of the blue cluster. Describe a change that breaks replication, or return ""."""
     if current["schema"] != baseline["schema"]:
-        return "something that is not replicated has changed in the blue cluster, as DDL or a large object"
+        return "the blue cluster has a change that is not replicated, such as DDL or a modified large object"
     if current["views"] != baseline["views"]:
         return "a materialized view was refreshed in the blue cluster"
     return ""
@@ -212,7 +212,9 @@ def _stop_writes_and_catch_up(
             SESSION_EXIT_SECONDS,
             0.02,
         ):
-            raise SwitchoverCanceledError(f"sessions of {cluster['DBClusterIdentifier']} could not be ended")
+            raise SwitchoverCanceledError(
+                f"sessions on {cluster['DBClusterIdentifier']} could not be terminated"
+            )
     final_lsn, replication = (
         logical_copy.current_wal_lsn(*source),
         build_logical_replication(region, deployment, blue, green),

@@ -138,7 +138,7 @@ class ClusterActions(Actions):
             if params.get("MasterUserPassword") is not None and secondary_storage_server(cluster) is not None:
                 raise aws_error(
                     "InvalidDBClusterStateFault",
-                    "The password of a secondary cluster is the primary's: change it there.",
+                    "A secondary cluster uses the primary's password: change it on the primary cluster.",
                 )
             validation.require_modification(params, cluster["PendingModifiedValues"])
             resume_for_admin_action(region, cluster)
@@ -259,7 +259,7 @@ class ClusterActions(Actions):
             if old_writer is None or name is None:
                 raise aws_error(
                     "InvalidDBClusterStateFault",
-                    f"Cannot failover cluster {cluster['DBClusterIdentifier']}: it has no reader that is available.",
+                    f"Cannot failover cluster {cluster['DBClusterIdentifier']}: it has no available reader.",
                 )
             begin_failover(
                 region,
@@ -292,7 +292,7 @@ def store_new_cluster(
         if len(region.store.all(CLUSTER)) >= QUOTAS["DBClusters"]:
             raise aws_error(
                 "DBClusterQuotaExceededFault",
-                f"Quota exceeded: an account has at most {QUOTAS['DBClusters']} DB clusters a Region.",
+                f"Quota exceeded: an account can have at most {QUOTAS['DBClusters']} DB clusters per Region.",
             )
         params["DBClusterParameterGroupName"] = resolve_cluster_parameter_group(
             region, params.get("DBClusterParameterGroupName"), parameter_group_family(version)

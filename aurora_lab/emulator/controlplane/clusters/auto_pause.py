@@ -67,13 +67,13 @@ def find_pause_blockers(controller: ClusterController, cluster: Cluster, instanc
     if global_membership(cluster) is not None:
         reasons.append("the cluster belongs to a global database")
     if instance["_lab"].get("awake_until", 0.0) > time.time():
-        reasons.append("an administrative change has woken it less than 20 minutes ago")
+        reasons.append("an administrative change resumed it less than 20 minutes ago")
     if _is_in_writer_group(cluster, instance):
         if instance["_lab"].get("parameters", {}).get("wal_level") == "logical":
             reasons.append("logical replication is on")
         writer = controller.writer(cluster)
         if writer is not None and not is_serverless(writer):
-            reasons.append("its tier follows a writer that is not serverless")
+            reasons.append("its promotion tier ties it to a writer that is not serverless")
         reasons += [
             f"reader {item['DBInstanceIdentifier']} is awake"
             for item in controller.instances(cluster)

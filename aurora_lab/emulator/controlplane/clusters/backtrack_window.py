@@ -51,7 +51,8 @@ def set_backtrack_window(cluster: Cluster, seconds: int | None) -> None:
 def format_backtrack_fields(region: RegionState, cluster: Cluster) -> Mapping[str, Any]:
     """Return the DBCluster fields that exist while backtracking is enabled. The window runs on the lab clock.
 
-    A backtrack replays the backup, so EarliestBacktrackTime is never before its start, and is omitted without one.
+    A backtrack replays the backup, so EarliestBacktrackTime is never before the backup's start. The field is omitted if
+    there is no backup.
     """
     seconds = cluster.get("BacktrackWindow")
     if not seconds:

@@ -63,7 +63,8 @@ class BacktrackActions(Actions):
             require_cluster_available(cluster)
             if not cluster.get("BacktrackWindow"):
                 raise rules.invalid_parameter_combination(
-                    f"Backtrack is not enabled for the DB cluster {name}: give BacktrackWindow when you create one."
+                    f"Backtrack is not enabled for the DB cluster {name}: specify BacktrackWindow when you "
+                    "create a cluster."
                 )
             earliest = format_cluster(region, cluster).get("EarliestBacktrackTime")
             if earliest is None:
@@ -81,12 +82,13 @@ class BacktrackActions(Actions):
             earliest_time = datetime.fromisoformat(earliest)
             if target_time > now:
                 raise rules.invalid_parameter_value(
-                    f"BacktrackTo is in the future: {iso_timestamp(target_time)}. It is {iso_timestamp(now)} now."
+                    f"BacktrackTo is in the future: {iso_timestamp(target_time)}. The current time is "
+                    f"{iso_timestamp(now)}."
                 )
             if target_time < earliest_time and not UseEarliestTimeOnPointInTimeUnavailable:
                 raise rules.invalid_parameter_value(
                     f"The DB cluster {name} can't be backtracked to {iso_timestamp(target_time)}: its earliest "
-                    f"time is {earliest}."
+                    f"backtrack time is {earliest}."
                 )
             document: Document = {
                 "DBClusterIdentifier": name,
@@ -156,7 +158,7 @@ def apply_backtrack(controller: ClusterController, cluster: Cluster) -> bool:
         except (ClusterError, ServerStartError) as error:
             status = "failed"
             controller.emit_event(
-                f"The cluster could not be backtracked, and stays as it was: {error}", "failure"
+                f"The cluster could not be backtracked, and its data is unchanged: {error}", "failure"
             )
     writer = controller.writer(cluster)
     if writer is not None:

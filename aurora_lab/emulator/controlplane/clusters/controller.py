@@ -95,7 +95,7 @@ class ClusterController(Controller[Cluster]):
     def run(self) -> None:
         """Resume fault injections, then run the reconcile loop.
 
-        An injection from an earlier run could otherwise block a step.
+        Otherwise an injection left over from the region's previous run might never end, and block a step.
         """
         self.injections.start_if_needed()
         super().run()
@@ -211,7 +211,7 @@ class ClusterController(Controller[Cluster]):
         self.started_servers.discard(resource_id)  # The next pass treats it as a newly discovered server.
         self.emit_event(
             f"{instance['DBInstanceIdentifier']} no longer replicates from its writer: {measurement.stuck}. "
-            "It is removed from the reader endpoint until it has recovered."
+            "The instance is removed from the reader endpoint until it has recovered."
         )
         return False
 

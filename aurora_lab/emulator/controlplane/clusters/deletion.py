@@ -49,7 +49,9 @@ DELETABLE_STATUSES = (
     | KEY_INACCESSIBLE_STATUSES
     | {"creating", "modifying", "upgrading", "failed", "incompatible-restore"}
 )
-"""A stopped cluster has to be started first (API, Aurora User Guide: USER_DeleteCluster)."""
+"""The statuses that allow deletion. A stopped cluster has to be started first (API, Aurora User Guide:
+USER_DeleteCluster).
+"""
 
 
 class ClusterDeletionActions(Actions):
@@ -202,5 +204,5 @@ def _restoring_clusters(region: RegionState) -> list[Cluster]:
 
 def _backup_not_found_error(identifier: str) -> Exception:
     return aws_error(
-        "DBClusterAutomatedBackupNotFoundFault", f"There is no automated backup of a cluster {identifier}."
+        "DBClusterAutomatedBackupNotFoundFault", f"There is no automated backup for cluster {identifier}."
     )

@@ -50,7 +50,10 @@ def build_dns_records(store: Store, identity: Identity, is_serving: IsServing) -
 
 
 def _rds_instance_record(instance: Instance, identity: Identity) -> Record:
-    """Return an RDS instance's only record. Its standby has none, and takes this one over in a failover (FACTS 4.2)."""
+    """Return an RDS instance's only record.
+
+    The standby has no record of its own, and takes this one over in a failover (FACTS 4.2).
+    """
     name = names.instance_endpoint(instance["DBInstanceIdentifier"], identity.dns_id, identity.region)
     status, port = instance["DBInstanceStatus"], instance["Endpoint"]["Port"]
     if status in ("creating", "stopping", "stopped", "starting"):
@@ -131,11 +134,11 @@ def _explain_empty_endpoint(cluster: Cluster, instances: list[Instance]) -> str:
     identifier = cluster["DBClusterIdentifier"]
     if secondary_storage_server(cluster) is not None and instances:
         return (
-            f"cluster {identifier} is a secondary one of a global database and has no writer: read through its "
+            f"cluster {identifier} is a secondary cluster of a global database and has no writer: read through its "
             "reader endpoint, and write in the primary Region"
         )
     if cluster["Status"] in KEY_INACCESSIBLE_STATUSES | {"stopping", "stopped", "starting"}:
         return f"cluster {identifier} is {cluster['Status']}"
     if not instances:
         return f"cluster {identifier} has no instance yet: create one with create-db-instance"
-    return f"cluster {identifier} has no writer now"
+    return f"cluster {identifier} currently has no writer"

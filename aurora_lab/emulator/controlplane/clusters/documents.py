@@ -141,7 +141,7 @@ def set_serverless_scaling(document: Cluster, scaling: dict[str, Any]) -> None:
             scaling.get("SecondsUntilAutoPause") or DEFAULT_AUTO_PAUSE_SECONDS
         )
     document["ServerlessV2ScalingConfiguration"] = configuration
-    # Every cluster of this region counts as new, so it gets the newest platform version (FACTS 5.4).
+    # Every cluster of this region is treated as newly created, so it gets the newest platform version (FACTS 5.4).
     document["ServerlessV2PlatformVersion"] = DEFAULT_PLATFORM_VERSION
 
 

@@ -71,7 +71,7 @@ class ClusterEndpointActions(Actions):
             ):
                 raise aws_error(
                     "DBClusterEndpointQuotaExceededFault",
-                    f"A cluster has at most {QUOTAS['CustomEndpointsPerDBCluster']} custom endpoints.",
+                    f"A cluster can have at most {QUOTAS['CustomEndpointsPerDBCluster']} custom endpoints.",
                 )
             static, excluded = _validate_member_lists(region, cluster, StaticMembers, ExcludedMembers)
             endpoint: DBClusterEndpoint = {

@@ -41,8 +41,9 @@ def choose_failover_target(
 ) -> Instance | None:
     """Return the reader that Aurora would promote (FACTS 4.9, 4.10), or None if there is none.
 
-    A writer whose AZ is down can't be restarted in place. If no reader is running then, the target is a stopped
-    reader or one that the user has created for this (FACTS 4.12). Such a target opens the volume itself.
+    A writer whose AZ is down can't be restarted in place. In that case, if no reader is running, the target is a
+    stopped reader or one that the user has created as a replacement (FACTS 4.12). Such a target opens the volume
+    itself.
     """
     failed_targets = failed_targets or []
     promotable = [

@@ -7,10 +7,11 @@
 
 The SQL function writes its request to `injections/….asked` in the cluster's folder (`dataplane/sql/functions.sql`),
 and returns when the file is gone. `injections/active.json` holds each target's latest injection and its end time, so
-injections survive a restart of the region. Durations are in real seconds, because the user watches a client's clock.
+injections survive a restart of the region. Durations are in real seconds, because the user observes the fault from a
+client, in real time.
 
-While that file has entries, a thread makes the readers and storage nodes match it. The controller's thread can't do
-this, because it may be waiting for the very nodes that an injection blocks.
+While `active.json` has entries, a separate thread applies them to the readers and storage nodes. The controller's
+thread can't do this, because it may be waiting for the very nodes that an injection blocks.
 """
 
 from __future__ import annotations
@@ -120,7 +121,7 @@ class FaultInjector:
         if cluster is None or (
             cluster["Status"] == "deleting" and not self._controller.servers_to_measure(cluster)
         ):
-            return False  # Its folder is being removed, and nothing may be written there.
+            return False  # The cluster's folder is being removed, so nothing may be written there.
         stopping = self._stop_requested.is_set()
         active, requests = self._read_active(), [] if stopping else self._list_request_files()
         try:

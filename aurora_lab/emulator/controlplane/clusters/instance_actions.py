@@ -66,7 +66,7 @@ STORED_ONLY_PARAMS = (
 RESTART_FIELDS = frozenset({"DBInstanceClass", "DBInstanceIdentifier"})
 """Pending values that need a restart of the instance.
 
-A new certificate doesn't (DescribeDBEngineVersions: SupportsCertificateRotationWithoutRestart).
+A new certificate needs no restart (DescribeDBEngineVersions: SupportsCertificateRotationWithoutRestart).
 """
 
 
@@ -116,7 +116,9 @@ class InstanceActions(Actions):
             siblings = load_cluster_instances(region, cluster)
             validate_instance_name_and_quotas(region, identifier, siblings)
             if siblings and is_branch_cluster(region.store, cluster["DBClusterIdentifier"]):
-                raise aws_error("InvalidDBClusterStateFault", "A branch has one DB instance, and no readers.")
+                raise aws_error(
+                    "InvalidDBClusterStateFault", "A branch can have only one DB instance, and no readers."
+                )
             validate_instance_against_cluster(region, cluster, params)
             resume_for_admin_action(region, cluster)
             _, params["PreferredMaintenanceWindow"] = validation.choose_windows(
@@ -370,9 +372,9 @@ def validate_instance_name_and_quotas(region: RegionState, identifier: str, sibl
     if len(region.store.all(INSTANCE)) >= QUOTAS["DBInstances"]:
         raise aws_error(
             "InstanceQuotaExceededFault",
-            f"Quota exceeded: at most {QUOTAS['DBInstances']} DB instances a Region.",
+            f"Quota exceeded: at most {QUOTAS['DBInstances']} DB instances per Region.",
         )
     if len(siblings) > MAX_READERS:
         raise aws_error(
-            "InvalidDBClusterStateFault", f"A cluster has one writer and at most {MAX_READERS} readers."
+            "InvalidDBClusterStateFault", f"A cluster can have one writer and at most {MAX_READERS} readers."
         )

@@ -17,7 +17,7 @@ from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STA
 
 
 def abort_obsolete_steps(controller: ClusterController, cluster: Cluster) -> None:
-    """Abort background steps that create a reader or a base backup that is about to be deleted."""
+    """Abort background steps whose result, a reader or a base backup, is about to be deleted anyway."""
     for item in controller.instances(cluster):
         if (
             item["DBInstanceStatus"] == "deleting"

@@ -111,7 +111,7 @@ def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[
     if params.get("MonitoringInterval") and not cluster.get("MonitoringInterval") and len(intervals) > 1:
         raise rules.invalid_parameter_combination(
             "You can't manage Enhanced Monitoring for the DB Cluster while its DB Instances have different "
-            "monitoring intervals: give them the same one first."
+            "monitoring intervals: set the same interval on all of them first."
         )
     set_enhanced_monitoring(cluster, params)
 

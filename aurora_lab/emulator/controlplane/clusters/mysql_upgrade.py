@@ -23,17 +23,17 @@ class MySqlUpgrade(EngineUpgrade):
         return self.controller.plane
 
     def has_upgraded_volume(self) -> bool:
-        """Return whether the upgraded folder exists. The new version is stored before it becomes the volume."""
+        """Return whether the upgraded folder exists. It becomes the volume only after the new version is stored."""
         return self._plane.layout.upgraded.is_dir()
 
-    def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:  # noqa: ARG002 - no parameter blocks it
+    def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:  # noqa: ARG002 - unused: no cluster setting blocks a MySQL upgrade
         servers, name = self._plane.servers, writer["DbiResourceId"].lower()
         return [
             *major_upgrade.run_upgrade_prechecks(servers, name),
             *find_disk_space_problems(servers, servers.data_directory(name)),
         ]
 
-    def check_minor_upgrade(self, writer: Instance) -> None:  # noqa: ARG002 - nothing blocks it
+    def check_minor_upgrade(self, writer: Instance) -> None:  # noqa: ARG002 - unused: nothing blocks a minor MySQL upgrade
         """Emit a warning when upgrading from the only version that has a strict SQL mode by default."""
         cluster = self.controller.current_target()
         if (
@@ -42,7 +42,7 @@ class MySqlUpgrade(EngineUpgrade):
             and not overrides_sql_mode(self.controller.region, cluster)
         ):
             self.controller.emit_event(
-                f"Unlike {LEGACY_VERSION}, the new version isn't strict: {STRICT_MODE_ADVICE}"
+                f"Unlike {LEGACY_VERSION}, the new version doesn't use strict SQL mode: {STRICT_MODE_ADVICE}"
             )
 
     def prepare_data_directory(self) -> Path:

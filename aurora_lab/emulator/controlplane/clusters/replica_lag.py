@@ -1,9 +1,9 @@
 """The simulated replica lag of Aurora readers: one setting for all clusters in the region.
 
 On Aurora, the lag is that of a reader's page cache. It is usually far below 100 ms, and typically 20 ms or less
-(FACTS 1.15). Here a reader is a separate server that is only a few milliseconds behind. To make the lag visible, and
-long where a lesson needs it, readers delay each commit by a set time. That time is in real milliseconds, regardless
-of the lab clock. RDS read replicas have no such setting.
+(FACTS 1.15). Here a reader is a separate server that is only a few milliseconds behind. Readers therefore delay each
+commit by a set time, which makes the lag visible and lets a lesson increase it. That time is in real milliseconds,
+regardless of the lab clock. RDS read replicas have no such setting.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def set_replica_lag(region: RegionState, milliseconds: object) -> int:
     """Set the lag of all running and future readers. Raise ReplicaLagError if it is out of range."""
     if type(milliseconds) is not int or not 0 <= milliseconds <= MAX_REPLICA_LAG_MS:
         raise ReplicaLagError(
-            f"The lag of the readers is a whole number of milliseconds from 0 to {MAX_REPLICA_LAG_MS}."
+            f"The replica lag must be a whole number of milliseconds from 0 to {MAX_REPLICA_LAG_MS}."
         )
     region.store.put(REGION, "replica-lag", {"milliseconds": milliseconds})
     for cluster in region.store.all(CLUSTER):

@@ -21,9 +21,12 @@ NO_OP_VALUES = {
 }
 """Parameter values that match what the emulator does anyway, and are therefore ignored."""
 
-NO_MASTER_IAM_AUTH = "the master user has a password here; let other users sign in with tokens: GRANT rds_iam"
+NO_MASTER_IAM_AUTH = (
+    "the master user always signs in with a password here; to let other users sign in with tokens, GRANT rds_iam "
+    "to them"
+)
 MULTI_AZ_CLUSTERS_ONLY = "it is for Multi-AZ DB clusters, and this is an Aurora cluster"
-NO_SERVERLESS_V1 = "Aurora Serverless v1 is gone; use ServerlessV2ScalingConfiguration"
+NO_SERVERLESS_V1 = "Aurora Serverless v1 has been discontinued; use ServerlessV2ScalingConfiguration"
 NO_KERBEROS = "there is no Active Directory"
 RESERVED_BY_AWS = "AWS has reserved it for future use"
 NO_WRITE_FORWARDING = "readers do not forward writes here; connect to the cluster endpoint"
@@ -64,14 +67,14 @@ CREATE_CLUSTER = RequestRules(
         MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Tags TagSpecifications""",
     refused={
         **REFUSED_FOR_CLUSTERS,
-        "CharacterSetName": "the first database is in UTF8; CREATE DATABASE takes other encodings",
+        "CharacterSetName": "the initial database uses UTF8; for another encoding, use CREATE DATABASE",
         "ClusterScalabilityType": NO_LIMITLESS,
         "DBSystemId": RESERVED_BY_AWS,
-        "PreSignedUrl": "a secondary cluster needs none; give GlobalClusterIdentifier",
+        "PreSignedUrl": "a secondary cluster doesn't need it; specify GlobalClusterIdentifier",
         "PubliclyAccessible": f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances",
         "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
-        "ReplicationSourceIdentifier": "for a copy in another Region, give GlobalClusterIdentifier",
-        "SourceRegion": "a secondary cluster needs none; give GlobalClusterIdentifier",
+        "ReplicationSourceIdentifier": "for a copy in another Region, specify GlobalClusterIdentifier",
+        "SourceRegion": "a secondary cluster doesn't need it; specify GlobalClusterIdentifier",
         "WithExpressConfiguration": "create the cluster, and then its instance",
     },
 )
@@ -164,7 +167,7 @@ REFUSED_FOR_INSTANCES = {
     "MultiAZ": "an Aurora cluster has readers in other zones instead",
     "MultiTenant": OTHER_ENGINES_ONLY,
     "ProcessorFeatures": RDS_INSTANCES_ONLY,
-    "TagSpecifications": "the automated backup is the DB cluster's; tag it there",
+    "TagSpecifications": "the automated backup belongs to the DB cluster; tag it when you create the cluster",
     "TdeCredentialArn": OTHER_ENGINES_ONLY,
     "TdeCredentialPassword": OTHER_ENGINES_ONLY,
 }

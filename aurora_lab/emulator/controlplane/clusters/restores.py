@@ -137,7 +137,8 @@ class ClusterRestoreActions(Actions):
             validation.require_volume(live_cluster, "A restore")
         if params.get("KmsKeyId") and not source["StorageEncrypted"]:
             raise rules.invalid_parameter_combination(
-                "KmsKeyId cannot be specified when the source DB cluster is not encrypted: restore a snapshot of it."
+                "KmsKeyId cannot be specified when the source DB cluster is not encrypted: to encrypt it, "
+                "restore from a snapshot instead."
             )
         restore: Document = {"resource": source["DbClusterResourceId"], "until": None}
         clone_group = self._choose_clone_group(source, live_cluster) if restore_type == CLONE else None
@@ -203,7 +204,7 @@ class ClusterRestoreActions(Actions):
         until = (target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)).timestamp()
         if live_cluster:
             time_range = restorable_time_range(region, live_cluster)
-            # Any past time reaches the backup within a second or two, and the restore waits for that.
+            # Accept any past time: the backup catches up within a second or two, and the restore waits for it.
             latest = datetime.now(UTC).timestamp()
         else:
             time_range = (
@@ -256,14 +257,13 @@ def _resolve_restore_version(region: RegionState, source_version: str, requested
     engine = get_engine(source_version)
     if requested in (None, source_version, major_version(source_version)):
         return engine.effective_version(region.engines, source_version)
-    engine.require_feature(
-        "another version", f"Another engine version than {source_version}, which the data has,"
-    )
+    engine.require_feature("another version", f"An engine version other than the source's ({source_version})")
     if major_version(requested) != major_version(source_version) or parse_version(requested) <= parse_version(
         source_version
     ):
         raise rules.invalid_parameter_combination(
-            f"The source has engine version {source_version}. The new cluster needs that or a later minor version of "
+            f"The source has engine version {source_version}. The new cluster needs that version or a later "
+            "minor version of "
             f"{major_version(source_version)}; "
             "for another major version, upgrade it after the restore."
         )

@@ -1,11 +1,11 @@
 """The controller for snapshots of Aurora clusters.
 
-Manual snapshots work as described in `controlplane/snapshots.py`. Automated snapshots have these steps:
+Manual snapshots work as described in `controlplane/snapshot_controller.py`. Automated snapshots have these steps:
 
     condition                    step                                                      → next status
     a snapshot is due            start it (`backups.py` has the schedule)                  → creating
     the backup has its data      allow restores and copies                                 → available
-    its retention period ended   remove it; the same for the backup of a deleted cluster
+    its retention period ended   remove it; a deleted cluster's backup expires the same way
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
             return
         cluster = find_cluster(self.region.store, snapshot["DbClusterResourceId"])
         if cluster is None:
-            raise BackupError("Its cluster is gone.")
+            raise BackupError("Its cluster no longer exists.")
         plane, name = self.region.cluster_data_plane(cluster), snapshot["DBClusterSnapshotIdentifier"]
         if snapshot["SnapshotType"] == "automated":
             if cluster["Status"] == "stopped":  # A stopped cluster's controller doesn't update the backup.
@@ -110,12 +110,12 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         source_region = self.region.regions.get(source_arn.region) if source_arn is not None else None
         if source_arn is None or source_region is None or is_region_down(source_region):
             # When the lab starts, its first Region opens before the others.
-            raise ClusterError("The Region of the source snapshot does not answer.")
+            raise ClusterError("The Region of the source snapshot is not responding.")
         source = source_region.store.get(CLUSTER_SNAPSHOT, source_arn.name)
         if source is not None:
             source_region.component(ClusterSnapshotController).export_image(source, target)
         elif not target.exists():
-            raise BackupError("The source snapshot of the copy is gone.")
+            raise BackupError("The source snapshot of the copy no longer exists.")
         self.set_final_status(snapshot)
 
     def export_image(self, snapshot: ClusterSnapshot, target: Path) -> None:
@@ -144,7 +144,7 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         region = self.region
         identifier = f"rds:{cluster['DBClusterIdentifier']}-{now:%Y-%m-%d-%H-%M}"
         if region.store.get(CLUSTER_SNAPSHOT, identifier) is not None:
-            return  # On a very fast clock, a day passes within a minute.
+            return  # The name is taken: on a very fast clock, a lab day passes within one real minute.
         snapshot = build_cluster_snapshot(region, identifier, cluster, "automated")
         # The name contains the minute, so use the same timestamp for both.
         snapshot["SnapshotCreateTime"] = iso_timestamp(now)

@@ -47,7 +47,7 @@ def build_cluster_snapshot(
             "Status": "creating",
             "VpcId": resource_vpc_id(region, cluster),
             "_lab": {
-                # A volume that was never opened contains neither the password nor the database.
+                # Stored here because a volume that was never opened contains neither the password nor the database.
                 "master_password": cluster["_lab"]["master_password"],
                 "database": cluster.get("DatabaseName"),
                 "shared_with": [],

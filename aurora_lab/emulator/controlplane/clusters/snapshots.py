@@ -103,7 +103,8 @@ class ClusterSnapshotActions(Actions):
 
         The source may be the ARN of a snapshot in another Region.
         """
-        # AWS uses the URL only in GovCloud. Clients generate it from SourceRegion, which they don't send.
+        # AWS uses PreSignedUrl only in GovCloud. Clients generate it from SourceRegion, and don't send SourceRegion
+        # itself.
         del PreSignedUrl, SourceRegion
         region = self.region
         identifier = normalize_identifier(

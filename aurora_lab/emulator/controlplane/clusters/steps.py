@@ -131,7 +131,7 @@ def _apply_master_password(controller: ClusterController, cluster: Cluster) -> b
             if controller.failures.failing_seconds() < PASSWORD_RETRY_LIMIT_SECONDS:
                 raise
             controller.emit_event(
-                f"The master password stays as it was: {describe_failure(error, 'The writer')}", "failure"
+                f"The master password was not changed: {describe_failure(error, 'The writer')}", "failure"
             )
             controller.update_cluster(_discard_new_password)
             return True
@@ -216,7 +216,7 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
 
 
 def _reassign_writer(controller: ClusterController, cluster: Cluster, writer: Instance) -> bool:
-    """Make another instance the writer, because the first one can't be created while its AZ is down."""
+    """Make another instance the writer, because the intended writer can't be created while its AZ is down."""
     replacement = choose_failover_target(controller, cluster)
     if replacement is None:
         return False

@@ -7,7 +7,7 @@
     …-recoverable            7 lab days have passed                              → inaccessible-encryption-credentials
 
 A cluster in `inaccessible-encryption-credentials-recoverable` must be started by the user once its key is enabled. It
-keeps that status while KMS doesn't know the key, for example after a restart of the region.
+keeps that status while the key is missing from KMS, for example after a restart of the region.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def apply_key_loss_or_timeout(controller: ClusterController, cluster: Cluster) -
     status, now = cluster["Status"], controller.region.now()
     if status in ("available", "stopped") and has_inaccessible_key(controller.region, cluster):
         message = (
-            "The cluster has lost its KMS key. Enable the key and start the cluster within 7 days: "
+            "The cluster has lost its KMS key. Within 7 days, enable the key and start the cluster. Key: "
             f"{cluster['KmsKeyId']}."
         )
         return _set_status(
@@ -77,7 +77,9 @@ def apply_key_loss_or_timeout(controller: ClusterController, cluster: Cluster) -
     if status == KEY_INACCESSIBLE_RECOVERABLE and cluster["_lab"]["recoverable_until"] <= now:
         if find_kms_key(controller.region, cluster["KmsKeyId"]) is None:
             return False
-        message = "The cluster was without its KMS key for 7 days: it can only be restored from a backup."
+        message = (
+            "The cluster was without its KMS key for 7 days, so it can now only be restored from a backup."
+        )
         return _set_status(controller, cluster, KEY_INACCESSIBLE, message)
     return False
 

@@ -117,11 +117,11 @@ def _change_version(
         if controller.is_unresponsive(writer["DbiResourceId"]):
             controller.plane.kill(writer["DbiResourceId"])
         if not controller.plane.is_running(writer["DbiResourceId"]):
-            # The writer or the region has died: `pg_upgrade` needs a server that was stopped cleanly.
+            # The writer or the region has died. Restart the writer, because `pg_upgrade` needs a clean shutdown.
             start_aurora_instance(controller, cluster, writer)
             return True
         if controller.missed_last_measurement(writer["DbiResourceId"]):
-            return False  # It will soon either respond or count as unresponsive.
+            return False  # The writer will soon either respond or count as unresponsive.
         if "snapshot" not in record:
             _run_precheck(engine_upgrade, cluster, writer)
             _start_preupgrade_snapshot(controller, cluster, record)
@@ -131,7 +131,7 @@ def _change_version(
         if prepared_directory is None or (snapshot is not None and snapshot["Status"] == "creating"):
             return False
         if snapshot is None or snapshot["Status"] != "available":
-            raise UpgradeAbortedError(f"the snapshot {record['snapshot']} could not be made")
+            raise UpgradeAbortedError(f"the snapshot {record['snapshot']} could not be created")
         _upgrade_volume(engine_upgrade, cluster, writer["DbiResourceId"], prepared_directory)
     elif writer is not None:
         engine_upgrade.check_minor_upgrade(writer)
@@ -180,7 +180,7 @@ class EngineUpgrade:
             )
             if parameters.get("wal_level") != "logical":
                 blockers.append(
-                    f"there are logical replication slots ({', '.join(slots)}): drop them, or name a "
+                    f"there are logical replication slots ({', '.join(slots)}): drop them, or specify a "
                     "DBClusterParameterGroupName of the new version that has rds.logical_replication set to 1"
                 )
         if not controller.region.engines.get_or_install(record["to"]).template.metadata().has_icu:
@@ -199,7 +199,9 @@ class EngineUpgrade:
         ).template.metadata().has_icu or not controller.plane.is_running(resource_id):
             return
         if blockers := find_icu_usage(as_postgresql_plane(controller.plane).servers, resource_id.lower()):
-            raise UpgradeAbortedError(f"{'; '.join(blockers)}, and the lab's PostgreSQL {version} has none")
+            raise UpgradeAbortedError(
+                f"{'; '.join(blockers)}, and the lab's PostgreSQL {version} has no ICU collations"
+            )
 
     def prepare_data_directory(self) -> Path:
         """Do the work that needs no downtime. Return the new data directory, which is in a separate parent folder."""
@@ -316,7 +318,7 @@ def _prepare_directory(controller: ClusterController, version: str) -> None:
     cluster = controller.current_target()
     existing = cluster["_lab"].get("upgrade", {}).get("prepared") if cluster else None
     if existing and Path(existing).is_dir():
-        return  # It was created after the controller read the document. Preparing another one would delete it.
+        return  # Another step has just created the directory. Preparing again would delete it.
     directory = _load_engine_upgrade(controller, {"to": version}).prepare_data_directory()
 
     def record_directory(item: Cluster) -> None:

@@ -56,7 +56,7 @@ def build_upgrade_record(
     if find_global_database(region, cluster) is not None:
         raise aws_error(
             "InvalidDBClusterStateFault",
-            f"DB cluster {name} is a part of a global cluster, which this local region cannot upgrade: remove it "
+            f"DB cluster {name} is part of a global cluster, which this local region cannot upgrade: remove it "
             "from the global cluster first.",
         )
     if not load_cluster_instances(region, cluster):
@@ -65,8 +65,8 @@ def build_upgrade_record(
     if green_version is not None and parse_version(target_version) > parse_version(green_version):
         raise aws_error(
             "InvalidDBClusterStateFault",
-            f"DB cluster {name} is the blue one of a blue/green deployment, and can't have a higher engine version "
-            f"than its green one, {green_version}.",
+            f"DB cluster {name} is the blue cluster of a blue/green deployment, and can't have a higher engine version "
+            f"than the green cluster, which has {green_version}.",
         )
     upgrade: Document = {"from": current, "to": target_version, "groups": {}}
     if major_version(target_version) == major_version(current):

@@ -112,7 +112,7 @@ def _validate_cluster_values(params: dict[str, Any]) -> None:
         validation.parse_maintenance_window(window)
     if params.get("StorageType") not in (None, "aurora", "aurora-iopt1"):
         raise rules.invalid_parameter_value(
-            f"Invalid storage type {params['StorageType']}: Aurora has aurora and aurora-iopt1."
+            f"Invalid storage type {params['StorageType']}: it must be aurora or aurora-iopt1."
         )
     validation.validate_lifecycle_support(params.get("EngineLifecycleSupport"))
 
@@ -227,20 +227,20 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
     storage_type = cluster.get("StorageType", "aurora")
     if params.get("StorageType") not in (None, storage_type):
         raise rules.invalid_parameter_combination(
-            f"Storage type {params['StorageType']} is not that of the DB Cluster, which has {storage_type}. "
+            f"Storage type {params['StorageType']} doesn't match the DB Cluster, which uses {storage_type}. "
             "Set the storage type for the DB Cluster."
         )
     subnet_group = params.get("DBSubnetGroupName")
     validate_network_type(region, subnet_group or cluster["DBSubnetGroup"], params.get("NetworkType"))
     if subnet_group is not None and subnet_group.lower() != cluster["DBSubnetGroup"].lower():
         raise rules.invalid_parameter_combination(
-            f"The DB subnet group {subnet_group} is not that of the DB Cluster, which is in {cluster['DBSubnetGroup']}."
+            f"The DB subnet group {subnet_group} doesn't match the DB Cluster, which is in {cluster['DBSubnetGroup']}."
         )
     validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
     zone = params.get("AvailabilityZone")
     if zone is not None and zone not in availability_zones(region.name):
         raise rules.invalid_parameter_value(
-            f"Invalid availability zone {zone}: this cluster has {', '.join(availability_zones(region.name))}."
+            f"Invalid availability zone {zone}: it must be one of {', '.join(availability_zones(region.name))}."
         )
 
 
@@ -273,7 +273,7 @@ def resolve_instance_parameter_group(region: RegionState, version: str, name: st
         raise aws_error("DBParameterGroupNotFoundFault", f"DBParameterGroup not found: {name}")
     if group["DBParameterGroupFamily"] != group_family:
         raise rules.invalid_parameter_combination(
-            f"The parameter group {name} is not of the family {group_family}."
+            f"The parameter group {name} doesn't belong to the family {group_family}."
         )
     return str(group["DBParameterGroupName"])
 

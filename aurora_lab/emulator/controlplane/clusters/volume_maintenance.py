@@ -1,8 +1,8 @@
 """Background maintenance of a cluster's volume: storage node repair, backup, and size metrics.
 
 The controller measures the writer every second. That WAL sample has the writer's LSN and the LSN of each storage
-node. While it doesn't change, there is nothing to archive, prune, repair or measure, so a full check runs only
-occasionally.
+node. As long as the sample doesn't change, there is nothing to archive, prune, repair or measure, so a full check runs
+only occasionally.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class VolumeMaintenance:
         ):
             self.start()
             return
-        # The backup has every acknowledged commit. Don't wait for the lock, which may be held for long.
+        # The backup has every acknowledged commit. Don't wait for the lock, which may be held for a long time.
         if archive.lock.acquire(blocking=False):
             try:
                 archive.extend_restore_window(wal_sample.measured_at)

@@ -119,7 +119,7 @@ def delete_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     )
     retained = None
     if keep_backup:
-        # Archive the most recent commits. Without a read quorum, the backup ends at the previous archiving.
+        # Archive the most recent commits. Without a read quorum, the backup ends with the WAL archived so far.
         with suppress(ClusterError, OSError):
             controller.plane.backup.archive_commits(None)
         retained = build_retained_backup(region, cluster)
@@ -150,7 +150,8 @@ def _cancel_deletion(controller: ClusterController, final_snapshot: ClusterSnaps
     controller.emit_event(
         "The cluster was not deleted, because its final snapshot "
         f"{final_snapshot['DBClusterSnapshotIdentifier']} could not be "
-        "made: its events say why. Delete it without one, or with a snapshot of another name.",
+        "created. See the snapshot's events for the cause. Delete the cluster without a final snapshot, or use "
+        "another snapshot name.",
         "failure",
     )
 
@@ -181,7 +182,7 @@ def _prepare_restore_image(
     if "resource" not in restore:
         snapshot = region.store.get(CLUSTER_SNAPSHOT, restore["snapshot"])
         if snapshot is None:
-            raise BackupError(f"The snapshot {restore['snapshot']} is gone.")
+            raise BackupError(f"The snapshot {restore['snapshot']} no longer exists.")
         # A copy of an automated snapshot also contains WAL from after the snapshot's time.
         return region.component(ClusterSnapshotController).image_folder(snapshot), snapshot["_lab"].get("at")
     target = _restore_image_folder(controller)
@@ -192,7 +193,7 @@ def _prepare_restore_image(
     region.component(ClusterSnapshotController).retained_archive(restore["resource"]).export_image(
         target, until
     )
-    log.info("%s is restored from the backup of a deleted cluster", cluster["DBClusterIdentifier"])
+    log.info("restoring %s from the backup of a deleted cluster", cluster["DBClusterIdentifier"])
     return target, until
 
 

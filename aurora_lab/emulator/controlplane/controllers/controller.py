@@ -87,7 +87,7 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         self.started_servers: set[str] = set()
         """Resource ids of the servers that this controller has started or adopted."""
         self.parameters_change_count = -1
-        """The value of `Store.change_count` when all instances last had the parameters that their documents require."""
+        """The value of `Store.change_count` when the parameters of all instances were last found to be up to date."""
         self._serving: frozenset[str] = frozenset()
         self._serving_lock = threading.Lock()
         self._unreachable_since: dict[str, float] = {}
@@ -99,7 +99,7 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         self._watched: set[str] = set()
         self.idle_detector = IdleDetector()
         self._slept_idle = False
-        """Whether the controller has slept as idle since the last measurement."""
+        """Whether the controller has taken an idle sleep since the last measurement."""
         self.failures = FailureTracker(self)
         self.background = BackgroundSteps(self._on_background_step_done, self.failures)
 
@@ -285,7 +285,7 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         )
 
     def cancel_background_step(self, step: str, reader: str | None) -> None:
-        """Cancel `step` if it is running. It creates `reader` or, if that is None, a base backup."""
+        """Cancel `step` if it is running. `reader` is the reader that the step creates, or None for a base backup."""
 
         def try_cancel() -> bool:
             if self.background.is_running(step):

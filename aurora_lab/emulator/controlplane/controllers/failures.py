@@ -132,7 +132,7 @@ class FailureTracker:
         """Return the reported reason why a server isn't running, or "" if it is serving or none is known."""
         if not self._failures or server in self._controller.serving_servers():
             return ""
-        # A server that waits for another one has no failing step of its own.
+        # A server that is waiting for another server has no failing step of its own, so use the other's failure.
         others = (
             candidate
             for name, candidate in self._failures.items()
@@ -164,7 +164,7 @@ def describe_failure(error: Exception, server: str, log_hint: str = "") -> str:
         return (
             text[:MAX_CAUSE_LENGTH]
             if is_lab_error
-            else f"{type(error).__name__}: {text[:MAX_CAUSE_LENGTH]} (`aurora-lab logs`)"
+            else f"{type(error).__name__}: {text[:MAX_CAUSE_LENGTH]} (see `aurora-lab logs`)"
         )
     reason = _extract_fatal_message(text)[:MAX_CAUSE_LENGTH].rstrip(".")
     return f"{server} does not start: {reason}.{log_hint}" if reason else text[:MAX_CAUSE_LENGTH]

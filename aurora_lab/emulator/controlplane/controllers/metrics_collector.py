@@ -122,7 +122,7 @@ class MetricsCollector:
         servers: Document = dict(total["servers"])
         for resource_id, (_, measurement) in self._latest.items():
             counters = [measurement.pages_read, measurement.log_writes, measurement.log_bytes]
-            # Count a new server from its current values, because other servers wrote its volume before.
+            # Start a new server at its current counters, because other servers did the earlier I/O on its volume.
             pages, writes, wal_bytes = _counter_deltas(servers.get(resource_id, counters), counters)
             total["reads"] += pages
             if not measurement.in_recovery:

@@ -59,7 +59,7 @@ class ControllerRegistry:
             self._controllers.pop(resource_id, None)
 
     def stop_reconciling(self) -> None:
-        """Let no controller start another step, and wait for the running steps."""
+        """Stop all controllers from starting new steps, and wait for the running steps."""
         with self._lock:
             self._stopped = True
         for controller in self.all():

@@ -111,8 +111,8 @@ def hold_waiter_until_stable(
 ) -> None:
     """Hold an AWS waiter's call until no resource is in transition, for at most 20 s.
 
-    A waiter polls only every 30 seconds, and this way gets its response as soon as the resource is ready. Other calls
-    aren't held, so a learner who describes a new cluster still sees `creating`.
+    A waiter polls only every 30 seconds, so holding the call lets it return as soon as the resource is ready. Other
+    calls aren't held, so a learner who describes a new cluster still sees `creating`.
     """
 
     def all_stable() -> bool:

@@ -46,7 +46,8 @@ def open_data_api_session(
     user, password = _read_credentials(region, secret_arn)
     host, port = region.router_address
     engine = get_engine(cluster)
-    # A MySQL server speaks first, so the router can't read a host name. The endpoint has its own address or port.
+    # A MySQL server sends the first packet, so the router can't route by host name. Each MySQL endpoint has its own
+    # address or port instead.
     if engine.server_speaks_first:
         host, port = region.router.socket_addresses()[cluster["Endpoint"]]
     elif cluster["Port"] in region.router.ports():

@@ -9,7 +9,7 @@ SERVICE = "rds-data"
 RESULT_TOO_LARGE_MESSAGE = (
     "The result exceeds the size limit 1 MB: the database returned more than the allowed response size limit."
 )
-"""Serverless v2's message followed by v1's, which some clients match on."""
+"""AWS's message for Serverless v2, followed by its message for v1, which some clients match on."""
 
 
 def validation_error(message: str) -> AwsError:

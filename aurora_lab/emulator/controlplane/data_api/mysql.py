@@ -1,6 +1,6 @@
 """The Data API session for MySQL, with its statement parser and column types (UG `data-api-operations`).
 
-Where AWS's guide is silent, this follows MySQL's JDBC driver, whose types the guide names.
+AWS's guide uses JDBC type names, so behavior that it doesn't document follows MySQL's JDBC driver.
 """
 
 from __future__ import annotations
@@ -187,7 +187,8 @@ class MySqlSession(DataApiSession):
                     pass
         finally:
             if (last_result := vars(cursor)["_result"]) is not None:
-                last_result.unbuffered_active = False  # or PyMySQL reads on when collected
+                # Otherwise PyMySQL reads the remaining rows on garbage collection.
+                last_result.unbuffered_active = False
             vars(cursor)["connection"] = None
         return result
 
@@ -201,7 +202,7 @@ class MySqlSession(DataApiSession):
             return "TRUE" if text == "t" else "FALSE"
         if value.oid == FLOAT8:
             if not isfinite(float(text)):
-                raise validation_error("MySQL has no NaN and no Infinity.")
+                raise validation_error("MySQL doesn't support NaN or Infinity.")
             return text if "e" in text else f"{text}e0"
         if value.oid in (INT8, TYPE_HINT_OIDS["DECIMAL"]):
             if not DECIMAL_PATTERN.fullmatch(text):
@@ -228,7 +229,8 @@ class MySqlSession(DataApiSession):
         records = FieldConverter(options).convert_rows(types, rows)
         if any(field.get("longValue", 0) not in LONG_RANGE for record in records for field in record):
             raise unsupported_result_error(
-                "The result contains a number that is too large for a long: ask for longReturnType STRING."
+                "The result contains a number that is too large for a long. Set longReturnType STRING in "
+                "resultSetOptions."
             )
         return records
 
@@ -314,7 +316,7 @@ def _describe_column(column: Any) -> dict[str, Any]:
     if column.type_code in _STRING_TYPE_NAMES and column.charsetnr != BINARY_CHARSET:
         precision //= BYTES_PER_CHARACTER
     elif column.type_code == FIELD_TYPE.NEWDECIMAL:
-        precision -= is_signed + bool(scale)  # the length counts sign and point
+        precision -= is_signed + bool(scale)  # MySQL's length includes the sign and the decimal point.
     return {
         "name": column.org_name or column.name,
         "label": column.name,

@@ -39,7 +39,7 @@ LOGIN_ERROR_SQLSTATES = {
     "does not exist": "3D000",
     "too many connections": "53300",
 }
-"""The SQLSTATE for each message of a rejected login, because libpq doesn't report it."""
+"""The SQLSTATE for each login error message. libpq doesn't report a SQLSTATE for failed logins."""
 DML_COMMAND_TAGS = frozenset({"INSERT", "UPDATE", "DELETE", "MERGE"})
 COLUMN_INFO_QUERY = """
     select a.attrelid, a.attnum, c.relname, a.attnotnull,
@@ -198,7 +198,7 @@ def _stream_results(
             raise psycopg.errors.error_from_result(result, encoding="utf-8")
         if result.status in (pq.ExecStatus.COPY_IN, pq.ExecStatus.COPY_OUT):
             connection.close()
-            raise psycopg.NotSupportedError("COPY can't read from a client of the Data API, or write to it")
+            raise psycopg.NotSupportedError("The Data API doesn't support COPY FROM STDIN or COPY TO STDOUT")
         yield result
 
 

@@ -36,7 +36,7 @@ _COMMON_PARAMS = "resourceArn secretArn database"
 _data_api_rules = partial(
     RequestRules,
     service="rds-data",
-    refused={"schema": "AWS refuses it, too; name the schema in the statement"},
+    refused={"schema": "AWS rejects this parameter, too; name the schema in the statement"},
 )
 
 EXECUTE_RULES = _data_api_rules(
@@ -116,7 +116,7 @@ class DataApiProvider(Actions):
         bound = [statement.bind_parameters(parameters) for parameters in parameterSets]
         with (
             self._acquire_session((resourceArn, secretArn), database, transactionId) as session,
-            # A single statement may be one that can't run in a transaction, such as VACUUM.
+            # Run a single statement without a transaction, because some, such as VACUUM, can't run in one.
             session.transaction() if len(bound) > 1 and not transactionId else nullcontext(),
         ):
             generated = [session.execute(text, values).generated_fields for text, values in bound]
@@ -230,7 +230,7 @@ def _execute_in_background(
             with session_context as session:
                 response = execute(session)
             future.set_result(response)
-        except Exception as error:  # the API server distinguishes internal errors from the caller's
+        except Exception as error:  # Re-raised in the request's thread, where the API server handles it.
             future.set_exception(error)
 
     threading.Thread(target=run, name="statement of the Data API", daemon=True).start()

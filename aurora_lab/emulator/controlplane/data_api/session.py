@@ -50,7 +50,7 @@ class StatementResult:
     largest_row_bytes: int = 0
 
     def add_row(self, row: Sequence[bytes | None]) -> bool:
-        """Store a row. Return False, and only count it, if the result has become too large."""
+        """Store a row and return True. If the result has become too large, only count its bytes and return False."""
         row_bytes = ROW_HEADER_BYTES + sum(VALUE_HEADER_BYTES + len(value or b"") for value in row)
         self.total_bytes, self.largest_row_bytes = (
             self.total_bytes + row_bytes,
@@ -66,7 +66,7 @@ class StatementResult:
             raise unsupported_result_error(RESULT_TOO_LARGE_MESSAGE)
         if self.largest_row_bytes > MAX_ROW_BYTES:
             raise unsupported_result_error(
-                "Packet for query is too large: a row of the result may have 64 KB."
+                "Packet for query is too large: a result row can be at most 64 KB."
             )
         return self
 

@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token, tokenize_sq
 
 PARAMETER_NAME_PATTERN = re.compile("[A-Za-z0-9_]+")
 READ_ONLY_KEYWORDS = frozenset({"select", "values", "table", "show", "explain"})
-"""The first words of statements that change nothing, and may have any number of rows."""
+"""The first words of read-only statements, which may return any number of rows."""
 BOOL, BYTEA, INT8, TEXT, FLOAT8, UNKNOWN = 16, 17, 20, 25, 701, 0
 TYPE_HINT_OIDS = {"DATE": 1082, "DECIMAL": 1700, "JSON": 3802, "TIME": 1083, "TIMESTAMP": 1114, "UUID": 2950}
 """The PostgreSQL type for each typeHint. A string without a hint is text, which other column types reject."""
@@ -75,7 +75,7 @@ class Statement:
             if name not in values:
                 previous_char = self.sql[start - 1 : start]
                 in_slice = previous_char.isalnum() or previous_char in ("[", "]", ")", "_")
-                hint = ". In a slice of an array, write a space after the colon: [1 : 2]" if in_slice else ""
+                hint = ". In an array slice, put a space after the colon: [1 : 2]" if in_slice else ""
                 raise validation_error(f"Cannot find parameter: {name}{hint}")
             pieces += [self.sql[end:start], f"${numbers.setdefault(name, len(numbers) + 1)}"]
             end = start + 1 + len(name)

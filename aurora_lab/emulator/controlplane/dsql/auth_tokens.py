@@ -14,7 +14,8 @@ ADMIN_ACTION, USER_ACTION = "DbConnectAdmin", "DbConnect"
 MAX_TOKEN_LIFETIME = timedelta(days=7)
 SERVICE = "dsql"
 NEW_TOKEN_HINT = (
-    "Make a new one: generate_db_connect_admin_auth_token of boto3's client, or `aurora-lab psql`."
+    "Generate a new token with boto3's generate_db_connect_admin_auth_token, or connect with `aurora-lab "
+    "psql`."
 )
 
 
@@ -22,7 +23,7 @@ def validate_auth_token(token: str, host: str, region: str, user: str, now: date
     """Raise RefusedError unless `token` lets `user` connect to `host` now."""
     parsed = parse_auth_token(token)
     if not parsed.is_auth_token:
-        raise _access_denied_error(f"This is no authentication token. {NEW_TOKEN_HINT}")
+        raise _access_denied_error(f"The password is not an authentication token. {NEW_TOKEN_HINT}")
     action = ADMIN_ACTION if user == ADMIN_USER else USER_ACTION
     if parsed.params["Action"] != action:
         raise _access_denied_error(
@@ -46,7 +47,7 @@ def validate_auth_token(token: str, host: str, region: str, user: str, now: date
         )
     if not parsed.has_valid_signature(region, SERVICE):
         raise _access_denied_error(
-            "The token's signature does not match: it was changed, or signed with another secret."
+            "The token's signature does not match: the token was modified, or signed with a different secret key."
         )
 
 

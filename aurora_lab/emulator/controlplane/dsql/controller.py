@@ -74,7 +74,7 @@ _RECREATE_DATABASE_SQL = (
     "DROP DATABASE IF EXISTS postgres",
     f"CREATE DATABASE postgres OWNER {MASTER_USER} TEMPLATE template0 LOCALE 'C' {{provider}}",
 )
-"""Recreates the database with the collation C, which Aurora DSQL has, unlike Aurora."""
+"""Recreates the database with the C collation, which Aurora DSQL uses but Aurora doesn't."""
 
 
 class DsqlComponent(Component):
@@ -299,7 +299,7 @@ class _DsqlController(Reconciler):
         try:
             plane.start_writer(InstanceSpec(identifier, server_id, lab_fields["port"], SERVER_PARAMETERS))
         except ServerStartError:
-            # Another program may have taken its port meanwhile.
+            # Another program may have taken the server's port, so use a new port for the retry.
             port = self._region.allocate_port()
             self._region.update_document(
                 DSQL_CLUSTER, identifier, lambda document: document["_lab"].update({"port": port})
@@ -393,4 +393,4 @@ def _mark_active(cluster: DsqlCluster) -> None:
 def _mark_failed(cluster: DsqlCluster, reason: str) -> None:
     if cluster["status"] == "CREATING":
         cluster["status"], cluster["statusReason"] = "FAILED", {"error": "INTERNAL_ERROR"}
-        cluster["_lab"]["failure"] = f"It could not be restored: {reason}"
+        cluster["_lab"]["failure"] = f"The cluster could not be restored: {reason}"

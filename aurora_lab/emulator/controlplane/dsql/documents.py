@@ -30,7 +30,10 @@ class DsqlLabFields(TypedDict):
     failure: NotRequired[str]
     """The reason why the restore failed."""
     backed_up_until: NotRequired[float]
-    """The end of a deleted cluster's backup, in seconds since the epoch, if it lacks the last commits."""
+    """The time at which a deleted cluster's backup ends, in seconds since the epoch.
+
+    Present only if the cluster's last commits could not be archived.
+    """
 
 
 class DsqlCluster(GetClusterOutput):

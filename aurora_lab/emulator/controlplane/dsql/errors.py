@@ -28,7 +28,7 @@ def conflict_error(identifier: str, message: str) -> AwsError:
 def quota_exceeded_error(limit: int, kind: str) -> AwsError:
     return aws_error(
         "ServiceQuotaExceededException",
-        f"You have {limit} {kind} clusters, as many as an account can have in a Region.",
+        f"You have {limit} {kind} clusters, which is the maximum for an account in one Region.",
         SERVICE,
         resourceId="cluster",
         resourceType="cluster",

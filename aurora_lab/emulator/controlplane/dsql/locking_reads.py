@@ -21,7 +21,9 @@ _CLAUSE_KEYWORDS = frozenset(
     {"where", "group", "having", "window", "order", "limit", "offset", "fetch", "for"}
 )
 _QUANTIFIERS = frozenset({"any", "some", "all"})
-_SINGLE_ROW_HINT = "Read one row: WHERE key = value. DSQL on AWS takes any condition since August 2026."
+_SINGLE_ROW_HINT = (
+    "Lock a single row with WHERE key = value. Since August 2026, DSQL on AWS accepts any condition."
+)
 
 
 @dataclass(frozen=True, slots=True)

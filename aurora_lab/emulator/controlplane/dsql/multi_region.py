@@ -3,7 +3,7 @@
 Each Region has a cluster with an endpoint. All endpoints resolve to one PostgreSQL server, so a commit in one Region
 is visible in the others at once, and the first of two conflicting commits wins in any Region.
 
-    PENDING_SETUP     until the clusters list each other            → CREATING, all together
+    PENDING_SETUP     until the clusters list each other as peers   → CREATING, all together
     PENDING_DELETE    until each of them has been deleted           → DELETING, all together
 
 When Regions fail, the other Regions' endpoints stay available as long as they form a majority, counting the witness.

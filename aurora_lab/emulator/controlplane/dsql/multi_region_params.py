@@ -30,7 +30,9 @@ def multi_region_properties_for_create(
     enabled, witness, peer_arns = _unpack_properties(params)
     if enabled is False:
         if witness or peer_arns:
-            raise validation_error("multiRegionEnabled is false: leave out witnessRegion and clusters, too.")
+            raise validation_error(
+                "witnessRegion and clusters must be omitted when multiRegionEnabled is false."
+            )
         return None
     return _build_properties(region, arn, witness, peer_arns)
 
@@ -43,11 +45,12 @@ def multi_region_properties_for_update(
         raise validation_error("Peers and witness can only be set while a cluster is PENDING_SETUP.")
     enabled, witness, peer_arns = _unpack_properties(params)
     if enabled is False:
-        raise validation_error("A multi-Region cluster can't be changed to one in a single Region.")
+        raise validation_error("A multi-Region cluster can't be changed to a single-Region cluster.")
     current_witness = cluster["multiRegionProperties"].get("witnessRegion")
     if witness and not current_witness:
         raise validation_error(
-            "This cluster was created without a witness Region, to be linked with two others."
+            "This cluster was created without a witness Region, so it must be linked with two peer clusters "
+            "instead."
         )
     return _build_properties(
         region,
@@ -70,7 +73,8 @@ def _build_properties(
     max_peers = (CLUSTERS_WITH_WITNESS if witness else CLUSTERS_WITHOUT_WITNESS) - 1
     if len(peers) > max_peers:
         raise validation_error(
-            f"{'With' if witness else 'Without'} a witness Region, a cluster has {max_peers} peers at most."
+            f"{'With' if witness else 'Without'} a witness Region, a cluster's number of peers can be at most "
+            f"{max_peers}."
         )
     region_names = [
         region.name,
@@ -105,5 +109,7 @@ def _validate_peer(region: RegionState, arn: str, witness: str | None) -> str:
             f"Cluster {arn} is {peer['status']}: only a cluster that is PENDING_SETUP can be linked."
         )
     if peer["multiRegionProperties"].get("witnessRegion") != witness:
-        raise validation_error(f"Cluster {arn} has another witness Region, or none.")
+        raise validation_error(
+            f"Cluster {arn} has a different witness Region setting. Linked clusters must all use the same one."
+        )
     return parsed.region

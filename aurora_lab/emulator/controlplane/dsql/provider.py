@@ -69,7 +69,7 @@ class DsqlProvider:
         source: dict[str, Any] | None = None,
         **other_params: Any,
     ) -> dict[str, Any]:
-        """Create a cluster, empty or from a `source`. A repeated client token returns the cluster that it created."""
+        """Create a cluster, empty or from a `source`. A retry with the same client token returns the same cluster."""
         CREATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
         region, store, component = self.region, self.region.store, self.region.component(DsqlComponent)
         with component.link_lock:
@@ -190,16 +190,19 @@ class DsqlProvider:
         with component.link_lock, self.region.store.transaction():
             if cached := self._cached_responses.get(("delete", identifier, clientToken or "")):
                 return cached
-            # UPDATING is allowed: usually the previous call removed deletion protection, which needs no more work.
+            # UPDATING is allowed, because usually the previous call just turned off deletion protection, which takes
+            # effect immediately.
             cluster = self._require_status(identifier, "ACTIVE", "UPDATING", "PENDING_SETUP", "FAILED")
             if cluster["deletionProtectionEnabled"]:
                 raise validation_error(
-                    f"Cluster {identifier} has deletion protection: update-cluster "
-                    "--no-deletion-protection-enabled first.",
+                    (
+                        f"Cluster {identifier} has deletion protection enabled. Run update-cluster "
+                        "--no-deletion-protection-enabled first."
+                    ),
                     "deletionProtectionEnabled",
                 )
             if cluster["status"] == "PENDING_SETUP":
-                # It was never linked with the peers that it lists.
+                # The cluster was never linked with the peers that it lists.
                 cluster["multiRegionProperties"]["clusters"] = [cluster["arn"]]
             cluster["status"] = "PENDING_DELETE" if len(linked_cluster_arns(cluster)) > 1 else "DELETING"
             cluster["deletionTime"] = self.region.now()
@@ -264,7 +267,9 @@ def _cluster_summary(cluster: DsqlCluster) -> Any:
 
 def _validate_tags(tags: dict[str, str]) -> dict[str, str]:
     if len(tags) > MAX_TAGS or any(key.lower().startswith("aws:") for key in tags):
-        raise validation_error(f"A cluster can have {MAX_TAGS} tags at most, and none that begins with aws:.")
+        raise validation_error(
+            f"A cluster can have at most {MAX_TAGS} tags, and tag keys cannot begin with 'aws:'."
+        )
     return tags
 
 

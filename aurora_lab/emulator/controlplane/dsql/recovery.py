@@ -67,7 +67,7 @@ def resolve_restore_source(region: RegionState, params: dict[str, Any]) -> tuple
     """
     point_in_time = params.get("pointInTime")
     if not point_in_time:
-        raise validation_error("source needs pointInTime.")
+        raise validation_error("The parameter source must contain pointInTime.")
     source_id, target = str(point_in_time["sourceClusterIdentifier"]), point_in_time["target"]
     for source in [*region.store.all(DSQL_CLUSTER), *region.store.all(DELETED_DSQL_CLUSTER)]:
         if source_id in (source["identifier"], source["arn"]):
@@ -124,7 +124,7 @@ def _backup_folder(region: RegionState, cluster: DsqlCluster) -> Path:
 
 
 class DsqlBackups:
-    """The continuous backups of a Region's DSQL clusters. Only the controller's thread may use it."""
+    """The continuous backups of a Region's DSQL clusters. Use only from the controller's thread."""
 
     def __init__(
         self, region: RegionState, get_data_plane: Callable[[DsqlCluster], RdsInstancePlane]

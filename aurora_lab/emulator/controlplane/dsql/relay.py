@@ -92,7 +92,7 @@ class DsqlRelay(PostgresListener):
             raise RefusedError("28000", f'role "{user}" does not exist', "Connect as admin.")
         if (database := options.pop("database", "postgres")) != "postgres":
             raise RefusedError(
-                "3D000", f'database "{database}" does not exist', "A cluster has one: postgres."
+                "3D000", f'database "{database}" does not exist', "A cluster has only one database: postgres."
             )
         return BackendConnection(server.address, user, server.password, options)
 

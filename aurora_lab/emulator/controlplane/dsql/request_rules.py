@@ -12,7 +12,7 @@ PRODUCT = "Aurora DSQL"
 AWS_OWNED_KEY = "AWS_OWNED_KMS_KEY"
 """The reserved value for a key that AWS owns; every cluster here has it."""
 _KMS_KEY_REASON = (
-    f"its clusters have the key that AWS owns ({AWS_OWNED_KEY}), and their files are not encrypted"
+    f"its clusters always use the AWS owned key ({AWS_OWNED_KEY}), and their files are not encrypted"
 )
 _POLICY_REASON = "its clusters have no policies, and anyone with a token may connect"
 _METRICS_REASON = "it collects no metrics for individual queries"

@@ -17,7 +17,7 @@ _UNSUPPORTED_STATEMENTS: tuple[tuple[str, ...], ...] = (
     (
         r"(savepoint|release|rollback( work| transaction)? to)\b",
         "unsupported transaction statement: SAVEPOINT",
-        "Commit more often, or repeat the whole transaction.",
+        "Commit more often, or retry the whole transaction.",
     ),
     (r"prepare transaction|(commit|rollback) prepared", "unsupported transaction statement: PREPARE"),
     (r"(commit|rollback|end|abort)\b.*\band chain", "unsupported transaction statement: AND CHAIN"),
@@ -34,14 +34,18 @@ _UNSUPPORTED_STATEMENTS: tuple[tuple[str, ...], ...] = (
         "unsupported statement: CreateTableAs",
         "CREATE TABLE first, then INSERT … SELECT.",
     ),
-    (r"create (database|tablespace)", "CREATE DATABASE not supported", "A cluster has one: postgres."),
-    (r"drop database", "DROP DATABASE not supported", "A cluster has one: postgres."),
+    (
+        r"create (database|tablespace)",
+        "CREATE DATABASE not supported",
+        "A cluster has only one database: postgres.",
+    ),
+    (r"drop database", "DROP DATABASE not supported", "A cluster has only one database: postgres."),
     (r"(create|alter) policy|alter table .* row level security", "unsupported statement: CreatePolicy"),
     (r"create table .* partition (by|of)\b", "PARTITION BY clause not supported"),
     (
         r"(create|alter) table .*(\[ (\d+ )?\]| array\b)",
         "array column types not supported",
-        "Use jsonb, or a table.",
+        "Use jsonb or a separate table.",
     ),
     (r"create table .* inherits \(", "INHERITS clause not supported"),
     (r"create( unique)? index async .* using (?!btree)", "USING not supported for CREATE INDEX"),
@@ -52,8 +56,12 @@ _UNSUPPORTED_STATEMENTS: tuple[tuple[str, ...], ...] = (
     ),
     (r"(set|reset)( local| session)? (role|session authorization)\b", "unsupported statement: SetRole"),
     (r"(listen|unlisten|notify)\b", "unsupported statement: Listen"),
-    (r"(vacuum|cluster|reindex|checkpoint)\b", "unsupported VACUUM statement", "DSQL needs none of them."),
-    (r"lock\b", "unsupported statement: Lock", "DSQL has no locks: conflicts show at COMMIT."),
+    (
+        r"(vacuum|cluster|reindex|checkpoint)\b",
+        "unsupported VACUUM statement",
+        "DSQL doesn't need VACUUM, CLUSTER, REINDEX or CHECKPOINT.",
+    ),
+    (r"lock\b", "unsupported statement: Lock", "DSQL has no locks: conflicts are detected at COMMIT."),
     (r"alter system\b", f"ALTER SYSTEM {NOT_IMPLEMENTED_SUFFIX}"),
     (r"(create|alter|drop) statistics\b", f"CREATE STATISTICS {NOT_IMPLEMENTED_SUFFIX}"),
     (r"(load|security|import|refresh|reassign)\b", "unsupported statement"),
@@ -116,7 +124,7 @@ def _validate_sequence_cache(statement: Statement) -> None:
             FEATURE_NOT_SUPPORTED,
             f"{feature} is not supported without an explicit cache size. "
             "please define CACHE greater than or equal to 65536 or equal to 1",
-            "CACHE 1 numbers without large gaps; CACHE 65536 is faster.",
+            "CACHE 1 generates numbers without large gaps; CACHE 65536 is faster.",
         )
     for size in sizes:
         if size != 1 and size < MIN_SEQUENCE_CACHE:
@@ -136,7 +144,8 @@ def _validate_create_function(statement: Statement) -> None:
         )
         if language == "plpgsql":
             raise _not_implemented_error(
-                "CREATE FUNCTION with language plpgsql", "Write it in SQL, or in your program."
+                "CREATE FUNCTION with language plpgsql",
+                "Write the function in SQL, or move its logic into your program.",
             )
         if language != "sql":
             raise RefusedError(
@@ -150,14 +159,14 @@ def _validate_create_function(statement: Statement) -> None:
         candidate.kind in (StatementKind.WRITE, StatementKind.LOCK)
         for candidate in [*body_statements, statement]
     ):
-        raise _not_implemented_error("A function that writes", "Send its statements directly.")
+        raise _not_implemented_error("A function that writes", "Run the function's statements directly.")
 
 
 def _isolation_level_error(name: str) -> RefusedError:
     return RefusedError(
         FEATURE_NOT_SUPPORTED,
         f"Unsupported isolation level: {name.upper()}",
-        "DSQL has one, snapshot isolation, which PostgreSQL calls REPEATABLE READ.",
+        "DSQL supports only snapshot isolation, which PostgreSQL calls REPEATABLE READ.",
     )
 
 

@@ -26,7 +26,7 @@ PREEMPT_WAIT_SECONDS = 0.1
 MAX_PREEMPT_ATTEMPTS = 20
 """DDL waits `PREEMPT_WAIT_SECONDS` for a running statement and then cancels it, up to this many times.
 
-After that, the waiting is left to the server, because two schema changes may block each other.
+After that, the DDL waits for its lock on the server instead, because two schema changes may block each other.
 """
 INTERNAL_FUNCTION_CONTEXT = "function sys.lab_"
 EMPTY_STATEMENT = Statement("", ())
@@ -161,7 +161,7 @@ class DsqlSession:
                     _COMPLETION_MESSAGES.get(kind, b"T"),
                     EMPTY_STATEMENT,
                 )
-            # Other messages belong to a COPY that has ended already.
+            # Any other message is left over from a COPY that has already ended, and is ignored.
         except RefusedError as error:
             self._report_error(error)
             self._skip_until_sync = True

@@ -16,13 +16,16 @@ TableName = tuple[str, ...]
 DDL_KEYWORDS = frozenset({"create", "alter", "drop", "grant", "revoke", "comment"})
 _DML_KEYWORDS = {"insert": "into", "merge": "into", "delete": "from"}
 _NON_DML_UPDATE_PREFIXES = frozenset({"for", "key", "do", "on", "then", "before", "after", "of"})
-"""Words before an UPDATE that starts no statement: FOR NO KEY UPDATE, DO UPDATE, ON UPDATE CASCADE, THEN UPDATE."""
+"""Words after which UPDATE doesn't start a statement.
+
+Examples: FOR NO KEY UPDATE, DO UPDATE, ON UPDATE CASCADE, THEN UPDATE.
+"""
 ROW_LOCK_KEYWORDS = frozenset({"update", "no", "share", "key"})
 """The words that follow FOR in a locking clause."""
 
 
 class StatementKind(StrEnum):
-    """The kinds of statements that transactions distinguish."""
+    """The kinds of statement that a transaction treats differently."""
 
     BEGIN = "begin"
     COMMIT = "commit"

@@ -29,7 +29,7 @@ CONFLICT_MESSAGES = {
 """The errors of FACTS 10.10, worded as in public logs of DSQL clients."""
 MAX_CHANGED_ROWS = 3000
 MAX_TRANSACTION_SECONDS = 300.0
-"""In lab seconds. FACTS 10.11 has this limit and the row limit."""
+"""In lab seconds. This limit and the row limit are from FACTS 10.11."""
 CONFLICT_SQLSTATES = frozenset({"40001", "40P01"})
 QUERY_CANCELED = "57014"
 _ROW_COUNT_TAG = re.compile(r"(?:INSERT 0|UPDATE|DELETE|MERGE|COPY) (\d+)")
@@ -89,7 +89,9 @@ class Transaction:
         self._private_copies: dict[int, tuple[TableName, str]] = {}
         self._private_views: list[TableName] = []
         self._is_ddl_dry_run = False
-        """Whether the running DDL is only a dry run. It is applied at COMMIT, because its locks would block others."""
+        """Whether the running DDL is a dry run. The real run is deferred to COMMIT, because its locks would block
+        others.
+        """
         self._deferred_ddl: tuple[Statement, str] | None = None
         """The DDL statement to run at COMMIT, and its text for the server."""
         self._altered_tables = set[str]()
@@ -115,7 +117,9 @@ class Transaction:
 
     @property
     def namespace_version(self) -> tuple[int, int]:
-        """A value that changes whenever a name may resolve to another table, which outdates prepared statements."""
+        """A value that changes whenever a name may resolve to a different table, which invalidates prepared
+        statements.
+        """
         return (
             (self._generation, len(self._private_copies))
             if self._private_copies and not self._is_idle

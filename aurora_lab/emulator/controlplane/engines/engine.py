@@ -56,7 +56,9 @@ class Engine(ABC):
     reserved_databases: ClassVar[frozenset[str]]
     reserved_user_prefixes: ClassVar[tuple[str, ...]] = ()
     passes_only_user_parameters: ClassVar[bool] = False
-    """Whether a server gets only the parameters that users have set. A built-in table then describes the parameters."""
+    """Whether a server gets only the parameters that users have set. If so, a built-in table describes all
+    parameters.
+    """
 
     # Unsupported features.
 
@@ -68,7 +70,7 @@ class Engine(ABC):
     # Logs and sessions.
 
     log_types: ClassVar[tuple[str, ...]]
-    """API `CreateDBCluster.EnableCloudwatchLogsExports`."""
+    """The valid values of `EnableCloudwatchLogsExports` (API `CreateDBCluster`)."""
     log_entry_pattern: ClassVar[re.Pattern[bytes]]
     """Matches the start of a server log entry. The first group is its timestamp."""
     log_stream_template: ClassVar[str] = "{}"
@@ -116,8 +118,9 @@ class Engine(ABC):
 
     @abstractmethod
     def _install(self, version_manager: VersionManager, version: str) -> str:
-        """Install an offered version, unless that happens when its first server starts. Return the version that
-        runs.
+        """Install an offered version, and return the version that will actually run.
+
+        An engine may defer the installation until its first server starts.
         """
 
     @abstractmethod
@@ -174,8 +177,10 @@ class Engine(ABC):
         backup_archive: BackupArchive = resolve_name(self.archive_class)(runtime, folder)
         return backup_archive
 
-    def has_injected_crash(self, folder: Path) -> bool:  # noqa: ARG002 - PostgreSQL restarts by itself
-        """Return whether a fault injection query has crashed the cluster's writer. AWS doesn't fail over then."""
+    def has_injected_crash(self, folder: Path) -> bool:  # noqa: ARG002 - unused: a crashed PostgreSQL server restarts itself
+        """Return whether a fault injection query has crashed the cluster's writer. In that case, AWS doesn't fail
+        over.
+        """
         return False
 
     def server_log_path(self, folder: Path, resource_id: str) -> Path:
@@ -227,7 +232,8 @@ class Engine(ABC):
         """
         if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]{0,15}", name):
             raise invalid_parameter_value(
-                f"Invalid master user name {name}: 1 to 16 letters, digits and underscores, a letter first."
+                f"Invalid master user name {name}: it must have 1 to 16 letters, digits and underscores, and "
+                "begin with a letter."
             )
         if name.lower() in self.reserved_users or name.lower().startswith(self.reserved_user_prefixes):
             raise invalid_parameter_value(
@@ -239,7 +245,7 @@ class Engine(ABC):
         if len(name) > self.max_database_name_length or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]*", name):
             raise invalid_parameter_value(
                 "DatabaseName must begin with a letter and contain only alphanumeric characters, at most "
-                f"{self.max_database_name_length}: {name}"
+                f"{self.max_database_name_length} of them: {name}"
             )
         if name.lower() in self.reserved_databases:
             raise invalid_parameter_value(f"Database name {name} cannot be used. It is a reserved word.")

@@ -80,11 +80,15 @@ class AuroraMySql(Engine):
     reserved_databases = RESERVED_WORDS | {"information_schema", "mysql", "performance_schema", "sys"}
     passes_only_user_parameters = True
     unsupported_locally: ClassVar[Mapping[str, str]] = {
-        **({} if sys.platform == "linux" else {"EnableIAMDatabaseAuthentication": "its plugin is for Linux"}),
+        **(
+            {}
+            if sys.platform == "linux"
+            else {"EnableIAMDatabaseAuthentication": "the authentication plugin only works on Linux"}
+        ),
         "GlobalClusterIdentifier": "this local region has global databases only for Aurora PostgreSQL",
-        "RDS Proxy": "proxies speak to PostgreSQL here",
-        "a branch": "this local region makes none of Aurora MySQL",
-        "a deployment": "this local region makes none of Aurora MySQL",
+        "RDS Proxy": "proxies support only PostgreSQL here",
+        "a branch": "this local region doesn't support branches of Aurora MySQL clusters",
+        "a deployment": "this local region doesn't support blue/green deployments of Aurora MySQL clusters",
         "another version": "upgrade the cluster after the restore",
         "storage nodes": "has no storage nodes in the lab",
     }
@@ -116,10 +120,10 @@ FROM (
     def major_version(self, version: str) -> str:
         return major_version(version)
 
-    def offered_versions(self, version_manager: VersionManager) -> Sequence[str]:  # noqa: ARG002 - servers fetch theirs
+    def offered_versions(self, version_manager: VersionManager) -> Sequence[str]:  # noqa: ARG002 - unused: each MySQL server downloads its own binaries
         return tuple(MYSQL_VERSIONS)
 
-    def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:  # noqa: ARG002 - as above
+    def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:  # noqa: ARG002 - unused: VersionManager is only for PostgreSQL
         """Return the newest matching version.
 
         From 8.4 on, AWS's names look like `8.4.mysql_aurora.8.4.7` (FACTS 12.16).
@@ -134,20 +138,21 @@ FROM (
         ]
         return matches[-1] if matches else None
 
-    def _install(self, version_manager: VersionManager, version: str) -> str:  # noqa: ARG002 - as above
+    def _install(self, version_manager: VersionManager, version: str) -> str:  # noqa: ARG002 - unused: VersionManager is only for PostgreSQL
         """Check that the user's own MySQL installation is usable, if one is configured."""
         try:
             configured_binaries()
         except RuntimeUnavailableError as error:
             raise invalid_parameter_combination(
-                f"{error}. Start the region with another {BIN_VARIABLE}, or without it: MySQL is then fetched."
+                f"{error}. Point {BIN_VARIABLE} at a working MySQL, or unset it to have MySQL downloaded. Then "
+                "restart the region."
             ) from error
         return version
 
-    def effective_version(self, version_manager: VersionManager, version: str) -> str:  # noqa: ARG002 - known when a server starts
+    def effective_version(self, version_manager: VersionManager, version: str) -> str:  # noqa: ARG002 - unused: MySQL binaries are chosen when a server starts
         return version
 
-    def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:  # noqa: ARG002 - the lab has one table for all
+    def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:  # noqa: ARG002 - unused: one built-in table covers all MySQL versions
         from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue  # noqa: PLC0415 - the command line needs no servers
 
         return ParameterCatalogue(version, [])
@@ -174,11 +179,11 @@ FROM (
         for name in ("MinCapacity", "MaxCapacity"):
             if not limits["MinCapacity"] <= scaling[name] <= limits["MaxCapacity"]:
                 raise invalid_parameter_value(
-                    f"Serverless v2 {name} {scaling[name]:g} is not valid for engine version {version}, which has "
+                    f"Serverless v2 {name} {scaling[name]:g} is not valid for engine version {version}, which supports "
                     f"{limits['MinCapacity']:g} to {limits['MaxCapacity']:g} ACUs."
                 )
 
-    def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> MySqlTemplate:  # noqa: ARG002 - as above
+    def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> MySqlTemplate:  # noqa: ARG002 - unused: the template doesn't depend on the folder
         # Imported lazily, since most regions have no MySQL cluster.
         from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate  # noqa: PLC0415
         from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime  # noqa: PLC0415

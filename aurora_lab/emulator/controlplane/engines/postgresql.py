@@ -139,7 +139,7 @@ class RdsPostgreSql(AuroraPostgreSql):
     display_name = description = "PostgreSQL"
     is_aurora = False
     data_plane_class = "aurora_lab.emulator.dataplane.rds_plane:RdsInstancePlane"
-    # From `postgresql-release-calendar` in its release notes.
+    # From `postgresql-release-calendar` in the release notes of RDS for PostgreSQL.
     support_dates: ClassVar[Mapping[str, SupportDates]] = {
         "14": ("2022-02-03", "2027-02-28", "2030-02-28"),
         "15": ("2023-02-27", "2028-02-29", "2031-02-28"),

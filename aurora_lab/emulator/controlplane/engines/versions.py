@@ -102,6 +102,6 @@ class VersionManager:
         try:
             return self.get_or_install(version)
         except RuntimeUnavailableError as error:
-            log.warning("PostgreSQL %s cannot be run now: %s", version, error)
+            log.warning("PostgreSQL %s is currently unavailable: %s", version, error)
             self._retry_at[version] = monotonic() + INSTALL_RETRY_SECONDS
             return self.default

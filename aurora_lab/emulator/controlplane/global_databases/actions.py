@@ -213,7 +213,7 @@ def _get_source_cluster(region: RegionState, identifier: str) -> Cluster:
     if find_global_database(region, cluster) is not None:
         raise aws_error(
             "InvalidDBClusterStateFault",
-            f"DB cluster {cluster['DBClusterIdentifier']} is a part of a global cluster already.",
+            f"DB cluster {cluster['DBClusterIdentifier']} is already part of a global cluster.",
         )
     return cluster
 

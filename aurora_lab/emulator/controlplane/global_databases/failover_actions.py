@@ -109,7 +109,7 @@ class GlobalFailoverActions(Actions):
         primary_region, primary = member_clusters(region, global_database)[0]
         if cluster["DbClusterResourceId"] == global_database["_lab"]["primary"]:
             raise aws_error(
-                "InvalidGlobalClusterStateFault", f"Cluster {cluster['DBClusterArn']} is the primary already."
+                "InvalidGlobalClusterStateFault", f"Cluster {cluster['DBClusterArn']} is already the primary."
             )
         require_cluster_available(cluster)
         if is_region_down(target_region) or not any(
@@ -117,13 +117,13 @@ class GlobalFailoverActions(Actions):
         ):
             raise aws_error(
                 "InvalidDBClusterStateFault",
-                f"Cluster {cluster['DBClusterArn']} has no instance that is available: add one first.",
+                f"Cluster {cluster['DBClusterArn']} has no available instance: add one first.",
             )
         if not allow_data_loss:
             if is_region_down(primary_region):
                 raise aws_error(
                     "InvalidGlobalClusterStateFault",
-                    f"The primary Region {primary_region.name} does not answer: a switchover needs both Regions. "
+                    f"The primary Region {primary_region.name} is not responding, and a switchover needs both Regions. "
                     "Use a failover with AllowDataLoss instead.",
                 )
             require_cluster_available(primary)

@@ -90,7 +90,8 @@ class GlobalLagMonitor:
         block_commits = bool(rpo_seconds and lags_ms) and min(lags_ms) > int(rpo_seconds or 0) * 1000
         if plane.set_commits_blocked(block_commits):
             controller.emit_event(
-                f"Commits wait: every secondary cluster lags more than {rpo_seconds} s (rds.global_db_rpo)."
+                f"Commits are blocked, because every secondary cluster lags by more than {rpo_seconds} s "
+                "(rds.global_db_rpo)."
                 if block_commits
                 else (
                     "Commits resume: a secondary cluster is within rds.global_db_rpo again, or the limit no longer "

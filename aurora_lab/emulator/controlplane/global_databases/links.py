@@ -113,7 +113,7 @@ class ReplicationLinks(Component):
     def dns_records(self) -> dict[str, Record]:
         return global_dns_records(self.region)
 
-    def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - the controllers stop them
+    def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - unused: the controllers stop the storage servers
         for storage_id in list(self._links):
             self.close_link(storage_id)
 
@@ -149,7 +149,7 @@ def set_global_lag(first_region: RegionState, milliseconds: object) -> int:
     """Store the lag between Regions, and apply it to all links. Raise GlobalLagError if it is out of range."""
     if type(milliseconds) is not int or not 0 <= milliseconds <= MAX_GLOBAL_LAG_MS:
         raise GlobalLagError(
-            f"The lag between Regions is a whole number of milliseconds from 0 to {MAX_GLOBAL_LAG_MS}."
+            f"The lag between Regions must be a whole number of milliseconds from 0 to {MAX_GLOBAL_LAG_MS}."
         )
     first_region.store.put(REGION, "global-lag", {"milliseconds": milliseconds})
     get_replication_links(first_region).apply_lag_and_faults()

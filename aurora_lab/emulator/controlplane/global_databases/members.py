@@ -78,12 +78,12 @@ def prepare_global_join(
     if any(member_region is region for member_region, _ in clusters):
         raise aws_error(
             "InvalidGlobalClusterStateFault",
-            f"Global cluster {name} has a cluster in {region.name} already: it can have one in each Region.",
+            f"Global cluster {name} already has a cluster in {region.name}, and can have only one in each Region.",
         )
     if len(clusters) > MAX_SECONDARIES:
         raise aws_error(
             "InvalidGlobalClusterStateFault",
-            f"A global cluster has at most {MAX_SECONDARIES} secondary clusters.",
+            f"A global cluster can have at most {MAX_SECONDARIES} secondary clusters.",
         )
     member_region, primary = clusters[0]
     writer = member_region.store.get(INSTANCE, primary["_lab"]["writer"] or "")
@@ -134,7 +134,7 @@ def get_member_by_arn(
     raise aws_error(
         "DBClusterNotFoundFault",
         f"DBCluster {identifier} is not a member of global cluster "
-        f"{global_database['GlobalClusterIdentifier']}: give its ARN.",
+        f"{global_database['GlobalClusterIdentifier']}: specify the ARN of a member cluster.",
     )
 
 

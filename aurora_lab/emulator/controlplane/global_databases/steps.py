@@ -7,7 +7,7 @@ killed resumes the change.
     current role   desired state                   step
     secondary      removed                         promote its storage server to an independent volume (FACTS 9.9)
     secondary      target, in phase `opening`      the same, then make it the primary
-    secondary      another cluster is primary      its storage server replicates from that, and feeds its instances
+    secondary      another cluster is primary      its storage server replicates the primary, and feeds its instances
     primary        switchover to another cluster   stop writes, and verify that the target has all WAL (FACTS 9.6)
     primary        another cluster is primary      discard the data and replicate; after a failover, first take a
                                                    snapshot of the volume (FACTS 9.10)
@@ -181,7 +181,7 @@ def _promote_secondary(controller: ClusterController, cluster: Cluster) -> None:
     """Turn the storage server into the cluster's volume, and restart the instances, one of them as the writer."""
     region, storage = controller.region, storage_server_spec(cluster)
     controller.background.wait_for_all()
-    # Choose now: once the volume is open, there is nothing to compare the readers with.
+    # Choose the writer now, because once the volume is open, there is nothing to compare the readers with.
     target = choose_failover_target(controller, cluster) or next(iter(controller.instances(cluster)), None)
     get_replication_links(region).close_link(storage.resource_id)
     get_global_plane(controller).promote_storage_server(storage)

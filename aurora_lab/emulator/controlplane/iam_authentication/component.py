@@ -102,7 +102,7 @@ class IamAuthentication(Component):
             for name, record in records.items()
         }
 
-    def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - it runs no database servers
+    def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - this component has no database servers
         """Close the listeners, their connections and the token servers."""
         with self._lock:
             self._closed, listeners = True, list(self._listeners.values())
@@ -113,9 +113,7 @@ class IamAuthentication(Component):
             token_server.close()
 
     def _sync_token_servers(self) -> None:
-        """Start a token server for each Aurora MySQL cluster that accepts tokens, and close those of deleted
-        clusters.
-        """
+        """Start a token server for each MySQL cluster that accepts tokens. Close those of deleted clusters."""
         clusters = {
             cluster["DbClusterResourceId"]: cluster for cluster in self.region.store.view(CLUSTER).values()
         }
@@ -127,7 +125,7 @@ class IamAuthentication(Component):
                     cluster["IAMDatabaseAuthenticationEnabled"] and get_engine(cluster).server_speaks_first
                 )
                 if is_needed and resource_id not in self._token_servers and not self._closed:
-                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (  # noqa: PLC0415 - rarely needed
+                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (  # noqa: PLC0415 - imported late, because most regions don't need it
                         TokenValidationServer,
                     )
 
@@ -157,7 +155,7 @@ class IamAuthentication(Component):
         return cluster is not None and bool(cluster["IAMDatabaseAuthenticationEnabled"])
 
     def _ensure_listener(self, instance: Instance) -> IamAuthListener:
-        """Return the instance's listener. It is kept if IAM authentication is disabled, for open connections."""
+        """Return the instance's listener. Disabling IAM authentication keeps it, so open connections survive."""
         # Imported late, because most regions don't need it.
         from aurora_lab.emulator.controlplane.iam_authentication.listener import (  # noqa: PLC0415
             IamAuthListener,
@@ -279,7 +277,9 @@ class IamAuthentication(Component):
         name = cluster["_lab"]["writer"] if cluster is not None else None
         upstream = self.region.store.get(INSTANCE, name) if name else None
         if upstream is None:
-            raise _unavailable_error("the cluster has no writer in this Region: sign in with a password")
+            raise _unavailable_error(
+                "the cluster has no writer in this Region, so tokens can't be used; sign in with a password"
+            )
         return upstream
 
     def _replication_group_id(self, resource_id: str) -> str:

@@ -53,7 +53,7 @@ class IamAuthListener(PostgresListener):
         self._callbacks = callbacks
         super().__init__(f"IAM authentication at {name}", certificate, key)
 
-    def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:  # noqa: ARG002 - any of the instance's endpoints will do
+    def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:  # noqa: ARG002 - `host` is unused: all endpoints behave alike
         """Authenticate a client, then forward data between it and the server."""
         try:
             server = self._authenticate(channel, options)
@@ -64,7 +64,7 @@ class IamAuthListener(PostgresListener):
             forward_until_closed(channel, server)
 
     def cancel_statement(self, cancel_key: bytes) -> None:
-        """Forward the request, because clients hold the server's real keys."""
+        """Forward the request to the server unchanged, because clients receive its real cancel keys."""
         send_cancel_request(self._callbacks.get_server_address(), cancel_key)
 
     def _authenticate(self, channel: Channel, options: dict[str, str]) -> Channel:
@@ -79,7 +79,7 @@ class IamAuthListener(PostgresListener):
         if not encrypted:
             client = channel.connection.getpeername()[0]
             client_description = f'host "{client}", user "{user}", database "{database}", no encryption'
-            hint = "A token needs TLS: sslmode=verify-full, or at least sslmode=require."
+            hint = "Token authentication requires TLS. Use sslmode=verify-full, or at least sslmode=require."
             raise self._log_and_refuse(
                 user, database, f"pg_hba.conf rejects connection for {client_description}", hint
             )

@@ -15,11 +15,11 @@ EXPIRED_TOKENS_KEY = "expired-tokens"
 TOKEN_SERVICE, TOKEN_ACTION = "rds-db", "connect"
 EARLIEST_TIME = datetime.min.replace(tzinfo=UTC)
 MAX_TOKEN_LIFETIME = timedelta(minutes=15)
-"""On the lab clock. AWS accepts no token for longer, whatever the token says."""
+"""Measured on the lab clock. AWS rejects older tokens, even if they specify a longer lifetime."""
 MIN_TOKEN_LIFETIME = timedelta(seconds=10)
-"""In real time, for labs with a fast clock. A program needs time to connect, and token times are whole seconds."""
+"""A minimum in real time, for fast lab clocks: programs need time to connect, and token times are whole seconds."""
 NEW_TOKEN_HINT = (
-    "Make a new one: generate_db_auth_token of boto3's client, or `aws rds generate-db-auth-token`."
+    "Generate a new token with boto3's generate_db_auth_token or `aws rds generate-db-auth-token`."
 )
 
 
@@ -56,7 +56,7 @@ def token_rejection_reason(
     """Return why `token` does not let `user` log in now, or "" if it does."""
     parsed = parse_auth_token(token)
     if not parsed.is_auth_token:
-        return f"{user} signs in with an authentication token, not with a password. {NEW_TOKEN_HINT}"
+        return f"{user} must sign in with an authentication token, not with a password. {NEW_TOKEN_HINT}"
     return _scope_rejection_reason(parsed, user, audience) or _validity_rejection_reason(
         parsed, audience, now or datetime.now(UTC)
     )
@@ -68,7 +68,7 @@ def _scope_rejection_reason(parsed: AuthToken, user: str, audience: TokenAudienc
     if (token_user := parsed.params.get("DBUser")) != user:
         return f"The token is for the user {token_user}, not for {user}. {NEW_TOKEN_HINT}"
     if not audience.accepts_host(parsed.host):
-        return f"The token is for the host {parsed.host}: name the endpoint that you connect to. {NEW_TOKEN_HINT}"
+        return f"The token is for the host {parsed.host}, not for the endpoint that you connected to. {NEW_TOKEN_HINT}"
     return ""
 
 
@@ -84,7 +84,7 @@ def _validity_rejection_reason(parsed: AuthToken, audience: TokenAudience, now: 
         < now
     )
     if is_expired or signed_at < audience.valid_from:
-        return f"The token has expired: it was good for {lifetime.total_seconds() / 60:g} minutes. {NEW_TOKEN_HINT}"
+        return f"The token has expired: it was valid for {lifetime.total_seconds() / 60:g} minutes. {NEW_TOKEN_HINT}"
     if not parsed.has_valid_signature(audience.region, TOKEN_SERVICE):
-        return "The token's signature does not match: it was changed, or signed with another secret."
+        return "The token's signature does not match: the token was modified, or signed with a different secret key."
     return ""

@@ -22,8 +22,8 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 
 SERVICE = "pi"
 METRIC_DESCRIPTIONS = {
-    "db.load": "Sessions that are active, on average",
-    "db.sampledload": "Sessions that were active when the samples were taken, on average",
+    "db.load": "Average number of active sessions",
+    "db.sampledload": "Average number of sessions that were active when the samples were taken",
 }
 METRICS = tuple(METRIC_DESCRIPTIONS)
 """Requests append one of STATISTICS to the name, as in `db.load.avg`."""
@@ -34,7 +34,7 @@ MAX_DEFAULT_POINTS = 200
 MAX_POINTS = 86_400
 """One point per second for a day."""
 DEFAULT_KEY_LIMIT = 10
-"""The number of a group's keys, if the request has no Limit."""
+"""How many keys of a group are returned if the request has no Limit."""
 
 
 class InsightsProvider(Actions):
@@ -172,7 +172,7 @@ class InsightsProvider(Actions):
             raise _invalid_argument_error(f"Group must be db.sql or db.sql_tokenized, not {Group}.")
         statement = f"{Group}.statement"
         if RequestedDimensions and set(RequestedDimensions) - {"statement", statement}:
-            raise _invalid_argument_error(f"RequestedDimensions can be {statement}.")
+            raise _invalid_argument_error(f"RequestedDimensions can only contain {statement}.")
         for sample in self._require_samples(ServiceType, Identifier):
             for session in sample.sessions:
                 if session[f"{Group}.id"] == GroupIdentifier:
@@ -202,7 +202,7 @@ class InsightsProvider(Actions):
         self._require_samples(ServiceType, Identifier)
         if unknown := set(MetricTypes) - set(METRIC_TYPES):
             raise _invalid_argument_error(
-                f"MetricTypes can be {', '.join(METRIC_TYPES)}, not {', '.join(sorted(unknown))}."
+                f"MetricTypes can only contain {', '.join(METRIC_TYPES)}, not {', '.join(sorted(unknown))}."
             )
         metrics = [
             {"Metric": name, "Description": text, "Unit": "Active Sessions"}
@@ -228,7 +228,7 @@ class InsightsProvider(Actions):
         if not instance.get("PerformanceInsightsEnabled"):
             name = instance["DBInstanceIdentifier"]
             raise _invalid_argument_error(
-                f"Performance Insights is not on for {name}: `aws rds modify-db-instance --db-instance-identifier "
+                f"Performance Insights is off for {name}. Run `aws rds modify-db-instance --db-instance-identifier "
                 f"{name} --enable-performance-insights`."
             )
         return tuple(self.region.component(SessionSampler).samples.get(identifier, ()))
@@ -257,7 +257,7 @@ def _parse_group_by(group_by: Mapping[str, Any] | None) -> tuple[tuple[str, ...]
         raise _invalid_argument_error(f"Unknown group {group}. Valid groups: {', '.join(DIMENSION_GROUPS)}.")
     dimensions = tuple(group_by.get("Dimensions") or DIMENSION_GROUPS[group])
     if unknown := set(dimensions) - set(DIMENSION_GROUPS[group]):
-        raise _invalid_argument_error(f"Group {group} has no {', '.join(sorted(unknown))}.")
+        raise _invalid_argument_error(f"Group {group} has no dimension {', '.join(sorted(unknown))}.")
     return dimensions, group_by.get("Limit") or DEFAULT_KEY_LIMIT
 
 

@@ -30,7 +30,7 @@ class SessionSampler(ReconcilingComponent):
         self._is_sleeping = True
 
     def wake_if_sleeping(self) -> None:
-        """Start sampling, because an instance has Performance Insights enabled."""
+        """Start sampling if it is paused. Called when an instance has Performance Insights enabled."""
         if self._is_sleeping:  # Waking a running sampler would add an extra sample.
             self.wake()
 

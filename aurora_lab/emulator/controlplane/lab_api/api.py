@@ -67,7 +67,7 @@ class LabError(Exception):
 
 
 class LabApi:
-    """The WSGI application of the lab API. GET requests need no token; all others need the region's."""
+    """The WSGI application of the lab API. GET requests need no token; all others need the region's token."""
 
     def __init__(
         self,
@@ -151,14 +151,14 @@ class LabApi:
             }
             if route in get_routes:
                 return 200, get_routes[route]()
-            return 404, {"error": f"There is nothing at {path}."}
+            return 404, {"error": f"There is no route {path}."}
         token, presented_token = self._region.identity.token, request.header(TOKEN_HEADER.lower())
         valid_tokens = [token, derive_fault_key(token)] if route in ("fault", "global-lag") else [token]
         if not any(
             hmac.compare_digest(presented_token.encode(), valid_token.encode())
             for valid_token in valid_tokens
         ):
-            return 403, {"error": f"This needs the region's token in the header {TOKEN_HEADER}."}
+            return 403, {"error": f"This request needs the region's token in the header {TOKEN_HEADER}."}
         post_routes: dict[str, Callable[[dict[str, Any]], Any]] = {
             "stop": self._stop_region,
             "scale": self._set_clock_scale,
@@ -171,7 +171,7 @@ class LabApi:
             "mysql": self._install_mysql,
         }
         if request.method != "POST" or route not in post_routes:
-            return 404, {"error": f"There is nothing at {path} for {request.method}."}
+            return 404, {"error": f"There is no {request.method} route {path}."}
         try:
             body = json.loads(request.body)
         except (ValueError, RecursionError):
@@ -188,7 +188,7 @@ class LabApi:
         api = self._find_region_api(region_name)
         if api is None:
             names = ", ".join(region.name for region in self._region.regions.all())
-            raise LabError(f"The lab has no Region {region_name!r}. It has: {names}.")
+            raise LabError(f"The lab has no Region {region_name!r}. Available Regions: {names}.")
         return api
 
     # GET requests.
@@ -226,8 +226,8 @@ class LabApi:
     def capacity_history(self, cluster_id: str) -> dict[str, Any]:
         """Return the capacity over time of each current or former serverless instance of a cluster.
 
-        Times are in seconds since the epoch. A point's ACUs and clock scale apply until the next point, and those of
-        the last point until "until".
+        Times are in seconds since the epoch. A point's ACUs and clock scale apply until the next point. The last point
+        applies until the time in the "until" field.
         """
         cluster = self._region.store.get(CLUSTER, cluster_id.lower())
         if cluster is None:
@@ -269,7 +269,7 @@ class LabApi:
         return {"expired": True}
 
     def _install_mysql(self, _body: dict[str, Any]) -> dict[str, Any]:
-        """Install a MySQL server on this machine, unless it has one. Raises RuntimeUnavailableError."""
+        """Install MySQL on this machine, unless it is already installed. Raises RuntimeUnavailableError."""
         return {"version": ensure_mysql_binaries(default_version()).version}
 
     def _require_instance(self, body: dict[str, Any]) -> Instance:
@@ -277,7 +277,9 @@ class LabApi:
         instance = store.get(INSTANCE, str(body.get("instance", "")).lower())
         if instance is None:
             names = ", ".join(item["DBInstanceIdentifier"] for item in store.all(INSTANCE))
-            raise LabError(f"There is no instance {body.get('instance')!r}. There are: {names or 'none'}.")
+            raise LabError(
+                f"There is no instance {body.get('instance')!r}. Available instances: {names or 'none'}."
+            )
         return instance
 
     def _inject_fault(self, body: dict[str, Any]) -> dict[str, Any]:
@@ -327,8 +329,8 @@ class LabApi:
         except NotReachableError as error:
             if pause_state(instance) is not None:
                 raise LabError(
-                    f"{instance['DBInstanceIdentifier']} is {pause_state(instance)}: "
-                    "connect to its endpoint, and it resumes."
+                    f"{instance['DBInstanceIdentifier']} is {pause_state(instance)}: connect to its endpoint to "
+                    "resume it."
                 ) from error
             raise LabError(str(error)) from error
         except ClusterError as error:  # the server isn't PostgreSQL
@@ -340,7 +342,7 @@ class LabApi:
         return {"columns": columns, "rows": [[_to_json_value(value) for value in row] for row in rows]}
 
     def _run_mysql_sql(self, body: dict[str, Any]) -> dict[str, Any]:
-        """Run one statement on a MySQL instance. No database is selected, so the statement must name it."""
+        """Run one statement on a MySQL instance. No database is selected, so table names must be qualified."""
         instance = self._require_instance(body)
         plane, statement = instance_controller(self._region, instance).plane, str(body.get("sql", ""))
         try:

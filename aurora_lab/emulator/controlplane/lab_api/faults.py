@@ -78,7 +78,7 @@ def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
         kind = _network_target_kind(region, name)
         action = action if action == UNDO else "cut"
     if action not in (*FAULT_STATES, UNDO) and (kind, action) != ("instance", VANISH):
-        raise FaultError(f"The action must be one of {', '.join(FAULT_STATES)} and {UNDO}.")
+        raise FaultError(f"The action must be one of {', '.join(FAULT_STATES)} or {UNDO}.")
     if kind == "storage-node":
         cluster = _require_cluster(region, params.get("cluster"))
         _apply_storage_node_fault(region, cluster, name, action)
@@ -95,10 +95,12 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) 
     target = region.regions.get(name)
     if target is None:
         names = ", ".join(other_region.name for other_region in region.regions.all())
-        raise FaultError(f"The lab has no Region {name!r}. It has: {names}.")
+        raise FaultError(f"The lab has no Region {name!r}. Available Regions: {names}.")
     is_outage, store = kind == "region", region.regions.first.store
     if is_outage and action not in ("kill", UNDO):
-        raise FaultError("A Region can be killed and brought back. To cut it off, use the fault `network`.")
+        raise FaultError(
+            "A Region can only be killed or brought back. To cut it off, use the fault `network`."
+        )
     key = "down" if is_outage else "cut-off"
     affected_before = set((store.get(REGION, key) or {}).get("regions", []))
     affected_after = affected_before - {name} if action == UNDO else affected_before | {name}
@@ -135,7 +137,7 @@ def _apply_dns_fault(region: RegionState, cluster: Cluster, action: str) -> None
 
 def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
     if node not in NODE_NAMES:
-        raise FaultError(f"There is no storage node {node!r}. There are: {', '.join(NODE_NAMES)}.")
+        raise FaultError(f"There is no storage node {node!r}. Available nodes: {', '.join(NODE_NAMES)}.")
     engine = get_engine(cluster)
     if reason := engine.unsupported_locally.get("storage nodes"):
         raise FaultError(f"{cluster['DBClusterIdentifier']} is {engine.display_name}, which {reason}.")
@@ -145,7 +147,7 @@ def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, 
         outcome = FAULT_STATES[action]
     elif storage_node_zone(region, node) in zone_outages(region):
         raise FaultError(
-            f"Storage node {node} is in an AZ that is out: bring back {storage_node_zone(region, node)}."
+            f"Storage node {node} is in an AZ that is down: bring back {storage_node_zone(region, node)} instead."
         )
     else:
         controller.plane.nodes.clear_fault(node)
@@ -156,7 +158,9 @@ def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, 
 
 def _apply_zone_fault(region: RegionState, zone: str, action: str) -> None:
     if action == "destroy":
-        raise FaultError("An AZ can be killed, paused or cut off; destroy its storage nodes one by one.")
+        raise FaultError(
+            "An AZ can be killed, paused or cut off, but not destroyed. Destroy its storage nodes one by one."
+        )
     zones = zone_outages(region)
     if action == UNDO:
         zones.pop(zone, None)
@@ -239,7 +243,7 @@ def _resolve_zone(region: RegionState, name: str) -> str:
     zones = [f"{region.name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})]
     zone = f"{region.name}{name}" if len(name) == 1 else name
     if zone not in zones:
-        raise FaultError(f"There is no AZ {name!r}. There are: {', '.join(zones)}.")
+        raise FaultError(f"There is no AZ {name!r}. Available AZs: {', '.join(zones)}.")
     return zone
 
 
@@ -247,7 +251,7 @@ def _require_instance(region: RegionState, name: str) -> Instance:
     instance = region.store.get(INSTANCE, name)
     if instance is None:
         names = ", ".join(item["DBInstanceIdentifier"] for item in region.store.all(INSTANCE))
-        raise FaultError(f"There is no instance {name!r}. There are: {names or 'none'}.")
+        raise FaultError(f"There is no instance {name!r}. Available instances: {names or 'none'}.")
     return instance
 
 
@@ -261,5 +265,5 @@ def _require_cluster(region: RegionState, name: object) -> Cluster:
         return matches[0]
     names = ", ".join(cluster["DBClusterIdentifier"] for cluster in clusters) or "none"
     if name is not None:
-        raise FaultError(f"There is no cluster {name!r}. There are: {names}.")
-    raise FaultError(f"Specify a cluster (--cluster, or cluster=... in Python). There are: {names}.")
+        raise FaultError(f"There is no cluster {name!r}. Available clusters: {names}.")
+    raise FaultError(f"Specify a cluster (--cluster, or cluster=... in Python). Available clusters: {names}.")

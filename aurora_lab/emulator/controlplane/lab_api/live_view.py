@@ -37,9 +37,9 @@ MAX_EVENTS = 8
 MAX_CONNECTIONS = 5
 MIN_REFRESH_INTERVAL_SECONDS = 0.2
 STALE_AFTER_SECONDS = 1.0
-"""After this long without a request, the next one waits for new measurements, so that it has current values."""
+"""After this long without a request, the next request waits for new measurements instead of using old ones."""
 REFRESH_TIMEOUT_SECONDS = 1.0
-"""The wait for new measurements is limited, because a server may hang."""
+"""The longest wait for new measurements. It is limited because a server may hang."""
 
 
 class LiveView:

@@ -2,7 +2,7 @@
 
 The names and validity periods are AWS's, so commands that name a CA also work here. The region's server certificates
 are signed by its own CA, whose bundle clients verify against. Responses therefore have no thumbprint, because AWS's
-would not match that bundle.
+thumbprints would not match that bundle.
 """
 
 from __future__ import annotations

@@ -34,7 +34,7 @@ UNSUPPORTED_ENGINES = """
 """AWS's engines that clusters here cannot have (API `DescribeDBEngineVersions.Engine`)."""
 
 PLATFORM_VERSIONS: Final = (
-    ("1", 128.0, "The first one: up to 128 ACUs."),
+    ("1", 128.0, "The first version: up to 128 ACUs."),
     ("2", 256.0, "Up to 256 ACUs."),
     ("3", 256.0, "Up to 256 ACUs, up to 30 percent faster than version 2."),
     ("4", 384.0, "Up to 384 ACUs, up to 30 percent faster than version 3."),
@@ -76,7 +76,10 @@ def resolve_engine_version(region: RegionState, engine: str, version: str | None
 
 
 def engine_versions_in_use(region: RegionState) -> set[str]:
-    """Return the default version and those of all clusters and instances. AWS lists default groups for these."""
+    """Return the default version and the versions of all clusters and instances.
+
+    AWS lists default parameter groups and option groups for these versions.
+    """
     documents = (*region.store.view(CLUSTER).values(), *region.store.view(INSTANCE).values())
     return {region.engines.default.version, *(item["EngineVersion"] for item in documents)}
 

@@ -47,7 +47,7 @@ RDS_ONLY_BURSTABLE_SIZES = {"micro": (2, 1), "small": (2, 2), "xlarge": (4, 16),
 STORAGE_TYPES = ("aurora", "aurora-iopt1")
 VERSION_PATTERN = re.compile(r"[0-9]{1,2}(?:\.([0-9]{1,4})(?:[.-][0-9A-Za-z.-]*)?)?")
 MAX_MINOR_VERSION = 40
-"""PostgreSQL has four minor releases a year for five years, and AWS continues for another three."""
+"""PostgreSQL has four minor releases a year for five years, and AWS's Extended Support adds three years."""
 
 
 def _family_classes(family: str, gib_per_vcpu: int) -> dict[str, tuple[int, int]]:
@@ -115,7 +115,7 @@ class OrderableOptionActions(Actions):
         Filters: Filters | None = None,
         **_: Any,
     ) -> Document:
-        """List each combination of version, class and storage type. Raises as `require_plausible_version`."""
+        """List each combination of version, class and storage type. Raises InvalidParameterCombination."""
         reject_filters(Filters)
         engine = ENGINES.get(Engine)
         if engine is None:

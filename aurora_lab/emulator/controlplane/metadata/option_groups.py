@@ -64,8 +64,8 @@ def resolve_option_group_name(region: RegionState, name: str | None) -> str | No
     group = get_option_group(region, name)
     if group["EngineName"] != ENGINE:
         raise invalid_parameter_combination(
-            f"The option group {group['OptionGroupName']} is of engine {group['EngineName']}: "
-            f"it cannot be used for {ENGINE}."
+            f"The option group {group['OptionGroupName']} is for the engine {group['EngineName']}, so it cannot "
+            f"be used for {ENGINE}."
         )
     return str(group["OptionGroupName"])
 

@@ -32,7 +32,7 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 DEFAULT_SUBNET_GROUP = "default"
 DEFAULT_VPC_ID = "vpc-0a0b0c0d0e0f0a0b0"
 DEFAULT_SUBNETS = ("subnet-0a0000000000000a0", "subnet-0b0000000000000b0", "subnet-0c0000000000000c0")
-"""One in each Availability Zone."""
+"""One subnet in each Availability Zone."""
 MIN_ZONES = 2
 GROUP_NAME_PATTERN = re.compile(r"[A-Za-z][A-Za-z0-9._ -]{0,254}")
 SUBNET_ID_PATTERN = re.compile(r"subnet-[0-9a-f]{8}(?:[0-9a-f]{9})?")
@@ -51,8 +51,8 @@ def get_subnet_group(region: RegionState, name: str) -> DBSubnetGroup:
 class SubnetGroupActions(Actions):
     """The API actions on DB subnet groups, which accept any well-formed subnet id.
 
-    A subnet that the lab's EC2 knows has its own zone and VPC. Unknown subnets get the Region's zones in turn, and
-    the VPC of the known ones.
+    A subnet that exists in the lab's EC2 keeps its zone and VPC. Other subnets are assigned to the Region's zones
+    round-robin, and to the VPC of the existing subnets.
     """
 
     def create_db_subnet_group(
@@ -143,7 +143,10 @@ def resource_vpc_id(region: RegionState, document: Cluster | Instance) -> str:
 
 
 def common_vpc_id(region: RegionState, subnets: Sequence[str]) -> str:
-    """Return the VPC of the subnets that EC2 knows, or the default VPC. Raise InvalidSubnet if there are several."""
+    """Return the VPC of the subnets that exist in EC2, or the default VPC if none exists.
+
+    Raise InvalidSubnet if the subnets are in different VPCs.
+    """
     documents = (region.store.get(SUBNET, item) for item in subnets if item not in DEFAULT_SUBNETS)
     vpc_ids = {str(item["VpcId"]) for item in documents if item is not None}
     if any(item in DEFAULT_SUBNETS for item in subnets):
@@ -184,7 +187,7 @@ def _validate_subnets(region: RegionState, subnets: Sequence[str]) -> list[str]:
     if len(unique) > QUOTAS["SubnetsPerDBSubnetGroup"]:
         raise aws_error(
             "DBSubnetQuotaExceededFault",
-            f"A DB subnet group has at most {QUOTAS['SubnetsPerDBSubnetGroup']} subnets.",
+            f"A DB subnet group can have at most {QUOTAS['SubnetsPerDBSubnetGroup']} subnets.",
         )
     common_vpc_id(region, unique)
     covered_zones = sorted({_subnet_zone(region, unique, item) for item in unique})

@@ -163,8 +163,8 @@ def _validate_tags(tags: Sequence[Tag]) -> dict[str, str]:
                 character in ALLOWED_SYMBOLS or _is_alphanumeric_or_space(character) for character in text
             ):
                 raise invalid_parameter_value(
-                    "A tag may contain letters, digits, white space and the signs _ . : / = + - @ only: "
-                    f"'{text}'."
+                    "A tag may contain only letters, digits, white space and the characters _ . : / = + - @ (got "
+                    f"'{text}')."
                 )
         if key in result:
             raise invalid_parameter_value(f"The tag key '{key}' is given more than once.")

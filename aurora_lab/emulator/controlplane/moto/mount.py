@@ -34,7 +34,10 @@ log = logging.getLogger(__name__)
 MOTO_SERVICES = frozenset(
     {"kms", "s3", "sts", "iam", "cloudwatch", "secretsmanager", "logs", "ec2", "sqs", "sns", "events"}
 )
-"""By botocore's names. Aurora's own services are excluded, because moto's versions behave unlike Aurora."""
+"""The services that moto serves, by botocore's names.
+
+Aurora's own services are excluded, because moto's versions don't behave like Aurora.
+"""
 
 DOWNSTREAM_SERVICES: Final[Mapping[str, Sequence[str]]] = {"sns": ("sqs",), "events": ("sns", "logs")}
 """The services that each service delivers messages to. moto needs them to be loaded first."""
@@ -191,7 +194,7 @@ def _metric_value_fields(sample: MetricSample) -> dict[str, Any]:
 
 def _invalid_action_error(service: str) -> AwsError:
     return AwsError(
-        "InvalidAction", f"{service} has no operation for this request in this local Aurora region."
+        "InvalidAction", f"The request matches no operation of {service} in this local Aurora region."
     )
 
 

@@ -65,7 +65,8 @@ def patch_cloudwatch(backend: Any) -> None:
         begin, end = params["start_time"], params["end_time"]
         assert isinstance(begin, datetime)
         points = int((end - begin).total_seconds() / params["period"])
-        # Unlike AWS, the lab has RDS metrics with sub-minute periods, and its bill requests hours of them.
+        # Shorter periods are exempt: unlike AWS, the lab has sub-minute RDS metrics, and computing the bill requests
+        # hours of them.
         if points > MAX_DATAPOINTS and params["period"] >= 60:
             raise errors.InvalidParameterCombination(
                 f"You have requested up to {points:,} datapoints, which exceeds the limit of "
@@ -76,7 +77,7 @@ def patch_cloudwatch(backend: Any) -> None:
     def validate_data_request(params: dict[str, Any]) -> None:
         names = {query.get("Id") for query in params["queries"]}
         for query in params["queries"]:
-            # moto knows only one kind of expression: the name of another query.
+            # moto supports only one kind of expression: the name of another query.
             if query.get("Expression", query.get("Id")) not in names:
                 raise not_implemented_error(f"The expression {query['Expression']} of GetMetricData")
             if "MetricStat" in query:
@@ -96,7 +97,7 @@ def patch_cloudwatch(backend: Any) -> None:
 
 
 def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPollSlots) -> None:
-    """Make an SQS long poll release moto's `lock` while it waits, so that other requests can send it a message.
+    """Make an SQS long poll release moto's `lock` while it waits, so that other requests can send messages.
 
     A poll returns immediately if too many are already waiting. It takes no message after its client disconnects.
     """
@@ -217,7 +218,7 @@ def _validate_alarm(params: dict[str, Any], error_class: type[Exception]) -> Non
     for actions in ("alarm_actions", "ok_actions", "insufficient_data_actions"):
         for arn in params.get(actions) or ():
             if not arn.startswith("arn:aws:sns:"):
-                raise not_implemented_error(f"The action {arn} (alarms act by SNS topics only)")
+                raise not_implemented_error(f"The action {arn} (alarm actions must be SNS topics)")
 
 
 def _validate_statistic(name: str, error_class: type[Exception]) -> None:

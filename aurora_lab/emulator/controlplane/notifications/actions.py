@@ -55,7 +55,8 @@ class SubscriptionActions(Actions):
         region = self.region
         if not SUBSCRIPTION_NAME_PATTERN.fullmatch(SubscriptionName):
             raise invalid_parameter_value(
-                "The parameter SubscriptionName must have fewer than 255 characters: letters, digits and hyphens."
+                "The parameter SubscriptionName must have fewer than 255 characters, and only letters, digits "
+                "and hyphens."
             )
         region.component(EventPublisher).collect_new_events()
         subscription: EventSubscription = {
@@ -64,7 +65,7 @@ class SubscriptionActions(Actions):
             "EventSubscriptionArn": region.arn("es", SubscriptionName),
             "SnsTopicArn": SnsTopicArn,
             "SubscriptionCreationTime": region.now().replace("T", " ").removesuffix("Z"),
-            "SourceType": SourceType or None,  # type: ignore[typeddict-item]  # AWS stores none, too
+            "SourceType": SourceType or None,  # type: ignore[typeddict-item]  # optional on AWS, too
             "SourceIdsList": [],
             "EventCategoriesList": list(EventCategories or ()),
             "Enabled": Enabled,
@@ -195,8 +196,8 @@ class SubscriptionActions(Actions):
             if category not in event_categories(source_type):
                 raise aws_error(
                     "SubscriptionCategoryNotFoundFault",
-                    f"{source_type or 'No source type'} has no event category '{category}': "
-                    f"there are {', '.join(sorted(event_categories(source_type))) or 'none'}.",
+                    f"{source_type or 'RDS'} has no event category '{category}'. "
+                    f"Valid categories: {', '.join(sorted(event_categories(source_type))) or 'none'}.",
                 )
         arn = parse_arn(topic)
         if arn is None or arn.service != "sns" or arn.name.endswith(".fifo"):
@@ -206,7 +207,7 @@ class SubscriptionActions(Actions):
         if self.region.store.get(SNS_TOPIC, topic) is None:
             raise aws_error(
                 "SNSTopicArnNotFoundFault",
-                f"There is no SNS topic {topic} in this Region. `aws sns create-topic` makes one.",
+                f"There is no SNS topic {topic} in this Region. Create it with `aws sns create-topic`.",
             )
 
 

@@ -51,7 +51,7 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
             arn = parse_arn(target["Arn"])
             if arn is None or arn.service not in SENDERS_BY_SERVICE:
                 raise not_implemented_error(
-                    f"The target {target['Arn']} (events reach SQS queues, SNS topics and log groups only)"
+                    f"The target {target['Arn']} (only SQS queues, SNS topics and log groups are supported)"
                 )
             if (arn.region, arn.account) != (backend.region_name, backend.account_id):
                 raise validation_error(
@@ -68,7 +68,7 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
 
     backend.put_rule, backend.put_targets = patched_put_rule, patched_put_targets
     backend.create_archive = refuse_archive
-    # moto's own method returns nothing.
+    # moto's TestEventPattern is a stub that returns nothing.
     importlib.import_module("moto.events.responses").EventsHandler.test_event_pattern = _test_event_pattern
 
 
@@ -122,7 +122,7 @@ def _send_to_targets(rule: Any, get_backend: BackendLookup, raw_event: Mapping[s
             )
         except Exception as error:
             # If a queue or topic is gone, the other targets still receive the event.
-            log.warning("an event did not reach %s: %s", target["Arn"], error)
+            log.warning("could not deliver an event to %s: %s", target["Arn"], error)
 
 
 def _send_to_queue(sqs: Any, target: Mapping[str, Any], name: str, text: str) -> None:

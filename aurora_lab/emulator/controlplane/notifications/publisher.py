@@ -81,7 +81,7 @@ class EventPublisher(ReconcilingComponent):
         return POLL_SECONDS if any(store.view(SUBSCRIPTION)) or any(store.view(EVENT_RULE)) else None
 
     def collect_new_events(self) -> None:
-        """Queue messages for new entries of the event log. Don't call this in a transaction, which it may wait for."""
+        """Queue messages for new entries of the event log. Calling this inside a transaction could deadlock."""
         with self._read_lock:
             store = self.region.store
             subscriptions, rules = store.all(SUBSCRIPTION), store.all(EVENT_RULE)

@@ -31,7 +31,7 @@ KIND_BY_SOURCE_TYPE: Final[Mapping[str, Kind[Any]]] = {
 }
 """The document kind of each source type. The emulator has no resources of the other types."""
 SOURCE_TYPES: Final = (*EVENT_CATEGORIES, "zero-etl", "custom-engine-version")
-"""API `CreateEventSubscription.SourceType`."""
+"""The valid values of `SourceType` in CreateEventSubscription, from the API reference."""
 
 
 def event_categories(source_type: str | None) -> set[str]:

@@ -197,8 +197,8 @@ class ParameterActions(Actions):
         source_group = get_parameter_group(self.region, kind, source)
         if is_default_group(kind.name(source_group)):
             raise invalid_parameter_value(
-                f"You can't copy a default {kind.store_kind}: {kind.name(source_group)}. Create a new one, "
-                "which takes its values from the defaults."
+                f"You can't copy a default {kind.store_kind}: {kind.name(source_group)}. Create a new group "
+                "instead: it starts with the default values."
             )
         family_name, changes = source_group["DBParameterGroupFamily"], parameter_changes(source_group)
         group = create_parameter_group(

@@ -62,7 +62,7 @@ def _rds_parameter(row: Mapping[str, Any]) -> Parameter:
 
 
 def _aurora_additions(catalogue: ParameterCatalogue) -> list[Parameter]:
-    """Return the parameters that Aurora adds, except those that this PostgreSQL version has itself."""
+    """Return the parameters that Aurora adds, except those built into this PostgreSQL version."""
     settings = {row["name"].lower() for row in catalogue.settings if row["category"] != "Customized Options"}
     return [
         replace(item, value=_aurora_default(item, catalogue))

@@ -78,7 +78,7 @@ def effective_parameters(
 
     The instance's DB parameter group overrides the cluster's group, and both override Aurora's defaults. Formulas are
     evaluated for the instance's class. A value set with `pending-reboot` applies from the next start, and
-    `instance["_lab"]["booted_at"]` is the time of the last one. Settings that only suit AWS's hosts are omitted.
+    `instance["_lab"]["booted_at"]` is the time of the last start. Settings that only suit AWS's hosts are omitted.
 
     For MySQL, return only the options for values that users have set.
     """
@@ -245,7 +245,7 @@ def _resolve_value(row: Mapping[str, Any], value: str, host: HostSpec) -> str | 
 def _limit_lock_tables(settings: dict[str, str], overrides: Mapping[str, str]) -> None:
     """Limit the memory of the lock tables, which grows with connections times locks per transaction.
 
-    By default the total is that of stock PostgreSQL, so a learner never has fewer locks. With 1,802 connections, a
+    By default, the total number of locks is at least stock PostgreSQL's. With 1,802 connections, a
     server was measured at 55 MB with 64 locks each, and at 17 MB with 10.
     """
     connections = int(settings.get("max_connections", "100"))

@@ -50,7 +50,7 @@ def evaluate_formula(formula: str, host: HostSpec) -> int:
         parser.expect_end()
         return math.floor(result)
     except (ZeroDivisionError, OverflowError, RecursionError, ValueError) as error:
-        raise FormulaError(f"cannot compute {formula}") from error
+        raise FormulaError(f"cannot evaluate {formula}") from error
 
 
 def _tokenize(formula: str) -> list[str]:
@@ -60,7 +60,7 @@ def _tokenize(formula: str) -> list[str]:
     while position < len(text):
         match = TOKEN_PATTERN.match(text, position)
         if match is None:
-            raise FormulaError(f"cannot read {formula}")
+            raise FormulaError(f"cannot parse {formula}")
         tokens.append(match[1])
         position = match.end()
     return tokens
@@ -97,7 +97,7 @@ class _FormulaParser:
 
     def expect_end(self) -> None:
         if self._peek() is not None:
-            raise FormulaError(f"did not expect {self._peek()}")
+            raise FormulaError(f"unexpected token {self._peek()}")
 
     def _parse_sum(self) -> float:
         value = self._parse_product()
@@ -136,7 +136,7 @@ class _FormulaParser:
     def _next_token(self) -> str:
         token = self._peek()
         if token is None:
-            raise FormulaError("the formula ends too early")
+            raise FormulaError("unexpected end of formula")
         self._position += 1
         return token
 
@@ -150,4 +150,4 @@ def _parse_number(token: str) -> float:
     try:
         return float(token)
     except ValueError:
-        raise FormulaError(f"did not expect {token}") from None
+        raise FormulaError(f"unexpected token {token}") from None

@@ -42,7 +42,7 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 MAX_PARAMETERS_PER_REQUEST = 20
 MAX_NAME_LENGTH = 255
 MAX_CHANGE_HISTORY = 20
-"""The number of changes kept for each parameter, for instances that have not rebooted since."""
+"""The number of changes kept for each parameter. Instances that have not rebooted need the older values."""
 DEFAULT_GROUP_PREFIX = "default."
 PARAMETER_SOURCES = ("user", "system", "engine-default")
 LOWER_CASE_TABLE_NAMES = "lower_case_table_names"
@@ -53,7 +53,7 @@ class ParameterGroupKind:
     """Describes one of the two kinds of parameter group: for clusters or for instances."""
 
     store_kind: Kind[ParameterGroup]
-    """Also AWS's name for the kind, and the prefix of its field names."""
+    """The document kind. It is also AWS's name for this kind of group, and the prefix of its field names."""
     level: str
     """`cluster` or `instance`. It determines the group's parameters and the resources that can use it."""
     arn_kind: str
@@ -318,19 +318,20 @@ def _require_modifiable(
 
 
 def _validate_tls_versions(values: Mapping[str, str]) -> None:
-    """Raise InvalidParameterCombination if the minimum TLS version exceeds the maximum: no server would start."""
+    """Raise InvalidParameterCombination if the minimum TLS version exceeds the maximum. No server would start."""
     low, high = (values.get(f"ssl_{end}_protocol_version", "") for end in ("min", "max"))
     if high and (low or ENGINE_DEFAULTS["ssl_min_protocol_version"]).lower() > high.lower():
         raise invalid_parameter_combination(
             f"ssl_max_protocol_version {high} is below ssl_min_protocol_version "
-            f"{low or ENGINE_DEFAULTS['ssl_min_protocol_version']}: set both."
+            f"{low or ENGINE_DEFAULTS['ssl_min_protocol_version']}: "
+            "set both to compatible values."
         )
 
 
 def require_same_table_name_case(region: RegionState, cluster: Cluster, new_value: str | None) -> None:
     """Raise InvalidParameterCombination if `lower_case_table_names` would change in a cluster with instances.
 
-    MySQL fixes this setting at its first start.
+    MySQL doesn't allow this setting to change after the server's first start.
     """
     name, group = cluster["DBClusterIdentifier"], cluster["DBClusterParameterGroup"]
     current = parameter_group_values(region.store, CLUSTER_PARAMETER_GROUP, group, None).get(
@@ -338,9 +339,9 @@ def require_same_table_name_case(region: RegionState, cluster: Cluster, new_valu
     )
     if (new_value or "0") != current and cluster_members(region.store, name):
         raise invalid_parameter_combination(
-            f"The parameter value for {LOWER_CASE_TABLE_NAMES} can't be changed for the DB cluster {name}, "
-            f"which has {current}. "
-            "Set it in the group of a new cluster, before you create its first instance."
+            f"The parameter value for {LOWER_CASE_TABLE_NAMES} can't be changed for the DB cluster {name}, whose "
+            f"value is {current}. Set it in the parameter group of a new cluster, before you create that "
+            "cluster's first instance."
         )
 
 

@@ -85,7 +85,10 @@ class Parameter:
         return float(self.allowed[0] + low), float(high)
 
     def to_response(self, *, is_cluster: bool, in_group: bool = True) -> Document:
-        """Return the API's format. Only cluster parameters have engine modes, and engine defaults lack ApplyMethod."""
+        """Return the parameter in the API's format.
+
+        Only cluster parameters have engine modes, and only parameters in a group have an ApplyMethod.
+        """
         response: Document = {"ParameterName": self.name}
         if self.value is not None:
             response["ParameterValue"] = self.value

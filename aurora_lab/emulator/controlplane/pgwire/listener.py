@@ -45,7 +45,7 @@ class PostgresListener(ABC):
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=512)
         host, port = self._listener.getsockname()
         self.address: Address = (host, port)
-        """Still set after `close`, because endpoints resolve to it while the region stops."""
+        """Still set after `close`, because endpoints resolve to this address while the region stops."""
         self._closed = False
         self._clients_lock = threading.Lock()
         self._clients: dict[socket.socket, str] = {}

@@ -155,7 +155,7 @@ def log_in_to_server(
                 elif auth_type == AUTH_SASL_FINAL:
                     client.set_server_final(data.decode())
             except scramp.ScramException as error:
-                message = f'the login of user "{startup_params["user"]}" is refused: {error}'
+                message = f'login failed for user "{startup_params["user"]}": {error}'
                 raise RefusedError("28000", message, REHASH_HINT) from error
             channel.flush()
         messages.setdefault(kind, []).append(body)

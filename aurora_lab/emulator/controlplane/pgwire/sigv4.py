@@ -60,7 +60,7 @@ class AuthToken:
 
         auth = SigV4QueryAuth(Credentials(DUMMY_KEY, DUMMY_SECRET), service, region)
         address, _, query = self.text.partition("?")
-        # SDKs put the signature in different places; the order of the other parameters doesn't matter.
+        # Remove the signature, whose position varies between SDKs. The order of the other parameters doesn't matter.
         signed = "&".join(item for item in query.split("&") if not item.startswith("X-Amz-Signature="))
         request = AWSRequest("GET", f"https://{address}?{signed}")
         request.context["timestamp"] = self.params["X-Amz-Date"]

@@ -16,7 +16,7 @@ MESSAGE_HEADER = struct.Struct("!BI")
 MAX_TLS_RECORD_BYTES = 16 * 1024
 """OpenSSL returns at most one record for each read."""
 MAX_SEND_BUFFER_BYTES = 1 << 20
-"""When more than this is buffered for a slow reader, reading from the sender pauses until it catches up."""
+"""When more than this is buffered for a slow receiver, reading from the sender pauses until the buffer drains."""
 _WOULD_BLOCK_ERRORS = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
@@ -119,7 +119,8 @@ class BufferedSocket:
             pass
         except OSError:
             self._send_buffer.clear()
-            # The reading side will notice the shutdown. `SSLSocket.shutdown` would continue without TLS.
+            # Shut the socket down, so that the reading side notices the error. Bypass `SSLSocket.shutdown`, after
+            # which the socket would continue without TLS.
             with suppress(OSError):
                 socket.socket.shutdown(self._connection, socket.SHUT_RDWR)
         if not self._send_buffer:

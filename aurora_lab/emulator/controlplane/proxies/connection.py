@@ -54,7 +54,7 @@ class PooledConnection:
         """Log in and run the initialization query. Raises RefusedError, ClosedError, OSError."""
         self.pool_key, self.address = pool_key, address
         self.init_query: str | None = init_query
-        """None if the connection must not be reused by another client."""
+        """The query that initialized the connection, or None if no other client may reuse the connection."""
         startup = {"user": pool_key.user, "database": pool_key.database, **dict(pool_key.settings)}
         channel, messages = open_session(address, startup, pool_key.password)
         self.server_parameters = messages.get(b"S", [])
@@ -81,7 +81,7 @@ class PooledConnection:
         self.socket = BufferedSocket(loop, self._connection, self._on_readable)
 
     def register_statement(self, name: bytes) -> list[bytes]:
-        """Record a statement that is about to be prepared. Return the names to close first, including its own."""
+        """Record a statement that is about to be prepared. Return the statements to close first, including this one."""
         self.statements[name] = None
         self.statements.move_to_end(name)
         to_close = [name]

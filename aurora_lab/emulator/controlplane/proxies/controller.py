@@ -210,7 +210,7 @@ class ProxyController(ReconcilingComponent):
             return True
 
     def _get_pool(self, proxy: Proxy) -> ConnectionPool:
-        from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool  # noqa: PLC0415 - see above
+        from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool  # noqa: PLC0415 - imported lazily, like the listener
 
         proxy_id = proxy_resource_id(proxy)
         with self._lock:
@@ -232,7 +232,7 @@ class ProxyController(ReconcilingComponent):
             }
             if host in roles:
                 if proxy["_lab"]["target"] is None:
-                    name, hint = proxy["DBProxyName"], "Register one: register-db-proxy-targets."
+                    name, hint = proxy["DBProxyName"], "Register a target with register-db-proxy-targets."
                     raise RefusedError("08006", f"RDS proxy {name} has no target", hint)
                 read_only = roles[host] == "READ_ONLY"
                 cluster, instances = find_proxy_targets(self.region, proxy)
@@ -242,7 +242,7 @@ class ProxyController(ReconcilingComponent):
         raise RefusedError("08006", f"no RDS proxy has the endpoint {host}")
 
     def _build_endpoint_config(self, proxy: Proxy, host: str, *, read_only: bool) -> EndpointConfig:
-        from aurora_lab.emulator.controlplane.proxies.listener import EndpointConfig  # noqa: PLC0415 - see above
+        from aurora_lab.emulator.controlplane.proxies.listener import EndpointConfig  # noqa: PLC0415 - imported lazily, only if there is a proxy
 
         proxy_id, name = proxy_resource_id(proxy), proxy["DBProxyName"]
 
@@ -267,7 +267,7 @@ class ProxyController(ReconcilingComponent):
         )
 
     def _find_credentials(self, proxy_id: str, user: str) -> Credentials | None:
-        from aurora_lab.emulator.controlplane.proxies.listener import Credentials  # noqa: PLC0415 - see above
+        from aurora_lab.emulator.controlplane.proxies.listener import Credentials  # noqa: PLC0415 - imported lazily, only if there is a proxy
 
         proxy = self.region.store.get(PROXY, proxy_id)
         for auth in proxy["Auth"] if proxy is not None else ():
@@ -325,7 +325,7 @@ class ProxyController(ReconcilingComponent):
         return cached
 
     def _get_pool_config(self, proxy_id: str) -> PoolConfig:
-        from aurora_lab.emulator.controlplane.proxies.pool import PoolConfig  # noqa: PLC0415 - see above
+        from aurora_lab.emulator.controlplane.proxies.pool import PoolConfig  # noqa: PLC0415 - imported lazily, like the listener
 
         cached = self._get_target(proxy_id)
         if cached is None:
@@ -351,7 +351,7 @@ class ProxyController(ReconcilingComponent):
         self._log_lines.append((proxy_name, int(datetime.now(UTC).timestamp() * 1000), line))
 
     def _record_metrics(self, proxy: Proxy) -> None:
-        from aurora_lab.emulator.controlplane.proxies.pool import PoolMetrics  # noqa: PLC0415 - see above
+        from aurora_lab.emulator.controlplane.proxies.pool import PoolMetrics  # noqa: PLC0415 - imported lazily, like the listener
 
         pool, listener = self._get_pool(proxy), self._listener
         pool_metrics, pool.metrics = pool.metrics, PoolMetrics()

@@ -66,9 +66,10 @@ def put_proxy(region: RegionState, proxy: Proxy) -> None:
 
 
 def merge_duplicate_proxies(region: RegionState) -> None:
-    """Merge each proxy with the copy that a blue/green switchover of release e6aeac2 stored under its name.
+    """Merge each proxy with its duplicate, if it has one.
 
-    Only the copy has the target that the switchover gave it.
+    In release e6aeac2, a blue/green switchover stored a second copy of the proxy, keyed by name instead of resource
+    id. Only that copy has the new target.
     """
     store = region.store
     with store.transaction():
@@ -154,7 +155,7 @@ def merge_pool_config(current: dict[str, Any], changes: dict[str, Any]) -> dict[
     """Return the pool settings with `changes` applied. Raise AwsError if the result is invalid."""
     if "MaxIdleConnectionsPercent" in changes and "MaxConnectionsPercent" not in changes:
         raise invalid_parameter_combination(
-            "MaxIdleConnectionsPercent also needs a value for MaxConnectionsPercent."
+            "MaxIdleConnectionsPercent must be specified together with MaxConnectionsPercent."
         )
     merged = {**current, **changes}
     if "MaxConnectionsPercent" in changes and "MaxIdleConnectionsPercent" not in changes:

@@ -33,7 +33,7 @@ class PreparedStatement:
     definition: bytes
     """The statement's text and parameter types, encoded as in a Parse message."""
     pin_reason: str
-    """The reason why running it pins the session, or "" if it doesn't."""
+    """Why running the statement pins the session, or "" if it doesn't."""
     alias: bytes
     """The statement's name on the server."""
 
@@ -46,7 +46,7 @@ class PendingRequest:
     is_internal: bool = False
     """Whether the proxy sent the message for itself, in which case the client doesn't get the response."""
     name: bytes | None = None
-    """The client's name for the statement that it prepares."""
+    """For a Parse message, the client's name for the statement."""
     alias: bytes = b""
     """The server's name for the statement."""
 

@@ -11,7 +11,7 @@ MAX_STATEMENT_BYTES = 16 * 1024
 """A longer statement pins the session without being analyzed."""
 PREPARED_STATEMENT_KEYWORDS = frozenset({"prepare", "execute", "deallocate", "discard"})
 CREATE_MODIFIERS = frozenset({"or", "replace", "global", "local"})
-"""Words that may stand between CREATE and TEMPORARY."""
+"""Words that may appear between CREATE and TEMPORARY."""
 SEQUENCE_FUNCTIONS = frozenset({"nextval", "setval", "currval", "lastval"})
 ADVISORY_LOCK_FUNCTIONS = frozenset(
     {"pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared"}
@@ -19,7 +19,7 @@ ADVISORY_LOCK_FUNCTIONS = frozenset(
 MAY_PIN_PATTERN = re.compile(
     "set|prepare|execute|deallocate|discard|temp|declare|listen|load|val|lock", re.IGNORECASE
 )
-"""A statement without any of these words pins no session, and need not be parsed."""
+"""A statement without any of these words can't pin a session, so it isn't parsed."""
 
 PREPARED_STATEMENTS_REASON = "The session manages prepared statements in SQL."
 SESSION_SETTINGS_REASON = "SQL changed session settings that the proxy doesn't track."

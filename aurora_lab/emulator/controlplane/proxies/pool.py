@@ -18,7 +18,10 @@ from aurora_lab.emulator.dataplane.connections import Address
 RETRY_SECONDS = 0.05
 """The time between two connection attempts while the database is unavailable."""
 MAX_BYPASS_SECONDS = 0.2
-"""A released connection goes to the next client with the same pool key, unless another has waited this long."""
+"""How long the first client in the queue may be passed over.
+
+Until then, a released connection goes to the first waiting client whose pool key matches.
+"""
 TRANSIENT_SQLSTATES = frozenset({"57P03", "57P01"})
 """The error codes of a server that is starting or stopping."""
 
@@ -157,7 +160,7 @@ class ConnectionPool:
     def close_stale_connections(self, idle_seconds: float) -> None:
         """Close idle connections that have been unused for `idle_seconds`, or whose server has changed roles."""
         if not self._idle:
-            return  # `_get_addresses` would resume paused servers.
+            return  # Return early, because `_get_addresses` would resume paused servers.
         config = self._get_config()
         for server in tuple(self._idle):
             if monotonic() - server.last_used > idle_seconds or not self._is_reusable(server, config):
@@ -186,7 +189,8 @@ class ConnectionPool:
     def _open_needed_connections(self) -> None:
         """Start opening a connection for each pool key that clients are waiting for, if the pool has room.
 
-        One at a time for each key is enough, because most waiting clients get a released connection meanwhile.
+        Opening one connection at a time per key is enough, because most waiting clients get a released connection
+        meanwhile.
         """
         config = self._get_config()
         for pool_key in dict.fromkeys(queued.pool_key for queued in self._queue):
@@ -226,7 +230,7 @@ class ConnectionPool:
                 self._open_needed_connections()
             return
         self.open_count -= 1
-        self._last_failure = str(result) or "the database doesn't answer"
+        self._last_failure = str(result) or "the database isn't responding"
         if isinstance(result, RefusedError) and result.sqlstate not in TRANSIENT_SQLSTATES:
             message = f"Request returned an error: {result.message}"
             error = RefusedError(result.sqlstate, message, result.hint, result.detail)

@@ -12,7 +12,7 @@ _AUTH_SCHEME_REASON = (
     "the proxy logs in to the database with a secret; specify Auth, with IAMAuth REQUIRED for clients that use "
     "tokens"
 )
-_NETWORK_TYPE_REASON = "every endpoint resolves to this machine, by IPv4"
+_NETWORK_TYPE_REASON = "every endpoint resolves to this machine's IPv4 address"
 DEFAULT_PARAMS = {
     "DefaultAuthScheme": "NONE",
     "EndpointNetworkType": "IPV4",
@@ -48,12 +48,12 @@ MODIFY_ENDPOINT_RULES = RequestRules(
 MODIFY_TARGET_GROUP_RULES = RequestRules(
     "ModifyDBProxyTargetGroup",
     applied="ConnectionPoolConfig DBProxyName TargetGroupName",
-    refused={"NewName": "a proxy's one target group is called default"},
+    refused={"NewName": "a proxy has only one target group, which is always named default"},
 )
 
 
 def without_default_params(params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return `params` without those that have their value from `DEFAULT_PARAMS`."""
+    """Return `params` without the parameters that are set to their value in `DEFAULT_PARAMS`."""
     return {
         name: value
         for name, value in params.items()

@@ -1,4 +1,6 @@
-"""A proxy's client session. It holds a database connection for one transaction, or until it ends if pinned.
+"""A proxy's client session, which holds a database connection for one transaction at a time.
+
+A pinned session keeps its connection until the client disconnects.
 
 Client messages are forwarded to the server at once, and responses come back unchanged. Only the names of prepared
 statements differ: a statement is prepared on whichever connection the client holds, under an alias that all clients
@@ -70,7 +72,7 @@ class ProxySession:
     ) -> None:
         """`on_pinned(reason, sql)` is called when the session is pinned.
 
-        `on_closed(data)` is called when it ends, with the data that hasn't been sent to the client yet.
+        `on_closed(data)` is called when the session ends, with the data that hasn't been sent to the client yet.
         """
         self._pool, self._pool_key, self._on_pinned, self._on_closed = pool, pool_key, on_pinned, on_closed
         self._server: PooledConnection | None = None

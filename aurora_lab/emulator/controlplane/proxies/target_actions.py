@@ -73,7 +73,7 @@ class ProxyTargetActions(Actions):
             if proxy["_lab"]["target"] is not None:
                 raise aws_error(
                     "DBProxyTargetAlreadyRegisteredFault",
-                    f"DBProxy {proxy['DBProxyName']} has a target already: deregister it first.",
+                    f"DBProxy {proxy['DBProxyName']} already has a target. Deregister that target first.",
                 )
             proxy["_lab"]["target"] = resource_id(target)
             put_proxy(region, proxy)

@@ -1,4 +1,4 @@
-"""The DBInstance actions of RDS for PostgreSQL. Those of Aurora instances are in `clusters/`.
+"""The DBInstance actions of RDS for PostgreSQL. Aurora's instance actions are in `clusters/`.
 
 ModifyDBInstance is in `modifications.py`. The actions on DB snapshots are in `snapshot_actions.py` and `restores.py`.
 """
@@ -98,7 +98,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         if len(find_read_replicas(region.store, name)) >= QUOTAS["ReadReplicasPerMaster"]:
             raise aws_error(
                 "InstanceQuotaExceededFault",
-                f"{name} has {QUOTAS['ReadReplicasPerMaster']} read replicas already.",
+                f"{name} already has the maximum of {QUOTAS['ReadReplicasPerMaster']} read replicas.",
             )
         group = source["DBParameterGroups"][0]["DBParameterGroupName"]
         if str(params.get("DBParameterGroupName") or group).lower() != group:
@@ -231,7 +231,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
             if replica_source(instance) or find_read_replicas(region.store, identifier):
                 raise aws_error(
                     "InvalidDBInstanceStateFault",
-                    f"{identifier} cannot be stopped: it is a read replica, or the source of one.",
+                    f"{identifier} cannot be stopped, because it is a read replica or has read replicas.",
                 )
             require_instance_status(region, instance, "available")
             if DBSnapshotIdentifier:

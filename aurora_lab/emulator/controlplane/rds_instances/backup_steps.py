@@ -37,7 +37,8 @@ def create_or_restore_volume(controller: RdsInstanceController, instance: Instan
     controller.rds_plane.restore_volume(
         RestoreSource(_prepare_restore_image(controller, restore), restore.get("until")), master
     )
-    # The restore also starts an Aurora backup, which takes its WAL from storage nodes. An RDS instance has none.
+    # Restoring also starts an Aurora-style backup, which reads WAL from storage nodes. Delete that backup, because an
+    # RDS instance has no storage nodes.
     controller.rds_plane.backup.archive.delete()
 
 
@@ -50,7 +51,7 @@ def _prepare_restore_image(controller: RdsInstanceController, restore: Mapping[s
     if "resource" not in restore:
         snapshot = region.store.get(INSTANCE_SNAPSHOT, restore["snapshot"])
         if snapshot is None:
-            raise BackupError(f"The snapshot {restore['snapshot']} is gone.")
+            raise BackupError(f"The snapshot {restore['snapshot']} no longer exists.")
         return region.component(RdsSnapshotController).image_folder(snapshot)
     target = restore_image_folder(region, controller.resource_id)
     export_image_at_time(region, restore["resource"], restore["name"], target, restore["until"])
@@ -91,8 +92,10 @@ def cancel_deletion_if_snapshot_failed(controller: RdsInstanceController, instan
 
     controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], cancel_deletion)
     controller.emit_event(
-        f"The DB instance was not deleted, because its final snapshot {name} failed: see the snapshot's events. "
-        "Delete it without one, or with a snapshot of another name.",
+        (
+            f"The DB instance was not deleted, because its final snapshot {name} failed: see the snapshot's events. "
+            "Delete the instance again, either without a final snapshot or with a different snapshot name."
+        ),
         "failure",
     )
     return True
@@ -108,7 +111,7 @@ def keep_running_for_final_snapshot(controller: RdsInstanceController, instance:
     if snapshot is None or snapshot["Status"] != "creating":
         return False
     if snapshot["DbiResourceId"] != instance["DbiResourceId"]:
-        return False  # A later snapshot of another instance has the same name.
+        return False  # The name now belongs to a later snapshot of another instance.
     if not controller.plane.is_running(active_server_id(instance)):
         start_primary(controller, instance)
     return True

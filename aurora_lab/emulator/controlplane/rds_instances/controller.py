@@ -60,7 +60,9 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         return target
 
     def servers_to_measure(self, target: ReplicationGroup) -> list[Instance]:
-        """Return the servers to measure. A standby has only a status, because CloudWatch has no metrics for it."""
+        """Return the servers to measure. A standby's entry has only a status, because CloudWatch has no metrics for
+        standbys.
+        """
         return [
             _server_document(instance, server)
             for instance in target
@@ -124,7 +126,7 @@ class RdsInstanceController(Controller[ReplicationGroup]):
             self.backup.retain_wal(list(instance_server_ports(instance)))
 
     def archive_final_wal(self, instance: Instance) -> None:
-        """Archive the last commits of a stopping instance. If this fails, every restore retries it."""
+        """Archive the last commits of a stopping instance. If that fails, each restore tries again."""
         if instance["BackupRetentionPeriod"]:
             try:
                 self.backup.archive_and_flush(active_server_id(instance))
@@ -139,7 +141,7 @@ class RdsInstanceController(Controller[ReplicationGroup]):
     def _update_backup(self) -> None:
         instance, wal_sample = self.primary_instance(), self.plane.last_wal_sample()
         if instance is not None and instance["DBInstanceStatus"] == "stopped":
-            self.archive_final_wal(instance)  # Earlier releases didn't do this when they stopped an instance.
+            self.archive_final_wal(instance)  # Earlier releases didn't archive the final WAL on stop.
         if instance is None or instance["DBInstanceStatus"] != "available" or instance["_lab"]["failover"]:
             return
         primary, *standbys = instance_server_ports(instance)
@@ -217,13 +219,13 @@ def export_image_at_time(
     assert isinstance(controller, RdsInstanceController)
     instance = controller.primary_instance()
     if instance is None:
-        raise BackupError(f"The DB instance {name} is gone, and its backup with it.")
+        raise BackupError(f"The DB instance {name} and its backup no longer exist.")
     region.runtime.make_folder(target.parent)
     controller.backup.export_image(target, active_server_id(instance), until)
 
 
 def restore_image_folder(region: RegionState, resource_id: str) -> Path:
-    """Return the folder for the image that an instance is restored from when no snapshot holds that image."""
+    """Return the folder for an instance's restore image, used when the image doesn't come from a snapshot's folder."""
     return region.home.bucket / "db-restores" / resource_id.lower()
 
 

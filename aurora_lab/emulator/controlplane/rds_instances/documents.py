@@ -80,7 +80,7 @@ def build_rds_instance(
             "Port": port,
         },
         "InstanceCreateTime": region.now(),
-        # A replica has no backups by default (API `PromoteReadReplica`: it can get them at promotion).
+        # A replica has no backups by default. They can be enabled at promotion (API `PromoteReadReplica`).
         "BackupRetentionPeriod": _backup_retention_days(params, source),
         "DBSecurityGroups": [],
         "VpcSecurityGroups": format_security_groups(params.get("VpcSecurityGroupIds")),
@@ -193,7 +193,7 @@ def add_derived_instance_fields(region: RegionState, response: Any) -> dict[str,
 
 
 def is_backing_up(region: RegionState, instance: Mapping[str, Any]) -> bool:
-    """Return whether a manual snapshot is in progress. Automated ones don't use the instance's server."""
+    """Return whether a manual snapshot is in progress. Automated snapshots don't use the instance's server."""
     return any(
         item["Status"] == "creating"
         and item["SnapshotType"] == "manual"

@@ -95,7 +95,7 @@ class RdsInstanceModifyActions(Actions):
             if (password := params.get("MasterUserPassword")) is not None:
                 if replica_source(instance) is not None:
                     raise rules.invalid_parameter_combination(
-                        "The password of a read replica is its source's: change it there."
+                        "A read replica uses its source's password. Change the password on the source instance."
                     )
                 instance["_lab"]["new_password"] = password
                 instance["PendingModifiedValues"]["MasterUserPassword"] = "****"
@@ -105,7 +105,7 @@ class RdsInstanceModifyActions(Actions):
 
 
 def _reject_version_change(instance: Instance, version: str | None) -> None:
-    """Raise InvalidParameterCombination for another version: the lab upgrades clusters, but not RDS instances."""
+    """Raise InvalidParameterCombination on a version change: only clusters can be upgraded here."""
     current = instance["EngineVersion"]
     if version not in (None, current, major_version(current)):
         raise rules.invalid_parameter_combination(
@@ -146,7 +146,7 @@ def _apply_group_params(region: RegionState, instance: Instance, params: Mapping
     if (requested := params.get("DBParameterGroupName")) is not None:
         group = resolve_parameter_group(region, instance["EngineVersion"], requested)
         if group != instance["DBParameterGroups"][0]["DBParameterGroupName"]:
-            # Its parameters take effect at the next reboot (API `ModifyDBInstance`).
+            # The new group's parameters take effect at the next reboot (API `ModifyDBInstance`).
             instance["DBParameterGroups"] = [
                 {"DBParameterGroupName": group, "ParameterApplyStatus": "pending-reboot"}
             ]

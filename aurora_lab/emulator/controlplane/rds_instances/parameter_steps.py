@@ -60,7 +60,7 @@ def _reload_parameters(controller: RdsInstanceController, instance: Instance) ->
         try:
             needs_restart, failed = bool(controller.plane.apply_parameters(spec)), False
             for standby in list(instance_server_ports(instance))[1:]:
-                # An unreachable standby reads them when it is rebuilt.
+                # An unreachable standby gets the new parameters when it is rebuilt.
                 with suppress(NotReachableError):
                     controller.plane.apply_parameters(controller.server_spec(instance, standby))
         except ParameterError:

@@ -8,12 +8,12 @@ from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 
 PRODUCT = "RDS for PostgreSQL"
 
-NO_DIRECTORY_SERVICE = "no server here can join a directory"
+NO_DIRECTORY_SERVICE = "its servers can't join a directory service domain"
 NO_SECRETS_MANAGER = "passwords are not managed by Secrets Manager here"
 NOT_IN_POSTGRESQL = "it does not apply to PostgreSQL"
 RDS_CUSTOM_ONLY = "it is for RDS Custom"
-NO_RESERVATION = "there is no capacity to reserve"
-NO_BACKUP_TAGS = "the continuous backup of an instance has no tags of its own here"
+NO_RESERVATION = "it has no capacity reservations"
+NO_BACKUP_TAGS = "an instance's continuous backup can't be tagged separately here"
 
 _DIRECTORY_PARAMS: Final = dict.fromkeys(
     [
@@ -29,8 +29,8 @@ _DIRECTORY_PARAMS: Final = dict.fromkeys(
 _HARDWARE_PARAMS: Final = {
     "AdditionalStorageVolumes": NOT_IN_POSTGRESQL,
     "DBCapacityReservationIdentifier": NO_RESERVATION,
-    "DedicatedLogVolume": "an instance has one volume here",
-    "EnableCustomerOwnedIp": "there are no Outposts",
+    "DedicatedLogVolume": "an instance has only one volume here",
+    "EnableCustomerOwnedIp": "it doesn't emulate Outposts",
     "ProcessorFeatures": NOT_IN_POSTGRESQL,
     "TagSpecifications": NO_BACKUP_TAGS,
 }
@@ -65,14 +65,14 @@ CREATE_RULES: Final = RequestRules(
         **_HARDWARE_PARAMS,
         **_SECRET_PARAMS,
         **_TDE_PARAMS,
-        "CharacterSetName": "a database has the encoding that CREATE DATABASE gives it",
+        "CharacterSetName": "set a database's encoding with CREATE DATABASE instead",
         "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
-        "DBSecurityGroups": "they were for EC2-Classic: use VpcSecurityGroupIds",
+        "DBSecurityGroups": "DB security groups were for EC2-Classic; use VpcSecurityGroupIds instead",
         "DBSystemId": NOT_IN_POSTGRESQL,
-        "MasterUserAuthenticationType": "the master user has a password here",
+        "MasterUserAuthenticationType": "the master user always signs in with a password here",
         "MultiTenant": NOT_IN_POSTGRESQL,
         "NcharCharacterSetName": NOT_IN_POSTGRESQL,
-        "Timezone": "set the parameter timezone",
+        "Timezone": "set timezone in the DB parameter group instead",
     },
 )
 MODIFY_RULES: Final = RequestRules(
@@ -95,11 +95,11 @@ MODIFY_RULES: Final = RequestRules(
         **_SECRET_PARAMS,
         **_TDE_PARAMS,
         "AutomationMode": RDS_CUSTOM_ONLY,
-        "AwsBackupRecoveryPointArn": "there is no AWS Backup",
-        "DBSecurityGroups": "they were for EC2-Classic: use VpcSecurityGroupIds",
+        "AwsBackupRecoveryPointArn": "it doesn't emulate AWS Backup",
+        "DBSecurityGroups": "DB security groups were for EC2-Classic; use VpcSecurityGroupIds instead",
         "DisableDomain": NO_DIRECTORY_SERVICE,
         "Engine": NOT_IN_POSTGRESQL,
-        "MasterUserAuthenticationType": "the master user has a password here",
+        "MasterUserAuthenticationType": "the master user always signs in with a password here",
         "MultiTenant": NOT_IN_POSTGRESQL,
         "ReplicaMode": NOT_IN_POSTGRESQL,
         "ResumeFullAutomationModeMinutes": RDS_CUSTOM_ONLY,
@@ -119,11 +119,11 @@ CREATE_REPLICA_RULES: Final = RequestRules(
         **_DIRECTORY_PARAMS,
         **_HARDWARE_PARAMS,
         "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
-        "MultiAZ": "a read replica has no standby here",
-        "PreSignedUrl": "a replica is in the Region of its source here",
+        "MultiAZ": "a read replica can't have a standby here",
+        "PreSignedUrl": "a read replica must be in the same Region as its source here",
         "ReplicaMode": NOT_IN_POSTGRESQL,
         "SourceDBClusterIdentifier": "there are no Multi-AZ DB clusters here",
-        "SourceRegion": "a replica is in the Region of its source here",
+        "SourceRegion": "a read replica must be in the same Region as its source here",
     },
 )
 PROMOTE_RULES: Final = RequestRules(
@@ -150,14 +150,14 @@ START_RULES: Final = RequestRules(
 COPY_SNAPSHOT_RULES: Final = RequestRules(
     "CopyDBSnapshot",
     applied="SourceDBSnapshotIdentifier TargetDBSnapshotIdentifier KmsKeyId Tags CopyTags OptionGroupName",
-    # AWS ignores it, too, except in GovCloud.
+    # AWS also ignores this parameter, except in GovCloud.
     recorded="PreSignedUrl",
     refused={
-        "CopyOptionGroup": "a copy stays in its Region, which has the option group",
+        "CopyOptionGroup": "the copy stays in the source's Region, where the option group already exists",
         "SnapshotAvailabilityZone": "snapshots are stored in the Region",
-        "SourceRegion": "a copy is made in the Region of its source here",
+        "SourceRegion": "a snapshot can only be copied within its Region here",
         "SnapshotTarget": "snapshots are stored in the Region",
-        "TagSpecifications": "no option group is copied",
+        "TagSpecifications": "these tags are for a copied option group, and option groups are never copied here",
         "TargetCustomAvailabilityZone": "snapshots are stored in the Region",
     },
 )

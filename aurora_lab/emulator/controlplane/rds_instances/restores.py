@@ -142,11 +142,15 @@ def _parse_restore_time(region: RegionState, source: Instance, value: datetime |
     restore_time = datetime.fromisoformat(value) if isinstance(value, str) else value
     until = (restore_time if restore_time.tzinfo else restore_time.replace(tzinfo=UTC)).timestamp()
     window = instance_restore_window(region, source)
-    # Any past time reaches the backup within a second or two, and the restore waits for that.
+    # The upper limit is now, not the end of the window: the backup catches up within a second or two, and the restore
+    # waits for it.
     if window is None or not window[0] <= until <= datetime.now(UTC).timestamp():
         raise aws_error(
             "InvalidRestoreFault",
-            f"RestoreTime {restore_time.isoformat()} is not within the backup of {source['DBInstanceIdentifier']}.",
+            (
+                f"RestoreTime {restore_time.isoformat()} is outside the restore window of "
+                f"{source['DBInstanceIdentifier']}."
+            ),
         )
     return until
 
@@ -189,7 +193,7 @@ def _tags_at_snapshot_time(region: RegionState, snapshot: InstanceSnapshot) -> l
     """Return the tags that the instance had when the snapshot was taken (RUG `USER_Tagging.CopyTags`)."""
     if (stored := snapshot["_lab"].get("tags")) is not None:
         return list(stored)
-    # Older releases did not store them.
+    # Older releases did not store tags in the snapshot, so use the instance's current tags.
     instance = region.store.get(INSTANCE, snapshot["DBInstanceIdentifier"])
     is_same_instance = instance is not None and instance["DbiResourceId"] == snapshot["DbiResourceId"]
     return list_tags(region, instance["DBInstanceArn"]) if instance is not None and is_same_instance else []

@@ -64,7 +64,7 @@ def start_servers(controller: RdsInstanceController, instance: Instance) -> None
 
 
 def _with_boot_state(controller: RdsInstanceController, instance: Instance) -> Instance:
-    """Return the document to start a server with. Pending parameters apply unless it is already running."""
+    """Return the document to start a server with. Pending parameters apply only if the server is stopped."""
     if controller.plane.is_running(active_server_id(instance)):
         return instance
     groups = {

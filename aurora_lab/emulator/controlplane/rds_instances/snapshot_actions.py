@@ -125,7 +125,7 @@ class RdsSnapshotActions(Actions):
                 "_lab": {**private, "copy_of": name, "folder": new_snapshot_folder_name(), "shared_with": []},
             }
             if KmsKeyId:
-                # RDS can encrypt the copy of an unencrypted snapshot, Aurora can't.
+                # Unlike Aurora, RDS can encrypt a copy of an unencrypted snapshot.
                 copy.update({"KmsKeyId": KmsKeyId, "Encrypted": True, "StorageEncryptionType": "sse-kms"})
                 resolve_kms_key_param(region, copy)
             store_new_snapshot(
@@ -159,7 +159,8 @@ class RdsSnapshotActions(Actions):
             source = str(snapshot["_lab"]["copy_of"])
             emit_instance_event(region, "RDS-EVENT-0190", identifier, name=source, region=region.name)
         else:
-            # The controller removes an unfinished copy. If the region is killed, it does so at the next start.
+            # Remove the image of a finished snapshot here. An unfinished copy is removed by the controller, at the
+            # next start if the region is killed first.
             region.runtime.remove_tree(region.component(RdsSnapshotController).image_folder(snapshot))
         emit_instance_event(region, "RDS-EVENT-0041", identifier)
         region.publish_changes()

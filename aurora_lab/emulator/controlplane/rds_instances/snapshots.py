@@ -72,7 +72,7 @@ BASEBACKUP_OPTIONS = ("--checkpoint=fast", "--wal-method=stream", "--no-sync", "
 _START_WAL_PATTERN = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)")
 
 MIGRATIONS_FOLDER = "migrations"
-"""Holds the images that Aurora clusters are created from (`migrations.py`)."""
+"""The folder for the images that Aurora clusters are migrated from (`migrations.py`)."""
 MAX_UNUSED_IMAGE_SECONDS = 600.0
 """After this time, a migration image that no cluster refers to counts as abandoned."""
 
@@ -141,7 +141,7 @@ def take_base_backup(plane: RdsInstancePlane, server_id: str, target: Path) -> N
         segments = complete_segments(temp_folder / "pg_wal")
         if label is None or not segments:
             raise ClusterError(f"The base backup of {server_id} has no WAL.")
-        # The newest segment may be incomplete, but no replay has to reach its end.
+        # Mark the newest segment as partial: it may be incomplete, so replay must not have to reach its end.
         last_segment = segments[-1]
         last_segment.rename(last_segment.with_name(last_segment.name + PARTIAL_SUFFIX))
         image = ImageManifest(label[1], last_segment.name, layout.writer_limits().highest)
@@ -203,7 +203,7 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
             snapshot["DBSnapshotIdentifier"],
         )
         if instance is None:
-            raise BackupError("Its instance is gone.")
+            raise BackupError("The snapshot's DB instance no longer exists.")
         if snapshot["SnapshotType"] == "automated":
             window = instance_restore_window(self.region, instance)
             if window is None or snapshot["_lab"]["at"] > window[1]:
@@ -232,7 +232,7 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         elif source is not None:
             copy_image(self.region.runtime, self.image_folder(source), target)
         elif not target.exists():
-            raise BackupError("The source snapshot of the copy is gone.")
+            raise BackupError("The source snapshot of the copy no longer exists.")
         if self.set_final_status(snapshot):
             event_values = {"name": name, "region": self.region.name}
             emit_instance_event(
@@ -256,7 +256,7 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         identifier = f"rds:{instance['DBInstanceIdentifier']}-{now:%Y-%m-%d-%H-%M}"
         with region.store.transaction():
             if region.store.get(INSTANCE_SNAPSHOT, identifier) is not None:
-                return  # On a very fast clock, a day passes within a minute.
+                return  # On a fast lab clock, two snapshots can be due in the same real minute.
             snapshot = build_db_snapshot(region, identifier, instance, "", "automated")
             # The identifier contains the minute, so derive it and the creation time from one timestamp.
             snapshot["SnapshotCreateTime"] = snapshot["OriginalSnapshotCreateTime"] = iso_timestamp(now)

@@ -343,7 +343,7 @@ def _reconcile_standby(controller: RdsInstanceController, instance: Instance) ->
         return False
     standby = private["standby"]["resource"]
     if private["synchronous"] and controller.has_server_failed(standby):
-        # Commits must not wait for an unresponsive standby, so the instance continues with one copy.
+        # Commits must not wait for an unresponsive standby, so the primary continues without it.
         log.warning("the standby of %s has failed; rebuilding it", instance["DBInstanceIdentifier"])
         update_instance_private_fields(controller, instance, synchronous=False)
         controller.rds_plane.set_synchronous_standby(active_server_id(instance), None)

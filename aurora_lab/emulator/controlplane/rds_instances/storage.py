@@ -20,7 +20,7 @@ STORAGE_GIB_RANGES = {
 }
 """Valid sizes by storage type, for PostgreSQL (API `CreateDBInstance.AllocatedStorage`, FACTS 4.6)."""
 MAX_IOPS_PER_GIB = {"io1": 50, "io2": 1000}
-"""The maximum by Provisioned IOPS storage type (API `CreateDBInstance.Iops`; for io2, RUG `CHAP_Storage`)."""
+"""The maximum IOPS per GiB of each Provisioned IOPS type (API `CreateDBInstance.Iops`; for io2, RUG `CHAP_Storage`)."""
 MIN_IOPS_PER_GIB = 0.5
 MIN_STRIPED_GIB = 400
 """From this size, a gp3 volume is striped and can exceed its baseline performance (RUG `CHAP_Storage`)."""
@@ -46,7 +46,7 @@ def resolve_storage(params: Mapping[str, Any], current: Mapping[str, Any] | None
     size = params.get("AllocatedStorage") or previous.get("AllocatedStorage", 0)
     if storage_type not in STORAGE_GIB_RANGES:
         raise rules.invalid_parameter_value(
-            f"Invalid storage type {storage_type}: RDS has {', '.join(STORAGE_GIB_RANGES)}."
+            f"Invalid storage type {storage_type}. Valid types: {', '.join(STORAGE_GIB_RANGES)}."
         )
     if size not in STORAGE_GIB_RANGES[storage_type]:
         raise rules.invalid_parameter_combination(
@@ -159,7 +159,7 @@ def _gp3_performance(
     ):
         if requested and requested < baseline:
             raise rules.invalid_parameter_combination(
-                f"Invalid {name} for engine name postgres and storage type gp3: {requested}. It includes {baseline}."
+                f"Invalid {name} for engine name postgres and storage type gp3: {requested}. The minimum is {baseline}."
             )
         result[name] = requested or max(current.get(name, 0), baseline)
     return result

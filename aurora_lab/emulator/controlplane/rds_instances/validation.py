@@ -18,7 +18,7 @@ from aurora_lab.emulator.controlplane.state.common import availability_zones, pa
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 VALID_RETENTION_DAYS = range(36)
-"""Unlike for an Aurora cluster, 0 is valid, and turns backups off (API `CreateDBInstance.BackupRetentionPeriod`)."""
+"""0 turns backups off, which an Aurora cluster doesn't allow (API `CreateDBInstance.BackupRetentionPeriod`)."""
 VALID_PASSWORD_LENGTHS = range(8, 129)
 """API `CreateDBInstance.MasterUserPassword`. Aurora's maximum is lower."""
 
@@ -63,7 +63,7 @@ def validate_instance_params(region: RegionState, params: Mapping[str, Any]) -> 
     _validate_placement(region, params)
     if params.get("LicenseModel") not in (None, "postgresql-license"):
         raise rules.invalid_parameter_combination(
-            "RDS for PostgreSQL has one license model: postgresql-license."
+            "RDS for PostgreSQL supports only one license model: postgresql-license."
         )
     validation.validate_lifecycle_support(params.get("EngineLifecycleSupport"))
     authority = params.get("CACertificateIdentifier")

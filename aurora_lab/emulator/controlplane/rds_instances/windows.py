@@ -19,13 +19,17 @@ CANDIDATE_WINDOWS = {
     WINDOW_FIELDS[0]: (DEFAULT_BACKUP_WINDOW, "13:00-13:30", "05:00-05:30"),
     WINDOW_FIELDS[1]: (DEFAULT_MAINTENANCE_WINDOW, "sun:14:00-sun:14:30", "sat:06:00-sat:06:30"),
 }
-"""AWS picks a random window that doesn't overlap the requested one. The lab picks the first such candidate."""
+"""Default windows, in order of preference.
+
+If a request sets only one window, AWS picks the other at random so that they don't overlap. The lab picks the first
+candidate that doesn't overlap.
+"""
 
 
 def resolve_windows(params: Mapping[str, Any], current: Mapping[str, Any] | None = None) -> Any:
     """Return an instance's backup window and maintenance window, by field name.
 
-    Each comes from `params`, else from `current`, else it is chosen not to overlap the other. Raises
+    Each window comes from `params` or `current`. A missing one is chosen so that the two don't overlap. Raises
     InvalidParameterValue.
     """
     if (backup := params.get(WINDOW_FIELDS[0])) is not None:

@@ -111,9 +111,9 @@ class ClusterPrivate(_GlobalField, total=False):
     rotates: bool
     """Whether the managed password is rotated on a schedule."""
     renamed: bool
-    """Whether the cluster was renamed after its HTTP endpoint was enabled. That endpoint knows only the old name."""
+    """Whether the cluster was renamed after its HTTP endpoint was enabled. That endpoint accepts only the old name."""
     subscriptions: int
-    """The number of another cluster's databases that it subscribes to. Each needs a replication worker."""
+    """How many databases of another cluster this cluster subscribes to. Each needs a replication worker."""
 
 
 class Cluster(DBCluster):
@@ -171,7 +171,7 @@ class InstancePrivate(TypedDict, total=False):
     plane: str
     """The id of the instance's replication group: a primary, its standby and its read replicas."""
     server: str
-    """The resource id of the server that the instance's endpoint resolves to. `port` is that server's."""
+    """The resource id of the server that the instance's endpoint resolves to. `port` is that server's port."""
     standby: Any
     """The ServerRef of a Multi-AZ instance's standby, or None."""
     synchronous: bool

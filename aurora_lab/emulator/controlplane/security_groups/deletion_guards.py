@@ -1,6 +1,6 @@
 """Keeps EC2 from deleting resources that a database or a proxy uses.
 
-On AWS, their network interfaces have that effect (EC2 API `DeleteSecurityGroup`, `DeleteSubnet`, `DeleteVpc`). Here
+On AWS, their network interfaces block deletion (EC2 API `DeleteSecurityGroup`, `DeleteSubnet`, `DeleteVpc`). Here
 moto serves EC2, and doesn't know about databases.
 """
 

@@ -91,7 +91,7 @@ def _store_if_changed(
 @contextmanager
 def patch_default_vpc_ids() -> Iterator[None]:
     """Make moto give its default VPC, subnets and security group the ids that the RDS API reports."""
-    from unittest.mock import patch  # noqa: PLC0415 - only with moto
+    from unittest.mock import patch  # noqa: PLC0415 - only needed when moto is used
 
     models = importlib.import_module("moto.ec2.models")
     subnets = iter(DEFAULT_SUBNETS)

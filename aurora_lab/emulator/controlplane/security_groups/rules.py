@@ -1,4 +1,4 @@
-"""Evaluates the inbound rules of security groups, and blocks the endpoints that they close.
+"""Evaluates the inbound rules of security groups, and blocks endpoints that no rule allows access to.
 
 AWS drops the packets of clients that no rule allows (UG `Overview.RDSSecurityGroups`). A group that wasn't created
 with the local EC2 API allows every client, because RDS accepts any group id.
@@ -59,8 +59,8 @@ def port_blocked_reason(
     names = " or ".join(f"{groups_by_id[group_id]['GroupName']} ({group_id})" for group_id in group_ids)
     rule = f"--group-id {group_ids[0]} --protocol tcp --port {port} --source-group {source.groups[0]}"
     return (
-        f"No inbound rule of security group {names} lets {source.description} in on port {port}, so clients time out. "
-        f"Add one: `aws ec2 authorize-security-group-ingress {rule}`."
+        f"No inbound rule of security group {names} allows connections from {source.description} on port {port}, "
+        f"so clients time out. Add a rule with `aws ec2 authorize-security-group-ingress {rule}`."
     )
 
 

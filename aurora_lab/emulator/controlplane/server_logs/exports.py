@@ -86,7 +86,7 @@ def _read_new_entries(
         return []
     offset = positions.get((log_type, path), 0)
     try:
-        # A long log is restarted from the beginning when its server starts.
+        # An oversized log is rotated when its server starts, so read from the beginning if the file has shrunk.
         offset = offset if path.stat().st_size >= offset else 0
         with path.open("rb") as file:
             file.seek(offset)

@@ -188,7 +188,7 @@ class HourlyLogIndex:
     def _index_new_data(self, log: BinaryIO) -> None:
         fingerprint = log.read(FINGERPRINT_BYTES)
         if not fingerprint.startswith(self._fingerprint) or log.seek(0, os.SEEK_END) < self._indexed_bytes:
-            self._reset()  # A long log is restarted from the beginning when its server starts.
+            self._reset()  # An oversized log is rotated when its server starts.
         self._fingerprint = fingerprint
         log.seek(self._indexed_bytes)
         while True:

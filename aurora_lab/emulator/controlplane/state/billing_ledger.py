@@ -30,7 +30,9 @@ from aurora_lab.emulator.controlplane.store import Document, Kind, Store, WriteH
 LEDGER_ENTRY: Final = Kind[Document]("Ledger")
 CLOCK_ENTRY = "clock"
 UNBILLED_STATUSES = KEY_INACCESSIBLE_STATUSES | {"creating", "stopped", "deleting", "failed"}
-"""The statuses in which an instance can't be used. FACTS doesn't say what AWS charges for `creating`."""
+"""Instances aren't billed in these statuses, because they can't be used. FACTS doesn't say what AWS charges for
+`creating`.
+"""
 
 
 class BillingLedger:

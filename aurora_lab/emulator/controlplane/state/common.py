@@ -59,7 +59,7 @@ Sources: FACTS 1.24 for instances, clusters and custom endpoints, FACTS 4.5 for 
 documented output of describe-account-attributes for the rest.
 """
 MAX_READERS: Final = 15
-"""Per cluster (FACTS 1.1, 6.2)."""
+"""The maximum number of readers per cluster (FACTS 1.1, 6.2)."""
 
 
 def public_fields(document: Mapping[str, Any]) -> dict[str, Any]:

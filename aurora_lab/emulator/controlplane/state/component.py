@@ -94,7 +94,7 @@ class Component:
         """Release everything and, with `stop_servers`, stop the component's servers."""
 
     def server_ports(self) -> Mapping[str, int]:
-        """Return the ports of the component's own servers by resource id, so that they aren't taken for orphans."""
+        """Return the ports of the component's own servers by resource id, so that they aren't mistaken for orphans."""
         return {}
 
     def dns_records(self) -> Mapping[str, Record]:
@@ -120,5 +120,5 @@ class ReconcilingComponent(Reconciler, Component):
     def open(self) -> None:
         self.start()
 
-    def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - it has no servers
+    def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - unused: this base class has no servers
         self.shut_down()

@@ -95,7 +95,7 @@ class Frontend:
         self._regions = (*self._regions, (backends, paused_instances))
 
     def start_router(self, preferred: tuple[str, int] | None) -> None:
-        """Start the router, and try the next address if another lab takes this one at the same time.
+        """Start the router, and try the next address if another lab grabs the chosen one first.
 
         Published ports have no fallback, because clients depend on them. Raises PortTakenError.
         """

@@ -43,7 +43,7 @@ def find_kms_key(region: RegionState, name: str) -> KmsKey | None:
 
 
 def has_inaccessible_key(region: RegionState, document: EncryptableDocument) -> bool:
-    """Return whether a cluster, snapshot or backup has a key that KMS knows but that isn't enabled."""
+    """Return whether a cluster, snapshot or backup has a key that exists in KMS but isn't enabled."""
     key = find_kms_key(region, document["KmsKeyId"]) if document.get("KmsKeyId") else None
     return key is not None and key.state != ENABLED
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
 
 MAX_SUBSCRIPTIONS = 30
-"""Readers and storage nodes need the rest of a server's 40 replication slots and WAL senders."""
+"""The limit per cluster. Readers and storage nodes need the rest of a server's 40 replication slots and WAL senders."""
 SPARE_WORKERS = 4
 """Logical replication workers that are left for other uses."""
 

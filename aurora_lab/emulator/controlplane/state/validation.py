@@ -25,9 +25,9 @@ PASSWORD_LENGTHS = range(8, 42)
 """The API model allows 8–41 characters and the user guide 8–99 (FACTS 1.27). The stricter range applies."""
 VALID_PORTS = range(1150, 65536)
 RETENTION_DAYS = range(1, 36)
-"""FACTS 11.1."""
+"""The allowed backup retention periods (FACTS 11.1)."""
 PROMOTION_TIERS = range(16)
-"""FACTS 4.9, 4.11."""
+"""The allowed promotion tiers (FACTS 4.9, 4.11)."""
 MAX_ACUS = 384
 """The limit for the engine and platform versions that new clusters get here (FACTS 5.2)."""
 LIFECYCLE_SUPPORT_VALUES = ("open-source-rds-extended-support", "open-source-rds-extended-support-disabled")
@@ -184,7 +184,8 @@ def validate_network_type(requested: str | None, supported: Sequence[str]) -> No
     if requested is not None and requested not in supported:
         raise aws_error(
             "NetworkTypeNotSupported",
-            f"The network type {requested} isn't supported by the DB subnet group, which has {', '.join(supported)}.",
+            f"The network type {requested} isn't supported by the DB subnet group, which supports "
+            f"{', '.join(supported)}.",
         )
 
 

@@ -2,10 +2,10 @@
 
     bases/NAME      a data directory that no server ever runs on. The first base backup is the template
     log/FILE        a binlog file, hard-linked as soon as it exists, so the backup has all that the writer has.
-                    It has the writer's file number, unless the binlog was reset
+                    Its number is the same as on the writer, unless the binlog was reset
     backup.json     the base backups, as for PostgreSQL (`wal_archive.py`). `end_log` is empty if replaying the
                     earlier binlog doesn't produce that base backup
-    end.json        the writer's newest binlog file and its size when last archived. A replay must reach that
+    end.json        the binlog file and size that were last archived. A replay must reach this position
 
 An image, from which a volume is restored (`replay.py`), has the folders `base` and `log`, and `end.json`.
 """
@@ -55,7 +55,7 @@ class MySqlArchive(BackupArchive):
     def _thin_out_bases(self, bases: list[BaseBackup]) -> tuple[BaseBackup, ...]:
         """Thin out the base backups as for PostgreSQL.
 
-        One that a backtrack created stays until `prune`, because it can't be derived from earlier ones.
+        A base backup created by a backtrack is kept until `prune`, because replay can't reproduce it.
         """
         while len(bases) > MAX_BASE_BACKUPS:
             removable = [index for index in range(1, len(bases) - 1) if bases[index].end_log]
@@ -96,7 +96,7 @@ def read_binlog_end(folder: Path) -> tuple[str, int] | None:
 
     Return None for backups from earlier releases, which didn't record it.
     """
-    with suppress(FileNotFoundError, ValueError):  # it isn't flushed, so a power cut may leave it empty
+    with suppress(FileNotFoundError, ValueError):  # the file isn't flushed, so a power cut may leave it empty
         end = json.loads((folder / END_FILE).read_text(encoding="utf-8"))
         return end["file"], end["size"]
     return None
@@ -138,7 +138,7 @@ class MySqlBackup:
         with self._lock:
             self.archive.add_base(self._copy_as_base(data, binlog_name(binlog_number(newest) + 1)))
 
-    def archive_commits(self, writer: str | None) -> None:  # noqa: ARG002 - same signature as for PostgreSQL
+    def archive_commits(self, writer: str | None) -> None:  # noqa: ARG002 - unused: keeps the signature the same as for PostgreSQL
         """Archive new binlog files, so that the backup has every commit acknowledged before this call."""
         with self._lock:
             started_at = time()
@@ -173,7 +173,10 @@ class MySqlBackup:
         temp_dir.rename(target)
 
     def reconcile(self, earliest: float) -> bool:
-        """Archive new binlog, take a base backup if one is due, and prune what no restore from `earliest` on needs."""
+        """Archive new binlog, take a base backup if one is due, and prune old data.
+
+        Everything that is needed to restore to `earliest` or later is kept.
+        """
         with self._lock:
             self.archive_commits(None)
             bases, writer = self.archive.manifest().bases, self._servers.active_writer()
@@ -209,7 +212,7 @@ class MySqlBackup:
             self.archive_commits(writer)
             first = archive.binlog_files()[-1].name
             self._copy_volume(target, writer)
-            # The copy has every commit until now. A replay skips those since `first` by their GTIDs.
+            # The copy has every commit so far. A replay starts at `first`, and skips those commits by their GTIDs.
             archive.add_base(BaseBackup(str(target), first, first, time()))
             self.archive_commits(writer)
 

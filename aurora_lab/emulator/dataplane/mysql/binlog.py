@@ -28,7 +28,10 @@ _VARINTS_BEFORE_TAG, _VARINTS_AFTER_TAG = 25, 5
 _COMMIT_TIME_OFFSET = 42
 """In a GTID event, the commit time follows the flags, UUID, number, and two logical timestamps."""
 _PREVIOUS_GTIDS_EVENT, _EMPTY_PREVIOUS_GTIDS_BYTES = 35, 31
-"""The type of each file's second event, which lists the GTIDs of earlier files, and its length if empty."""
+"""The type of the event that lists the GTIDs of earlier files, and its length when that list is empty.
+
+It is the second event in every file.
+"""
 _COMPARED_BYTES = 4096
 _IN_USE_FLAGS = slice(len(MAGIC) + 17, len(MAGIC) + 19)
 """The flags of a file's first event, which say whether the file is still being written."""
@@ -99,7 +102,7 @@ def has_no_previous_gtids(file: Path) -> bool:
 
 
 def read_previous_gtids(file: Path) -> str:
-    """Return the GTID set of the server's earlier files. It is empty if it isn't recorded, or has tags."""
+    """Return the GTID set of the server's earlier files, or "" if the set isn't recorded or has tagged GTIDs."""
     with file.open("rb") as stream:
         stream.seek(len(MAGIC))
         _read_event(stream)

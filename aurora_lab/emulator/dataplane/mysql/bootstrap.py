@@ -43,7 +43,7 @@ def bootstrap_volume(servers: MySqlServers, writer: str) -> None:
     if record is None or record.master is None:
         return
     with servers.sessions.cached_connection(writer) as connection, connection.cursor() as cursor:
-        # If backtracked data has the master user but not the database, the database had been dropped by then.
+        # If a backtracked volume has the master user but no initial database, that database was dropped on purpose.
         backtracked = record.template.parent == servers.layout.volume
         dropped = backtracked and cursor.execute(_USER_EXISTS_QUERY, (record.master.username,))
         if record.database and not dropped:
@@ -60,7 +60,7 @@ def _create_master_user(cursor: pymysql.cursors.Cursor, servers: MySqlServers, m
 
 
 def set_master_password(cursor: pymysql.cursors.Cursor, servers: MySqlServers, master: MasterUser) -> None:
-    """Set the password, with the authentication plugin that the version or cluster specifies (FACTS 12.19)."""
+    """Set the password, using the authentication plugin of the version or cluster (FACTS 12.19)."""
     plugin = "mysql_native_password"
     if not servers.template.version.startswith("8.0"):
         cursor.execute("SELECT @@global.authentication_policy")

@@ -47,12 +47,12 @@ def run_upgrade_prechecks(servers: MySqlServers, writer: str) -> Iterator[str]:
     if query(writer, "XA RECOVER"):
         yield "there are prepared XA transactions (see XA RECOVER): commit them or roll them back"
     for column in query(writer, _AUTO_INCREMENT_FLOATS_QUERY):
-        yield f"{'.'.join(column)} is a FLOAT or DOUBLE with AUTO_INCREMENT: give it an integer type"
+        yield f"{'.'.join(column)} is a FLOAT or DOUBLE column with AUTO_INCREMENT: change it to an integer type"
     for schema, table, column, key in query(writer, _PARTITION_KEY_PREFIXES_QUERY):
         if not key or column in re.split(r"`?,`?", key.strip("`")):
             yield (
-                f"{schema}.{table} is partitioned by a KEY with {column}, of which an index has only a prefix: "
-                "index the whole column, or partition by other columns"
+                f"{schema}.{table} is partitioned by KEY on {column}, but an index covers only a prefix of that "
+                "column: index the whole column, or partition by other columns"
             )
 
 
@@ -70,10 +70,10 @@ def prepare_upgrade_folder(servers: MySqlServers) -> Path:
 
 
 def create_upgraded_copy(servers: MySqlServers, runtime: MySqlRuntime, data: Path, log_file: Path) -> None:
-    """Copy the volume to `data` from `prepare_upgrade_folder`, and convert it with a server of `runtime`.
+    """Copy the volume to `data`, and upgrade the copy by starting a `runtime` server on it.
 
-    The writer must be stopped. The server's log is saved to `log_file`. If this raises UpgradeError, ToolError or
-    OSError, nothing has changed.
+    `data` comes from `prepare_upgrade_folder`. The writer must be stopped. The server's log is saved to `log_file`. If
+    this raises UpgradeError, ToolError or OSError, nothing has changed.
     """
     layout = servers.layout
     settings = build_server_options(

@@ -19,7 +19,7 @@ from aurora_lab.emulator.dataplane.types import InstanceSpec, ParameterError
 
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _OPTION_TO_VARIABLE = {"default_time_zone": "time_zone"}
-"""Options whose variable has another name."""
+"""Command-line options whose system variable has a different name."""
 _STRING_VARIABLES = ("server_audit_incl_users", "server_audit_excl_users")
 """String variables whose value may look like a number."""
 _ER_INCORRECT_GLOBAL_LOCAL_VAR = 1238

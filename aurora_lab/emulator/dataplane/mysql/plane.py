@@ -52,7 +52,7 @@ class MySqlPlane(ClusterPlane):
     servers: MySqlServers
     backup: MySqlBackup
 
-    def __init__(  # noqa: PLR0917  (the region names them all)
+    def __init__(  # noqa: PLR0917 - the region passes these arguments by keyword
         self,
         runtime: MySqlRuntime,
         folder: Path,
@@ -238,7 +238,7 @@ class MySqlPlane(ClusterPlane):
             or record.master is None
         ):
             return
-        if record.template.parent.parent == default_template.folder:  # otherwise it was restored
+        if record.template.parent.parent == default_template.folder:  # not a restored volume
             template = MySqlTemplate(
                 default_template.runtime, default_template.folder, default_template.version, lower_case=True
             )
@@ -248,7 +248,7 @@ class MySqlPlane(ClusterPlane):
                 self._copy_template(template, record.master, record.database)
 
     def _recreate_readers_and_base_backup(self, writer: str) -> None:
-        """Discard the readers' copies of the volume, which they then clone again, and take a new base backup."""
+        """Discard the readers' data so that they are cloned again, and take a new base backup."""
         for name in self.layout.instance_names():
             if name != writer:
                 self.servers.kill(name)

@@ -18,9 +18,12 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 CATCH_UP_STALL_SECONDS = 5.0
 """A lagging reader that makes no progress for this long is cloned again."""
 MAX_SERVING_LAG_MS = 10_000.0
-"""The maximum lag at which a reader serves clients. A long transaction takes as long there as on the writer."""
+"""The maximum lag at which a reader serves clients.
+
+It is generous because a long transaction takes as long to apply on a reader as it took on the writer.
+"""
 MAX_IDLE_LAG_MS = 2000.0
-"""A reader that has applied its whole relay log, and still lags by more, won't receive the missing commits."""
+"""A reader that has applied its whole relay log but lags by more than this will never get the missing commits."""
 _RELAY_LOG_DONE = "has read all relay log"
 ReplicaStatus = dict[str, Any]
 ERROR_COLUMNS = ("Last_IO_Errno", "Last_SQL_Errno")
@@ -29,7 +32,7 @@ log = logging.getLogger(__name__)
 
 
 def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> EventMessages:
-    """Start `spec` as a replica of the running `writer`, and clone its data again if that is unusable.
+    """Start `spec` as a replica of the running `writer`, and clone it again if its data is unusable.
 
     Raise ServerStartError, NotReachableError or ClusterError.
     """
@@ -69,7 +72,7 @@ def clone_reader_data(servers: MySqlServers, writer: str, name: str) -> None:
 def _replicate_and_catch_up(servers: MySqlServers, name: str, writer: str) -> bool:
     """Make a reader replicate from the writer, and wait until it has all earlier commits.
 
-    Return False if the reader's data doesn't allow that.
+    Return False if the reader can't catch up from its current data.
     """
     query, password = servers.sessions.query, servers.password
     port = servers.require_running(writer).address[1]
@@ -136,7 +139,11 @@ def _replication_error(status: ReplicaStatus, lag_ms: float = math.inf) -> str:
             return str(status[column.replace("Errno", "Error")])
     # Aurora also restarts a reader whose clients block replication.
     locked = re.match("Waiting for .* lock", str(status.get("Replica_SQL_Running_State")))
-    return f"a session on it holds a lock ({locked[0]})" if locked and lag_ms > MAX_SERVING_LAG_MS else ""
+    return (
+        f"a client session holds a lock that blocks replication ({locked[0]})"
+        if locked and lag_ms > MAX_SERVING_LAG_MS
+        else ""
+    )
 
 
 def _has_executed(servers: MySqlServers, name: str, gtid_set: str) -> bool:
@@ -168,7 +175,7 @@ def diagnose_replication(servers: MySqlServers, name: str, lag_ms: float) -> str
     ):
         return "the writer's binary log was reset"
     if status.get("Replica_IO_Running") != "Yes" or status["Replica_SQL_Running"] != "Yes":
-        return _replication_error(status) or "it receives no binlog"
+        return _replication_error(status) or "it isn't receiving the binlog"
     if lag_ms > MAX_IDLE_LAG_MS and _RELAY_LOG_DONE in str(status["Replica_SQL_Running_State"]):
-        return "it lacks commits that it won't receive"
+        return "it is missing commits that the writer won't send"
     return _replication_error(status, lag_ms)

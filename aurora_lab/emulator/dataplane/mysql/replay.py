@@ -130,7 +130,7 @@ def _replay_batches(servers: MySqlServers, data: Path, batches: Sequence[ReplayB
         data=data,
     )
     settings["event-scheduler"] = "DISABLED"  # the effects of events are already in the binlog
-    settings["innodb-strict-mode"] = "OFF"  # the writer may have had it off, and accepted every statement
+    settings["innodb-strict-mode"] = "OFF"  # the writer may have had strict mode off
     with servers.password_reset_options(data) as init_options:
         spec = ServerSpec(
             "replay", servers.layout.folder, data, find_free_port(), {**settings, **init_options}

@@ -23,7 +23,7 @@ _TOKEN = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _MAX_PREFIX_TOKENS = 24
-"""More tokens than `CREATE DEFINER = user@host EVENT` has."""
+"""How many tokens to search for the object type. `CREATE DEFINER = user@host EVENT` has fewer."""
 _EVENTS_QUERY = """
     SELECT event_schema, event_name, status, definer, character_set_client, collation_connection,
            on_completion = 'PRESERVE' AND CONVERT_TZ(execute_at, time_zone, '+00:00') <= FROM_UNIXTIME(%s)

@@ -16,7 +16,7 @@ from zlib import crc32
 from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION, aurora_version_number, major_version
 
 LOWER_CASE_TABLE_NAMES = "lower_case_table_names"
-"""A parameter that is fixed when a data directory is initialized. A file of this name stores it, unless it is 0.
+"""A parameter that is fixed at initialization. A nonzero value is stored in a file of the same name.
 
 MySQL rejects 0 on a case-insensitive file system, which is the default on macOS. The closest value there is 2, with
 which names keep their spelling and are compared case-insensitively.
@@ -39,11 +39,14 @@ _DEFAULT_OPTIONS: Mapping[str, str] = {
     "local_infile": "ON",
     # Reload the whole buffer pool after a restart, because Aurora keeps it outside the server's process.
     "innodb_buffer_pool_dump_pct": "100",
-    # The default of Aurora MySQL 3. That of 8.4 depends on the storage, and isn't MySQL's 0 either.
+    # Aurora MySQL 3's default. In Aurora MySQL 8.4 the default depends on the storage, and is also nonzero.
     "temptable_max_mmap": "1073741824",
 }
 _LENIENT_SQL_MODE: Mapping[str, str] = {"sql_mode": "NO_ENGINE_SUBSTITUTION"}
-"""Aurora's `sql_mode` is empty (FACTS 12.21). Without this mode, MySQL would substitute InnoDB for other engines."""
+"""The closest match to Aurora's empty `sql_mode` (FACTS 12.21).
+
+Without NO_ENGINE_SUBSTITUTION, MySQL would silently use InnoDB in place of a disabled engine.
+"""
 _DEFAULTS_BY_MAJOR: Mapping[str, Mapping[str, str]] = {
     # FACTS 12.19. `loose` is needed because the learner's MySQL may be newer than the engine version.
     "8.0": {"loose_default_authentication_plugin": "mysql_native_password"},
@@ -56,12 +59,13 @@ _FIXED_OPTIONS: Mapping[str, str] = {
     "binlog_row_image": "FULL",
     "binlog_expire_logs_seconds": "0",
     "max_binlog_size": "33554432",
-    # Every cluster here has a binlog. On Aurora without one, triggers and functions need no extra privilege.
+    # Every cluster here has a binlog. This lets users create triggers and functions without an extra privilege, as on
+    # an Aurora cluster that has no binlog.
     "log_bin_trust_function_creators": "ON",
     "relay_log": "relay",
     "relay_log_recovery": "ON",
     "skip_replica_start": "ON",
-    # With parallel workers, the replica status doesn't show the state of the thread that applies.
+    # With parallel workers, the replica status doesn't show the state of the applier thread.
     "replica_parallel_workers": "0",
     # There are no storage nodes, so a commit must be on disk before it is acknowledged.
     "innodb_flush_log_at_trx_commit": "1",

@@ -32,9 +32,9 @@ from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 CLONE_TIMEOUT_SECONDS = 3600.0
-"""If the writer hangs, the region kills it, which also ends the clone."""
+"""Generous, because the region kills a hung writer anyway, which also aborts the clone."""
 CLONE_WAIT_SECONDS = 600.0
-"""How long a clone waits for one that a dead region started."""
+"""How long to wait for a running clone operation that a dead region process left behind."""
 _ER_CLONE_TOO_MANY_CONCURRENT_CLONES = 3634
 NO_OPTIONS: Mapping[str, str] = MappingProxyType({})
 REPLICATION_USER = "rdsrepladmin"
@@ -131,8 +131,8 @@ class MySqlServers(ClusterServers):
             current_value = read_lower_case_setting(self.layout.seed)
             messages += (
                 (
-                    f"{spec.identifier} keeps {LOWER_CASE_TABLE_NAMES} = {current_value}: only a new, empty cluster "
-                    "can change this value."
+                    f"{spec.identifier} keeps {LOWER_CASE_TABLE_NAMES} = {current_value}, because only a new, "
+                    "empty cluster can change this value."
                 ),
             )
         return messages
@@ -154,7 +154,7 @@ class MySqlServers(ClusterServers):
                     break
                 except pymysql.MySQLError as error:
                     if error.args[0] != _ER_CLONE_TOO_MANY_CONCURRENT_CLONES or timeout.expired():
-                        raise ClusterError(f"{writer} could not be copied: {error_message(error)}") from error
+                        raise ClusterError(f"{writer} could not be cloned: {error_message(error)}") from error
                 sleep(0.1)
         if (case := read_lower_case_setting(self.layout.seed)) != "0":  # MySQL copies only its own files
             self.runtime.write(target / LOWER_CASE_TABLE_NAMES, case, flush=True)

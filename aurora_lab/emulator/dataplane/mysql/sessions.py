@@ -23,7 +23,7 @@ CONNECT_TIMEOUT_SECONDS = 5
 Row = tuple[Any, ...]
 
 _CR_MIN_ERROR = 2000
-"""Error codes from this one on come from the client, and mean that the connection is lost."""
+"""The lowest client-side error code. Such errors mean that the connection is lost."""
 
 
 def connect(
@@ -80,7 +80,7 @@ class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
             return connect(address, self._password, self._certificate, seconds=seconds)
         except (pymysql.Error, OSError) as error:
             raise NotReachableError(
-                f"The server of {name} does not answer ({error_message(error)})."
+                f"The server for {name} is not responding ({error_message(error)})."
             ) from error
 
     @contextmanager
@@ -107,7 +107,7 @@ class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
                     raise ClusterError(f"{name}: {error_message(error)}") from error
                 _close_quietly(connection)
                 raise NotReachableError(
-                    f"The server of {name} does not answer ({error_message(error)})."
+                    f"The server for {name} is not responding ({error_message(error)})."
                 ) from error
             except pymysql.Error as error:
                 raise ClusterError(f"{name}: {error_message(error)}") from error

@@ -24,7 +24,7 @@ from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 from aurora_lab.emulator.runtime.ports import find_free_port
 
 TEMPLATE_FORMAT_VERSION = 2
-"""Increment when the template is built differently, unless the other inputs of its name change too."""
+"""Increment this when the template changes in a way that the other inputs of its digest don't reflect."""
 ZONEINFO_FOLDER = Path("/usr/share/zoneinfo")
 _INITIALIZE_OPTIONS = {"innodb-redo-log-capacity": "33554432", "innodb-buffer-pool-size": "64M"}
 _SERVER_FILES = ("binlog.*", "mysqld.*", "ib_buffer_pool", "auto.cnf", "#ib_*_1.dblwr")
@@ -106,7 +106,7 @@ def _time_zone_statements(runtime: MySqlRuntime, folder: Path) -> Iterator[str]:
     yield from ("USE mysql", "BEGIN")
     text = runtime.run_tool(folder, "mysql_tzinfo_to_sql", str(ZONEINFO_FOLDER))
     for zone in text.split("INSERT INTO time_zone (")[1:]:
-        # Skip the duplicates of the zones. Those under `right` have leap seconds.
+        # Skip duplicate zones. Those under `right` differ only by leap seconds.
         if not re.search(r"VALUES \('(posix|right|posixrules|localtime)\b", zone):
             yield from filter(str.strip, f"INSERT INTO time_zone ({zone}".replace("COMMIT;", "").split(";\n"))
     yield "COMMIT"

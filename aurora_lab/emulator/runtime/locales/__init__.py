@@ -27,7 +27,7 @@ from aurora_lab.emulator.runtime.package_cache import cache_folder, make_world_r
 LOCALE_NAME = "en_US.UTF-8"
 BUNDLED_LOCALE = Path(__file__).with_name("en_US.utf8.tar.xz")
 SYSTEM_ARCHIVE = Path("/usr/lib/locale/locale-archive")
-"""Holds the system's locales, unless each has a folder."""
+"""The archive of the system's locales. Some systems have a folder for each locale instead."""
 LOCALE_SCRIPT = """#!/bin/sh
 # What `locale -a` says, for initdb, with the locales that it leaves out.
 ls "${LOCPATH:-/usr/lib/locale}"

@@ -104,7 +104,7 @@ def ensure_mysql_binaries(version: str) -> Binaries:
             reasons.append(f"{folder} has MySQL {binaries.version}")
     raise RuntimeUnavailableError(
         f"Aurora MySQL needs MySQL {major_version(version)}, which isn't on this machine ({'; '.join(reasons)}). "
-        f"{installer.download_advice()}, or install one and set {BIN_VARIABLE} to the folder of `mysqld`."
+        f"{installer.download_advice()}, or install MySQL and set {BIN_VARIABLE} to the folder with `mysqld`."
     )
 
 
@@ -147,7 +147,7 @@ def ensure_plugin_folder(binaries: Binaries) -> Path:
         None,
     )
     if clone is None:
-        raise RuntimeUnavailableError(f"the MySQL in {binaries.folder} has no plugin mysql_clone.so")
+        raise RuntimeUnavailableError(f"the MySQL in {binaries.folder} is missing the plugin mysql_clone.so")
     inputs = [str(clone.resolve()).encode(), *(library.read_bytes() for library in libraries)]
     digest = sha256(b"\0".join(inputs)).hexdigest()[:12]
     target = package_cache.cache_folder() / "packages" / f"mysql-plugins-{digest}"
@@ -165,12 +165,12 @@ def ensure_plugin_folder(binaries: Binaries) -> Path:
 
 
 def is_installed(version: str) -> bool:
-    """Whether a cluster of this version needs no download."""
+    """Whether a cluster of this version can start without a download."""
     return bool(os.environ.get(BIN_VARIABLE)) or _install_path(version).is_dir()
 
 
 def _install_path(version: str) -> Path:
-    """Return where a version is, or will be, installed. All users share root's downloads, as in an image."""
+    """Return where a version is, or will be, installed. Root's downloads are shared, as in a container image."""
     private, shared = (
         _install_path_in(folder, version)
         for folder in (package_cache.cache_folder(), package_cache.SHARED_CACHE)
@@ -254,7 +254,7 @@ def _probe_binaries(folder: Path, source: str) -> Binaries:
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise RuntimeUnavailableError(f"{source}: mysqld does not run here ({error})") from error
+        raise RuntimeUnavailableError(f"{source}: mysqld can't run on this machine ({error})") from error
     match = re.search(r"Ver (\d+\.\d+\.\d+)", result.stdout)
     if result.returncode or match is None or "MariaDB" in result.stdout:
         last_lines = (result.stderr or result.stdout).strip().splitlines()[-1:] or ["no output"]

@@ -41,7 +41,7 @@ _FIXED_OPTIONS = {
     # Relative to the data directory, because socket paths have a length limit.
     "socket": "mysqld.sock",
     "mysqlx": "OFF",
-    # A master user has the privilege that UNINSTALL PLUGIN requires.
+    # Make the plugins permanent, because a master user has the privilege to run UNINSTALL PLUGIN.
     **{
         f"loose-{name}": "FORCE_PLUS_PERMANENT"
         for name in ("aurora", "AWSAuthenticationPlugin", "clone", "replica-host-status", "server-audit")
@@ -59,7 +59,7 @@ _PROTOCOL_VERSION = 10
 class MySqlServer(EmbeddedServer):
     """A running `mysqld`."""
 
-    def stop(self, mode: str = "fast", seconds: float = 30.0) -> None:  # noqa: ARG002 - MySQL has one shutdown mode
+    def stop(self, mode: str = "fast", seconds: float = 30.0) -> None:  # noqa: ARG002 - `mode` is unused: MySQL has one shutdown mode
         """Shut down cleanly, and kill the server after `seconds`. A frozen server is killed at once."""
         if not processes.is_frozen(self._main):
             processes.send_signal([self._main], signal.SIGTERM)
@@ -103,7 +103,7 @@ class MySqlRuntime(EmbeddedRuntime):
                 server.kill()
                 raise ServerStartError(
                     f"MySQL {spec.name} was stopped because its startup made no progress for {seconds:g} s. "
-                    f"Its log {spec.log_file} ends: {_first_logged_error(spec.log_file)}"
+                    f"Its log {spec.log_file} ends with: {_first_logged_error(spec.log_file)}"
                 )
             time.sleep(POLL_SECONDS)
         return server

@@ -21,13 +21,13 @@ MYSQL_VERSIONS: Mapping[str, str] = {
 }
 """Maps each offered engine version, oldest first, to its MySQL version."""
 LENIENT_MARKER = "lenient"
-"""A file next to a volume's data. If it exists, no warning is needed that the default `sql_mode` isn't strict."""
+"""A marker file next to a volume's data, which suppresses the warning that the default `sql_mode` isn't strict."""
 
 
 def has_lenient_sql_mode(data: Path) -> bool:
     """Whether a data directory was created with Aurora's non-strict `sql_mode`.
 
-    The release of the lab that adopted that mode also added the table `rds_configuration`.
+    The table `rds_configuration` serves as the marker, because the lab added it in the same release as that mode.
     """
     return (data / "mysql" / "rds_configuration.ibd").exists()
 

@@ -53,12 +53,12 @@ def test_build_check_fails_when_notebooks_differ_from_source(
     monkeypatch.setenv(COURSE_ENV_VAR, str(tmp_path))
     result = click.testing.CliRunner().invoke(main, ["build", "5", "--check"])
     assert result.exit_code == 1
-    assert result.stderr.count("is not what 05_hands_on_psql.py gives") == 2
+    assert result.stderr.count("doesn't match 05_hands_on_psql.py") == 2
 
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
-    [(["42"], "no source of lesson 42. There are: 00, "), (["x"], "no source of lesson x")],
+    [(["42"], "no source of lesson 42. The lessons are: 00, "), (["x"], "no source of lesson x")],
 )
 def test_build_of_unknown_lesson_fails_and_names_it(
     places: CoursePaths, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], message: str

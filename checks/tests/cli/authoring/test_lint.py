@@ -81,15 +81,18 @@ def _remove_citations(source: LessonSource) -> LessonSource:
 @pytest.mark.parametrize(
     ("mutate", "message"),
     [
-        (lambda source: _replace_first_cell(source, "code", "x = 1\n" * 26), "26 lines of code, at most 25"),
+        (
+            lambda source: _replace_first_cell(source, "code", "x = 1\n" * 26),
+            "26 lines of code, but at most 25",
+        ),
         (
             lambda source: _replace_first_cell(source, "code", f"x = '{'y' * 90}'"),
             "a line of code of 96 characters",
         ),
-        (_with_prose("word " * 121), "words of prose, at most 120"),
+        (_with_prose("word " * 121), "words of prose, but at most 120"),
         (
             lambda source: _replace_first_cell(source, "markdown", "No picture."),
-            "does not show its picture, as",
+            "does not show its picture. Add",
         ),
         (_without_cell("check"), "exercise 05.1 needs 1 check cell"),
         (_without_cell("answer"), "exercise 05.1 needs 1 answer cell"),
@@ -101,16 +104,19 @@ def _remove_citations(source: LessonSource) -> LessonSource:
             "honesty table",
         ),
         (_remove_citations, "no fact is cited"),
-        (_with_prose("Aurora keeps 35 days of it. That is long."), "'35 days' is a figure of AWS's"),
+        (_with_prose("Aurora keeps 35 days of it. That is long."), "'35 days' is an AWS figure"),
         (_with_prose("A class costs $0.26 an hour [8.16]."), "a price needs its citation and its date"),
         (_with_prose("A class costs $0.26 an hour, in 2026-03."), "a price needs its citation and its date"),
         (_with_prose("$0.26 and $0.52 an hour, in 2026-03 [8.16]."), "are shown as a formula"),
         (_with_prose("This is so [3.1, 3.2]."), "is not a citation; write each as [3.11]"),
         (_with_prose("This is so (FACTS 3.1)."), "is not a citation"),
         (_with_real_aws_cell("make()"), "must begin with %%real_aws, or it would always run"),
-        (_with_real_aws_cell("%%real_aws\nmake()"), "does not say what it makes"),
+        (_with_real_aws_cell("%%real_aws\nmake()"), "must declare its resources"),
         (_with_real_aws_cell("%%real_aws 05 | a cluster\nmake()"), "'a cluster' is not a valid plan item"),
-        (_with_real_aws_cell("%%real_aws 03 | 1 Aurora db.t4g.medium"), "a plan of lesson 03 in lesson 05"),
+        (
+            _with_real_aws_cell("%%real_aws 03 | 1 Aurora db.t4g.medium"),
+            "for lesson 03, but this is lesson 05",
+        ),
         (_with_front_matter(minutes=600), "600 minutes"),
         (_with_front_matter(objectives=(" ",)), "names no objective"),
         (_with_front_matter(when_late=""), "what to leave out when late"),
@@ -128,13 +134,13 @@ def _whole_solution(source: LessonSource) -> str:
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"hints": ["a", "b"]}, "2 hints, at least 3."),
+        ({"hints": ["a", "b"]}, "2 hints, but at least 3 are required."),
         ({"hints": ["a", "b", "a"]}, "a hint is empty or repeated."),
         (
             {"hints": ["a", "b", _whole_solution]},
             "a hint is the whole solution; even the last must leave something to do.",
         ),
-        ({"wrong": {}}, "0 wrong answers, at least 3."),
+        ({"wrong": {}}, "0 wrong answers, but at least 3 are required."),
         ({"wrong": {name: Wrong("x", " ") for name in "abc"}}, "the wrong answer 'b' is not explained."),
         ({"prediction": Prediction("abc", "d", "Why.")}, "the right prediction is not one of its choices."),
     ],
@@ -152,4 +158,6 @@ def test_lint_reports_bad_hints_wrong_answers_and_predictions(changes: dict[str,
 def test_lint_reports_lesson_with_fewer_than_six_exercises() -> None:
     source, lesson = load_source("05"), load_lesson(PLACES.checks_path("05"))
     short_lesson = Lesson("05", dict(list(lesson.exercises.items())[:5]))
-    assert "05_hands_on_psql.py: 5 exercises, at least 6." in lint_lesson(source, short_lesson)
+    assert "05_hands_on_psql.py: 5 exercises, but at least 6 are required." in lint_lesson(
+        source, short_lesson
+    )

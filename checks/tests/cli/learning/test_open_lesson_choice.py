@@ -31,4 +31,4 @@ def test_choose_lesson_defaults_to_first_unfinished_lesson(course: Path, home: H
 def test_progress_lists_lessons_and_prints_file_path(run_cli: RunCli, home: Home) -> None:
     result = run_cli("progress")
     assert "05 hands on psql:" in result.stdout
-    assert f"Kept in {home.folder / 'progress.txt'}." in result.stderr
+    assert f"Saved in {home.folder / 'progress.txt'}." in result.stderr

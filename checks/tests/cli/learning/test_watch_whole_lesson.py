@@ -105,11 +105,11 @@ def test_watch_handles_hints_interrupt_reset_and_all_solutions_of_lesson(learner
     learner.press("r")
     learner.expect("[y] yes")
     learner.press("n")
-    learner.expect("Nothing is changed")
+    learner.expect("Nothing was changed")
     learner.press("r")
     learner.expect("[y] yes")
     learner.press("y")
-    learner.expect("05.1 is as new. Your file is kept as")
+    learner.expect("05.1 has been reset. Your previous file is saved as")
     assert learner.file.read_text() == original
     (backup,) = (learner.file.parent / "backups").iterdir()
     assert "time.sleep(600)" in backup.read_text()
@@ -120,7 +120,7 @@ def test_watch_handles_hints_interrupt_reset_and_all_solutions_of_lesson(learner
         learner.save_answer(exercise.id, find_solution(load_source("05"), exercise.id))
         learner.expect(f"Checking {exercise.id}", f"{exercise.id} {exercise.title}: passed")
         if exercise.id != "05.10":
-            learner.expect("[n] goes on")
+            learner.expect("[n] moves to")
             learner.press("n")
             learner.expect("Now 05.")
     learner.expect("Lesson 05 is done.")

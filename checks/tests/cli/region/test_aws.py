@@ -108,7 +108,7 @@ def test_plan_prints_price_before_failing_for_missing_credentials(run_cli: RunCl
     assert (
         "1 x Aurora db.t4g.medium: $0.073 an hour (price of us-east-1: [8.13], 2026-03-28)" in result.stdout
     )
-    assert "Together $0.07 an hour, at most $0.15 until it expires in 2 h." in result.stdout
+    assert "In total $0.07 an hour, at most $0.15 until it expires in 2 h." in result.stdout
     assert "[8.13] db.t4g.medium / .large" in result.stdout
 
 
@@ -157,7 +157,7 @@ def sts_stub(monkeypatch: pytest.MonkeyPatch) -> Iterator[Stubber]:
     [
         ("ExpiredToken", 3, "Your AWS credentials have expired"),
         ("InvalidClientTokenId", 3, "AWS does not accept these credentials"),
-        ("AccessDenied", 1, "Your AWS user may not do GetCallerIdentity"),
+        ("AccessDenied", 1, "Your AWS user isn't allowed to call GetCallerIdentity"),
     ],
 )
 def test_sts_errors_print_one_line_and_set_exit_code(

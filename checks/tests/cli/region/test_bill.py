@@ -45,9 +45,9 @@ def test_plan_table_shows_lines_total_and_break_even(run_cli: RunCli, plan: Path
     assert re.search(r"total +\$1,730\.48", output)
     assert re.search(r"compute +█+\S* +87\.6%", output)
     assert "Both cost the same at 2.36 billion I/Os (900 a second), when I/O is 23.6%" in output
-    assert "Most of that: provisioned compute." in output
+    assert "Largest extra cost: provisioned compute." in output
     assert "Here Standard is cheaper, by $272.81." in output
-    assert "Prices of us-east-1, on demand, without tax, read 2026-03…09, 2026-07-28." in output
+    assert "On-demand prices for us-east-1, without tax, as of 2026-03…09, 2026-07-28." in output
 
 
 def test_plan_json_has_lines_total_and_break_even(run_cli: RunCli, plan: Path) -> None:
@@ -67,13 +67,13 @@ def test_plan_json_has_lines_total_and_break_even(run_cli: RunCli, plan: Path) -
 
 def test_plot_writes_svg_with_total_and_break_even(run_cli: RunCli, plan: Path, tmp_path: Path) -> None:
     file = tmp_path / "bill.svg"
-    assert f"Drawn: {file}" in run_cli("bill", "--config", str(plan), "--plot", str(file)).stdout
+    assert f"Saved the plot to {file}" in run_cli("bill", "--config", str(plan), "--plot", str(file)).stdout
     labels = [element.text for element in ElementTree.parse(file).iter() if element.text]
     assert {
         "$1,730.48",
         "Standard",
         "I/O-Optimized",
-        "the same at 2.36 billion I/Os",
+        "same cost at 2.36 billion I/Os",
         "yours: 1 billion",
     } <= set(labels)
 
@@ -109,23 +109,23 @@ def test_prices_option_uses_custom_book_and_reports_missing_price(
     book.write_text(f'region = "eu-west-1"\nprices = [ {", ".join(rows)} ]')
     output = run_cli("bill", "--config", str(plan), "--prices", str(book)).stdout
     assert re.search(r"total +\$3,570\.00", output)
-    assert "Prices of eu-west-1" in output
+    assert "prices for eu-west-1" in output
     book.write_text(f'region = "eu-west-1"\nprices = [ {rows[0]} ]')
     result = run_cli("bill", "--config", str(plan), "--prices", str(book))
-    assert f"{book} has no price of storage.standard." in error_line(result.stderr)
+    assert f"{book} has no price for storage.standard." in error_line(result.stderr)
 
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ([], "Name a CLUSTER, or a plan with --config FILE, or --example."),
-        (["shop", "--config", "plan.toml"], "Name a CLUSTER, or a plan"),
+        ([], "Specify exactly one of CLUSTER, --config FILE and --example."),
+        (["shop", "--config", "plan.toml"], "Specify exactly one of"),
         (["--config", "plan.toml", "--last", "1"], "--since and --last are for a CLUSTER"),
         (["shop", "--last", "1", "--since", "2026-12-01"], "Give --since or --last, not both."),
         (["shop", "--last", "0"], "Invalid value for '--last'"),
         (["--config", "nowhere.toml"], "There is no file nowhere.toml. Check the path."),
-        (["--config", "."], ". is a folder. Name a TOML file."),
-        (["--example", "--plot", "bill.png"], "--plot draws SVG: name a file that ends in .svg."),
+        (["--config", "."], ". is a folder. Specify a TOML file."),
+        (["--example", "--plot", "bill.png"], "--plot writes SVG, so the file name must end in .svg."),
         (["shop"], "The region is not running. Start it with `aurora-lab start`."),
         (["shop", "--since", "noon"], "'noon' is not a valid time: write --since as 2026-12-01T10:00:00Z."),
     ],
@@ -159,7 +159,7 @@ def test_invalid_plan_or_unwritable_plot_prints_one_line_error(
     assert "is larger than 1 MB" in error_line(run_cli("bill", "--config", str(plan)).stderr)
     plan.write_text(TWO_INSTANCE_PLAN)
     result = run_cli("bill", "--config", str(plan), "--plot", str(tmp_path / "no" / "bill.svg"))
-    assert "cannot be written (no such file or directory). Name another file." in error_line(result.stderr)
+    assert "cannot be written (no such file or directory). Choose another file." in error_line(result.stderr)
 
 
 def test_unknown_cluster_error_lists_known_clusters(run_cli: RunCli, region: StubLabApi) -> None:

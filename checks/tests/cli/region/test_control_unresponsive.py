@@ -72,7 +72,7 @@ def unresponsive(home: Home) -> Iterator[UnresponsiveRegion]:
 def test_client_raises_unresponsive_error_with_pid(home: Home, unresponsive: UnresponsiveRegion) -> None:
     for function in (client.find_running_region, client.find_region_with_status, client.start_region):
         with pytest.raises(
-            client.RegionUnresponsiveError, match=rf"runs \(process {unresponsive.process.pid}\)"
+            client.RegionUnresponsiveError, match=rf"running \(process {unresponsive.process.pid}\)"
         ):
             function(home)
 
@@ -83,8 +83,8 @@ def test_commands_report_unresponsive_region_and_suggest_stop(
 ) -> None:
     result = run_cli(command)
     assert result.exit_code == 1
-    assert f"The region runs (process {unresponsive.process.pid}) and does not answer." in result.stderr
-    assert "`aurora-lab stop` still stops it" in result.stderr
+    assert f"is running (process {unresponsive.process.pid}) but is not responding." in result.stderr
+    assert "You can still stop it with `aurora-lab stop`" in result.stderr
 
 
 @pytest.mark.parametrize("ends", ["on SIGTERM", "never"])
@@ -112,7 +112,7 @@ def test_start_waits_for_locked_region_that_refuses_connections(
     messages: list[str] = []
     with (
         closing(UnresponsiveRegion(home, "refuses")),
-        pytest.raises(client.RegionError, match="was not ready"),
+        pytest.raises(client.RegionError, match="stalled before it was ready"),
     ):
         client.start_region(home, progress=messages.append)
     assert set(messages) == {"waiting for a region that is being stopped"}
@@ -140,7 +140,7 @@ def test_start_does_not_time_out_while_download_progresses(
     monkeypatch.setattr(client, "WATCHDOG_POLL_SECONDS", 0.001)
     monkeypatch.setattr(client, "START_STALL_SECONDS", 0.02)
     monkeypatch.setattr(client, "_downloaded_bytes", lambda: next(byte_counts, 50))
-    with pytest.raises(client.RegionError, match="ended before it was ready"):
+    with pytest.raises(client.RegionError, match="exited before it was ready"):
         client.start_region(home, launcher=lambda *_: NeverReadyProcess())
     assert next(byte_counts, None) is None
 

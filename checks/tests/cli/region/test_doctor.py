@@ -41,7 +41,7 @@ def test_doctor_notes_older_aws_cli_earlier_on_path(tmp_path: Path) -> None:
     older.chmod(0o755)
     finding = doctor.check_aws_cli({"PATH": str(tmp_path)})
     assert finding.level is Level.NOTE
-    assert f"in this shell `aws` means another one, {older}" in finding.found
+    assert f"in this shell `aws` is a different program, {older}" in finding.found
 
 
 @pytest.mark.parametrize(

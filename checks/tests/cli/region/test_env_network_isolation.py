@@ -68,7 +68,7 @@ def test_lab_shell_commands_contact_no_remote_host(
         if "--profile" in command:
             assert "The config profile (work) could not be found" in output
         if " rds " in command and "us-east-1" in command:
-            assert "This lab is in us-west-2: ask for that Region" in output, command
+            assert "This lab is in us-west-2: specify that Region" in output, command
     assert ("aws: [ERROR]" in str(outputs)) == (version == "2")
     (token,) = (output for command, output in outputs.items() if "auth-token" in command)
     assert re.match(r"h\.dsql\.us-west-2\.on\.aws/\?Action=DbConnectAdmin&.*X-Amz-Expires=900&", token)

@@ -45,7 +45,7 @@ def test_hosts_prints_one_line_per_endpoint(run_cli: RunCli) -> None:
 def test_install_adds_block_once_and_remove_restores_file(run_cli: RunCli, file: Path) -> None:
     result = run_cli("hosts", "--install", "--yes", "--file", str(file))
     assert result.exit_code == 0, result.stderr
-    assert "has 3 endpoints" in result.stdout
+    assert "has entries for 3 endpoints" in result.stdout
     assert file.read_text() == "\n".join([ORIGINAL_TEXT + "# aurora-lab begin", *LINES, "# aurora-lab end\n"])
     assert "needs no change" in run_cli("hosts", "--install", "--file", str(file)).stdout
     assert run_cli("hosts", "--remove", "--yes", "--file", str(file)).exit_code == 0

@@ -138,7 +138,7 @@ def test_command_prints_summary_and_exits_1_on_violation(
     monkeypatch.setattr(torture, "TortureRun", StubRun)
     result = CliRunner().invoke(torture.torture_command, ["--seed", "7", "--minutes", "1", "--disk"])
     assert result.exit_code == exit_code
-    assert "seed 7: 3 faults, 2 of them took the writer (2 writer, 1 az)" in result.output
+    assert "seed 7: 3 faults, 2 of them took down the writer (2 writer, 1 az)" in result.output
     assert "20 of 30 writes were acknowledged, on 3 timelines" in result.output
     assert "read: one 4 times, two 5 times\nrestored: to 12:30:01.250\n" in result.output
     assert ("VIOLATION: 1 acknowledged writes are missing" if exit_code else "no violation") in result.output

@@ -69,7 +69,9 @@ def test_two_writers_on_one_timeline_are_a_violation(clock: FakeClock) -> None:
     write(history, "one")
     clock.now += 1
     write(history, "two")
-    assert history.find_violations([1, 2]) == [f"several writers acknowledged in timeline {ONE}: one, two"]
+    assert history.find_violations([1, 2]) == [
+        f"several writers acknowledged writes in timeline {ONE}: one, two"
+    ]
 
 
 def test_old_writer_acknowledging_write_sent_after_failover_is_a_violation(clock: FakeClock) -> None:
@@ -95,7 +97,7 @@ def test_rows_disappearing_within_a_session_are_a_violation() -> None:
     history.record_read("two", history.advance_clock(), VisibleRows(5), before)
     assert history.find_violations([1, 2, 3, 4, 5]) == []
     history.record_read("two", history.advance_clock(), VisibleRows(3, frozenset({2})), before)
-    assert history.find_violations([1, 2, 3, 4, 5]) == ["on two 2 rows disappeared, such as 2"]
+    assert history.find_violations([1, 2, 3, 4, 5]) == ["2 rows disappeared on two, such as 2"]
 
 
 def test_vanished_unacknowledged_row_is_counted_but_not_a_violation() -> None:
@@ -122,7 +124,7 @@ def test_stale_reader_is_reported_with_its_worst_lag(clock: FakeClock) -> None:
     history.record_stale_reader("two", 14.0, 4)
     history.record_stale_reader("two", 12.0, 9)
     assert history.find_violations(range(1, 31)) == [
-        "two was stale: it served without 4 writes, acknowledged up to 14 s before"
+        "two was stale: its reads lacked 4 writes, acknowledged up to 14 s earlier"
     ]
 
 
@@ -159,9 +161,9 @@ def test_downtime_over_a_minute_is_a_violation_even_if_still_ongoing(clock: Fake
     assert history.find_violations([1, 2, 3]) == []
     clock.now += 2
     history.begin_write()
-    assert history.find_violations([1, 2, 3]) == ["for 61 s nobody could write"]
+    assert history.find_violations([1, 2, 3]) == ["nobody could write for 61 s"]
     write(history)
-    assert history.find_violations([1, 2, 3, 5]) == ["for 61 s nobody could write"]
+    assert history.find_violations([1, 2, 3, 5]) == ["nobody could write for 61 s"]
 
 
 def test_time_after_end_of_run_is_not_downtime(clock: FakeClock) -> None:
@@ -184,7 +186,7 @@ def test_downtime_limit_is_stretched_by_load_factor(clock: FakeClock) -> None:
     for _ in range(200):
         clock.now += 1
         history.begin_write()
-    assert history.find_violations(range(1, 16)) == ["for 300 s nobody could write"]
+    assert history.find_violations(range(1, 16)) == ["nobody could write for 300 s"]
 
 
 def test_longest_downtime_tracks_load_adjusted_and_real_time_separately(clock: FakeClock) -> None:
@@ -213,8 +215,10 @@ def test_restore_must_have_acknowledged_writes_and_no_later_ones() -> None:
         return history.find_restore_violations(rows, moment, moment)
 
     assert violations(1, 2, 3) == violations(1, 2, 3, in_flight) == []
-    assert violations(1, 3) == ["1 writes acknowledged before are missing, such as 2"]
-    assert violations(1, 2, 3, later) == [f"1 writes are there that were sent after it, such as {later}"]
+    assert violations(1, 3) == ["1 writes acknowledged before the recovery target are missing, such as 2"]
+    assert violations(1, 2, 3, later) == [
+        f"1 writes sent after the recovery target are present, such as {later}"
+    ]
     assert violations(1, 2, 2, 3) == ["1 writes appear twice"]
     assert violations(1, 2, 3, 99) == ["1 rows were never written, such as 99"]
     assert history.find_restore_violations([1, 2, 3, later], moment, history.current_point()) == []

@@ -40,6 +40,6 @@ def test_torture_detects_planted_wal_archive_gap(engine: str) -> None:
         report = TortureRun(
             target, seed, lambda report: report.faults.total() >= 5, faults_per_round=1, check_restores=True
         ).run()
-    assert any("writes acknowledged before are missing" in each for each in report.violations), (
-        report.format_summary(seed)
-    )
+    assert any(
+        "writes acknowledged before the recovery target are missing" in each for each in report.violations
+    ), report.format_summary(seed)

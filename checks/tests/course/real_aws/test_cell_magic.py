@@ -109,7 +109,7 @@ def test_price_is_printed_before_cell_runs() -> None:
     magic.run_cell(PLAN, "spend()")
     assert events.index("spend()") == len(events) - 1
     assert "  1 x Aurora db.t4g.medium: $0.073 an hour (price of us-east-1: [8.13], 2026-03-28)" in events
-    assert "Together $0.07 an hour, at most $0.15 until it expires in 2 h." in events[2]
+    assert "In total $0.07 an hour, at most $0.15 until it expires in 2 h." in events[2]
 
 
 def test_interrupted_cell_warns_of_billing_and_names_teardown_command() -> None:
@@ -132,7 +132,7 @@ def test_error_in_ipython_is_shown_without_traceback(capsys: pytest.CaptureFixtu
     result = shell.run_cell(f"%%real_aws {PLAN}\nspend()")
     captured = capsys.readouterr()
     assert isinstance(result.error_in_exec, RealAwsError)
-    assert "more than the budget of $0.10, so nothing is made" in captured.out + captured.err
+    assert "more than the budget of $0.10, so nothing was created" in captured.out + captured.err
     assert "Traceback" not in captured.out + captured.err
 
 
@@ -194,8 +194,8 @@ def test_price_outside_us_east_1_has_note_on_regional_prices() -> None:
         ("0.073 | db.t4g.medium", "is not a valid plan: write it as"),
         ("05", "is not a valid plan"),
         ("05 | a cluster", "is not a valid plan item: write it as"),
-        ("05 | 1 Aurora db.z9.huge", "know no price of Aurora db.z9.huge: they know db.t4g.medium"),
-        ("05 | 1 RDS db.r5.large", "know no price of RDS db.r5.large"),
+        ("05 | 1 Aurora db.z9.huge", "have no price for Aurora db.z9.huge, only for db.t4g.medium"),
+        ("05 | 1 RDS db.r5.large", "have no price for RDS db.r5.large"),
     ],
 )
 def test_cell_with_invalid_or_unpriced_plan_is_not_run(line: str, message: str) -> None:

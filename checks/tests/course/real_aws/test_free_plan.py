@@ -71,7 +71,7 @@ def test_free_plan_is_inferred_from_free_tier_restriction_error() -> None:
             raise make_client_error("FreeTierRestrictionError", "CreateDBCluster")
 
     magic, aws = enabled_magic(account, run)
-    with pytest.raises(RealAwsError, match=r"free plan.*Run this cell again: it then asks for one"):
+    with pytest.raises(RealAwsError, match=r"free plan.*Run this cell again to create such a cluster"):
         magic.run_cell(EXPRESS_PLAN, "spend()")
     magic.run_cell(EXPRESS_PLAN, "spend()")
     assert express_values == [False, True]

@@ -136,8 +136,8 @@ def test_usable_account_passes_check_and_plan(account: FakeAccount, command: Com
     account.home.default_group_vpc = DEFAULT_VPC
     for arguments in (("check",), ("plan", "05")):
         result = command(*arguments, "--profile", PROFILE)
-        assert (result.exit_code, "Checked: the network" in result.output) == (0, True), result.output
-    assert f"`{TEARDOWN}` removes it" in result.output
+        assert (result.exit_code, "Checked: the cells can run" in result.output) == (0, True), result.output
+    assert f"`{TEARDOWN}` removes them" in result.output
     assert ledger.load_deployments() == []
 
 

@@ -159,8 +159,8 @@ def test_repeatedly_interrupted_teardown_removes_exactly_one_lesson(
             new_session.remove_everything("02", seconds=120, yes=True)
     assert len(rounds) > 3
     lines = [line for each in rounds for line in each]
-    assert f"taking the deletion protection off DB cluster {name}" in lines
-    assert f"taking the deletion protection off DB instance {name}-rds" in lines
+    assert f"turning off deletion protection for DB cluster {name}" in lines
+    assert f"turning off deletion protection for DB instance {name}-rds" in lines
     assert lines[-1] == (
         "Looked again: nothing tagged made-by=aurora-lab and lesson=02 with your name on it is left in us-west-2."
     )
@@ -304,7 +304,7 @@ def test_aws_check_plan_and_teardown_commands_work_with_on_lab(
     code, text = run("check")
     assert code == 0, text
     assert "Account 123456789012" in text
-    assert "us-west-2 of the lab on this machine, not of AWS" in text
+    assert "us-west-2 (the local lab, not AWS)" in text
     assert "aurora-postgresql: version 17." in text
     assert f"DB cluster {name} in us-west-2 (" in text
     assert "lesson 05, expires in 2.0 h" in text

@@ -46,9 +46,9 @@ def profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
 
 
 def test_network_guard_blocks_and_records_remote_hosts(blocked_hosts: list[str]) -> None:
-    with pytest.raises(OSError, match="holds back"):
+    with pytest.raises(OSError, match="blocks access"):
         socket.create_connection((f"rds.us-east-1.{AWS_DOMAIN}", 443), timeout=1)
-    with pytest.raises(OSError, match="holds back"), socket.socket() as plain:
+    with pytest.raises(OSError, match="blocks access"), socket.socket() as plain:
         plain.connect(("192.0.2.1", 443))
     assert blocked_hosts == [f"rds.us-east-1.{AWS_DOMAIN}", "192.0.2.1"]
 
@@ -146,7 +146,7 @@ def test_emulated_account_uses_dummy_keys_despite_real_ones_in_environment(
 
 @pytest.mark.parametrize(
     ("region", "message"),
-    [("us-east1", "did you mean 'us-east-1'"), ("atlantis", "take 'us-east-1'"), ("", "take 'us-east-1'")],
+    [("us-east1", "did you mean 'us-east-1'"), ("atlantis", "try 'us-east-1'"), ("", "try 'us-east-1'")],
 )
 def test_invalid_region_name_raises_error_with_suggestion(profiles: str, region: str, message: str) -> None:
     with pytest.raises(RealAwsError, match=message):
@@ -181,7 +181,7 @@ def test_region_option_limits_aws_check_to_that_region(
         (
             make_client_error("AccessDenied", message="User x is\n not."),
             RealAwsError,
-            "may not do DescribeDBClusters.*User x is not",
+            "isn't allowed to call DescribeDBClusters.*User x is not",
         ),
         (
             make_client_error("Throttling"),
@@ -197,15 +197,15 @@ def test_region_option_limits_aws_check_to_that_region(
         (exceptions.UnauthorizedSSOTokenError(), CredentialsError, "expired.*version 2 of the AWS CLI"),
         (exceptions.LoginRefreshRequired(), CredentialsError, "expired.*version 2 of the AWS CLI"),
         (exceptions.MissingDependencyException(msg="crt"), CredentialsError, r"install.*'botocore\[crt\]'"),
-        (exceptions.RefreshWithMFAUnsupportedError(), CredentialsError, "new code of your MFA device"),
+        (exceptions.RefreshWithMFAUnsupportedError(), CredentialsError, "new code from your MFA device"),
         (exceptions.ParamValidationError(report="no"), RealAwsError, "a local error: .*no"),
-        (exceptions.ReadTimeoutError(endpoint_url="https://x"), RealAwsError, "look at your network"),
+        (exceptions.ReadTimeoutError(endpoint_url="https://x"), RealAwsError, "check your network"),
         (
             exceptions.PartialCredentialsError(provider="env", cred_var="secret"),
             CredentialsError,
             "aws configure list",
         ),
-        (exceptions.EndpointConnectionError(endpoint_url="https://x"), RealAwsError, "look at your network"),
+        (exceptions.EndpointConnectionError(endpoint_url="https://x"), RealAwsError, "check your network"),
     ],
     ids=lambda value: getattr(value, "__name__", None) or type(value).__name__,
 )

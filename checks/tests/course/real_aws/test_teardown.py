@@ -82,7 +82,7 @@ def test_first_call_lists_and_second_removes_own_resources(shared_account: FakeA
         "nothing is deleted before somebody has read the list"
     )
     assert shared_account.printed[1] == "Yours, up to $0.07 an hour (prices of us-east-1):"
-    assert shared_account.printed[-1].endswith("Run this cell again to delete what is yours.")
+    assert shared_account.printed[-1].endswith("Run this cell again to delete your resources.")
     shared_account.printed.clear()
     aws.remove_everything()
     assert shared_account.home.resource_names() == {"bobs", "bobs-1", "old", "old-1"}
@@ -111,7 +111,7 @@ def test_resource_created_after_listing_needs_new_confirmation(shared_account: F
 def test_resources_without_owner_are_removed_only_with_unnamed(shared_account: FakeAccount) -> None:
     aws = shared_account.open()
     aws.remove_everything(yes=True)
-    assert any(line.startswith("Nobody's name on it") for line in shared_account.printed)
+    assert any(line.startswith("Without an owner") for line in shared_account.printed)
     assert any("remove_everything(unnamed=True)" in line for line in shared_account.printed)
     aws.remove_everything(unnamed=True)
     assert "old" in shared_account.home.resource_names()
@@ -254,7 +254,8 @@ def test_region_without_access_is_reported_once(shared_account: FakeAccount) -> 
     shared_account.away.denied = {kind.describe_operation for kind in RESOURCE_KINDS}
     shared_account.open().remove_everything(yes=True)
     assert [line for line in shared_account.printed if "no access" in line] == [
-        f"You have no access to RDS in {OTHER_REGION}. If you have ever used it there, ask your administrator."
+        f"You have no access to RDS in {OTHER_REGION}. If you have ever used RDS there, ask your administrator "
+        "to check for leftover resources."
     ]
 
 
@@ -354,7 +355,7 @@ def test_instance_is_removed_even_if_cluster_protection_cannot_be_lifted(shared_
 
 def test_token_expiring_during_teardown_raises_credentials_error(shared_account: FakeAccount) -> None:
     shared_account.home.faults["delete_db_cluster"] = [make_client_error("ExpiredToken", "DeleteDBCluster")]
-    with pytest.raises(CredentialsError, match=r"have expired.*still billed at .*run the same again"):
+    with pytest.raises(CredentialsError, match=r"have expired.*still billed at .*run the teardown again"):
         shared_account.open().remove_everything(yes=True)
 
 

@@ -88,7 +88,7 @@ def test_wait_for_status_prints_progress_and_hints_at_stopped_cluster(
     assert output.endswith(f"{shop.name} is stopped.\n")
     monkeypatch.setattr(cluster, "STATUS_SECONDS", 0.3)
     assert shop.wait_for_status("available") == "stopped"
-    assert f"{shop.name} is stopped, and stays so until you start it" in capsys.readouterr().out
+    assert f"{shop.name} is stopped, and will stay that way until you start it" in capsys.readouterr().out
 
 
 @pytest.mark.ci("long scenes")

@@ -46,7 +46,7 @@ def test_region_fault_waits_for_switchover_and_reader_reboot(
     )
     global_database.wait_for_global_switchovers("us-west-2")
     assert clock.now == 90
-    assert capsys.readouterr().out.count("After that, us-west-2 goes down.") == 1
+    assert capsys.readouterr().out.count("us-west-2 will go down once that's done.") == 1
 
 
 def test_region_fault_stops_waiting_for_stalled_switchover(

@@ -89,7 +89,8 @@ def test_take_orders_holds_back_last_orders_until_slow_action_ends(lab: Lab, hos
 
 
 @pytest.mark.parametrize(
-    ("fault", "message"), [("shop-1", "what kind of thing"), ("instance $who", "There is no instance $who.")]
+    ("fault", "message"),
+    [("shop-1", "both a kind and a name"), ("instance $who", "There is no instance $who.")],
 )
 def test_take_orders_with_invalid_fault_prints_error_and_writes_nothing(
     lab: Lab, host: str, capsys: pytest.CaptureFixture[str], fault: str, message: str
@@ -178,7 +179,7 @@ def test_wait_timeout_mentions_no_az_without_outage(lab: Lab, monkeypatch: pytes
         lab.wait_until_available("copy")
     assert (
         str(raised.value)
-        == "copy is still modifying. To wait longer, call `lab.wait_until_available` with its name."
+        == "copy is still modifying. To wait longer, call `lab.wait_for` with the instance's name."
     )
 
 

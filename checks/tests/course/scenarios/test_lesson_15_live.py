@@ -113,7 +113,7 @@ def test_deployment_is_awaited_switched_over_and_removed_by_tear_down(
         "switchover", lambda: depot.rds.switchover_blue_green_deployment(**identifier)
     )
     assert scenario.describe_deployment("AVAILABLE")["Status"] == "SWITCHOVER_COMPLETED"
-    assert "It isn't AVAILABLE." in capsys.readouterr().out
+    assert "The deployment isn't AVAILABLE." in capsys.readouterr().out
     assert any(error for _, error in switched)
     assert {name: depot.describe()[name] for name in WINDOWS} == {name: description[name] for name in WINDOWS}
     assert depot.query("select count(*) from scans where belt = 'switchover'") == [

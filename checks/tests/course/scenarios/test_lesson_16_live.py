@@ -89,7 +89,7 @@ def test_idle_transaction_blocks_tills_until_terminated_or_timed_out(
 
     pizza.query(f"alter role {choose_culprit(2, SEED)} set idle_in_transaction_session_timeout = '1s'")
     scenario.start_unattended_incident(SEED)
-    assert "they're selling again" in capsys.readouterr().out
+    assert "the tills are selling again" in capsys.readouterr().out
     assert pizza.query("select program from complaints") == []
 
 
@@ -142,7 +142,7 @@ def test_deploy_replaces_running_till_and_rejects_broken_versions(
     for broken, error in ((typo, 'UndefinedTable: relation "taking"'), (free, "without paying")):
         scenario.deploy(till=broken)
         output = capsys.readouterr().out
-        assert "the old version stays" in output
+        assert "the old version keeps running" in output
         assert error in output
     scenario.deploy(till=quick)
     assert "till: the new version is in use." in capsys.readouterr().out

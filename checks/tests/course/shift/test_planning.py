@@ -94,7 +94,7 @@ def test_incident_whose_setup_times_out_is_skipped(tmp_path: Path) -> None:
     output: list[str] = []
     shop: Any = NeverReadyShop(tmp_path)
     record = ShiftRunner(shop, 7, 0.001, output.append, list).run(plan_shift(7))
-    assert sum("The night goes on." in line for line in output) == len(plan_shift(7))
+    assert sum("The night continues." in line for line in output) == len(plan_shift(7))
     assert (record.outcomes, record.planned) == ([], 0)
     assert "cut short" not in render_shift_report(record)
 
@@ -127,7 +127,7 @@ def test_report_shows_reason_for_early_end_and_income_chart() -> None:
         7, 45, "2027-01-02", 3, [FIXED], 4000, 5000, [[9, 9], [4, 9], [0, 9]], 60.0, "the cluster was deleted"
     )
     text = render_shift_report(closed)
-    assert "**It ended early, and nobody could sell any more: the cluster was deleted.**" in text
+    assert "**It ended early, because sales stopped for good: the cluster was deleted.**" in text
     assert "`█▄·`" in text
 
 
@@ -170,7 +170,7 @@ def test_incidents_skipped_in_replay_stay_missed(tmp_path: Path) -> None:
     record = load_recent_shift(Home(tmp_path))
     assert record is not None
     assert sorted(replace(record, outcomes=[FIXED]).missed_incidents()) == ["read only", "report"]
-    assert "what was missed before" in render_shift_report(record)
+    assert "a replay of missed incidents" in render_shift_report(record)
 
 
 def test_record_with_unknown_incident_is_ignored(tmp_path: Path) -> None:

@@ -115,7 +115,7 @@ def test_bill_command_prints_cluster_bill_as_text_and_json(
     runner = click.testing.CliRunner()
     result = runner.invoke(main, ["bill", name], prog_name="aurora-lab")
     assert result.exit_code == 0, result.output
-    assert "Hours are of the lab clock, which passes 60 times as fast as yours." in result.stdout
+    assert "on the lab clock, which runs 60 times as fast as real time." in result.stdout
     missing = f"not measured  page reads of {name} (I/Os): not on this bill"
     assert (missing in result.stdout) != ("  page reads: " in result.stdout)
     json_arguments = ["bill", name, "--json", "--last", "0.005"]

@@ -223,4 +223,4 @@ def test_map_command_follows_failover_and_exits_on_q_ctrl_c_or_once(
     assert f"──▶ {reader}" in once.before
     assert "[q] quit" not in once.before
     unknown = spawn_map_command(region, "no-such")
-    unknown.expect_exact(f"There is no cluster no-such in the region. There are: {cluster}.")
+    unknown.expect_exact(f"There is no cluster no-such in the region. The clusters are: {cluster}.")

@@ -129,7 +129,7 @@ def test_metric_series_are_converted_to_volume_io_and_capacity_curves() -> None:
     (serverless,) = usage.serverless
     assert serverless.capacity is not None
     assert serverless.capacity.integral(0, 10) == 5 * 2 + 3 * 4
-    assert usage.not_measured[0].startswith("log writes of shop in 300 lab minutes (no instance ran then")
+    assert usage.not_measured[0].startswith("log writes of shop during 300 lab minutes (no instance")
     assert not metered.assumptions
 
 
@@ -142,7 +142,7 @@ def test_stopped_serverless_instance_uses_no_capacity() -> None:
     assert serverless.capacity.integral(0, 10) == 1 * 2 + 5 * 4
     assert metered.assumptions == (
         "ServerlessDatabaseCapacity of shop-1 was first seen 60 lab minutes after the start, "
-        "and is assumed to have been the same before.",
+        "and is assumed to have had the same value until then.",
     )
 
 

@@ -257,7 +257,7 @@ def test_reader_waiting_for_dead_writer_does_not_block_promotion(
     cluster.plane.promote(cluster.two, cluster.one)
     assert monotonic() - started_at < 20, "the promotion did not wait for the reader's start to time out"
     thread.join(20)
-    assert "waits for the next one" in str(errors[0])
+    assert "is waiting for the next one" in str(errors[0])
     cluster.query(cluster.two, INSERT_SQL)
     assert cluster.query_value(cluster.two, COUNT_SQL) == 2
 

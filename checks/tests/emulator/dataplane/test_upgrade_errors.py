@@ -36,5 +36,5 @@ def test_explanation_prefers_root_cause_over_lost_connection(tmp_path: Path, con
         LOG_PREFIX.format(database="shop", object='VIEW "written"') + VIEW_ERROR
     )
     assert explain_upgrade_failure(tmp_path).startswith(
-        "the new version does not take the VIEW written in the database shop: column"
+        "the new version does not accept the VIEW written in the database shop: column"
     )

@@ -256,5 +256,5 @@ def test_ensure_in_subprocess_creates_certificates_once_and_reports_failure(tmp_
     authority.ensure_in_subprocess()
     assert read_files(authority.folder) == before
     (tmp_path / "file").touch()
-    with pytest.raises(OSError, match=r"could not be made: .*Not a directory"):
+    with pytest.raises(OSError, match=r"could not be created: .*Not a directory"):
         CertificateAuthority(tmp_path / "file" / "certificates", DNS_ID, REGION).ensure_in_subprocess()

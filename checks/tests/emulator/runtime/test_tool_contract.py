@@ -91,7 +91,7 @@ def test_failing_or_missing_tool_raises_tool_error_with_cause(server_factory: Se
 def test_tool_is_killed_at_timeout(shared_server: SharedServer) -> None:
     root, (host, port) = shared_server.factory.root, shared_server.server.peer_address
     started = time.monotonic()
-    with pytest.raises(ToolError, match=r"pg_receivewal did not end within 0\.5 s and was stopped"):
+    with pytest.raises(ToolError, match=r"pg_receivewal did not finish within 0\.5 s and was stopped"):
         shared_server.factory.runtime.run_tool(
             root, *("pg_receivewal", "-h", host, "-p", str(port), "-U", USER, "-D", str(root)), seconds=0.5
         )
@@ -160,7 +160,7 @@ def test_written_and_copied_files_are_private_to_server_user(server_factory: Ser
     assert (server_factory.root / "copy" / "note").read_text(encoding="utf-8") == "new: ä"
     assert (server_factory.root / "copy" / "link").readlink() == Path("note")
     assert sorted(path.name for path in folder.iterdir()) == ["link", "note"]
-    with pytest.raises(ToolError, match="exists already"):
+    with pytest.raises(ToolError, match="already exists"):
         runtime.copy_tree(folder, server_factory.root / "copy")
     runtime.remove_tree(folder)
     runtime.remove_tree(folder)

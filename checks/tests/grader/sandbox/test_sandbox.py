@@ -156,7 +156,7 @@ def test_sandbox_reaches_region_and_isolates_user_files_and_ports_by_level(
         kernel = sandbox.start(job)
         try:
             eventually(lambda: not kernel.is_alive(), "the probe has exited")
-            assert kernel.exit_reason() == "It ended itself."
+            assert kernel.exit_reason() == "It exited on its own."
         finally:
             kernel.terminate()
             if bridge:
@@ -184,7 +184,7 @@ def test_sandbox_reaches_region_and_isolates_user_files_and_ports_by_level(
             "while True:\n"
             "    try: subprocess.Popen(['sleep', '60'], start_new_session=True)\n"
             "    except OSError: pass",
-            "processes, and all were ended",
+            "processes, and all were killed",
         ),
         ("import os; os.kill(os.getpid(), 9)", "SIGKILL"),
         ("import os; os._exit(5)", "exit code 5"),

@@ -70,17 +70,20 @@ def test_valid_adjustment_changes_gradebook_points(
 @pytest.mark.parametrize(
     ("line", "message"),
     [
-        ("Anne Smith,00,5,x", "line 2: nobody is called Anne Smith. Is it Ann Smith?"),
-        (",00,5,x", "it names no learner"),
+        ("Anne Smith,00,5,x", "line 2: no learner is named Anne Smith. Did you mean Ann Smith?"),
+        (",00,5,x", "the row names no learner"),
         ("Ann Smith,00.9,5,x", "lesson 00 has no exercise 00.9. It has 00.1, 00.2"),
         ("Ann Smith,77,5,x", "there is no lesson 77"),
         ("Ann Smith,first,5,x", "“first” names no exercise"),
-        ("Ann Smith,00/05/2026,1,x", "“00/05/2026” may be a date, or several exercises. Write one, as"),
+        (
+            "Ann Smith,00/05/2026,1,x",
+            "“00/05/2026” may be a date, or several exercises. Write a single exercise",
+        ),
         ("Ann Smith,2026-05-00,1,x", "“2026-05-00” may be a date"),
         ("Ann Smith,00-mei,1,x", "“00-mei” may be a date"),
         ("Ann Smith,00.1 and 00.5,1,x", "“00.1 and 00.5” may be a date, or several"),
-        ("Ann Smith,00,five,x", "“five” is neither a number"),
-        ("Ann Smith,00,+1,x", "“+1” is neither a number"),
+        ("Ann Smith,00,five,x", "“five” is not a number"),
+        ("Ann Smith,00,+1,x", "“+1” is not a number"),
         ("Ann Smith,,5,x", "names no exercise or lesson"),
         ("late,00.1,50%,x", "only a whole lesson can be late. Write 00"),
         ("Ann Smith,9.1,1,x", "may be 09.1 or 09.10"),
@@ -98,7 +101,7 @@ def test_invalid_line_is_reported_and_other_lines_still_apply(
 def test_points_above_maximum_are_applied_with_warning(graded_class: GradedClass) -> None:
     points, output = grade_with_adjustments(graded_class, "Ann Smith,00,44,a slip\nBo Lee,00,6,all")
     assert points == ["44", "6", ""]
-    assert "By adjustments.csv, Ann Smith has 44 of 6 points in lesson 00." in output
+    assert "Because of adjustments.csv, Ann Smith has 44 of 6 points in lesson 00." in output
 
 
 def test_adjustment_survives_resubmission_and_reports_show_escaped_reason(graded_class: GradedClass) -> None:
@@ -136,7 +139,7 @@ def test_file_without_header_is_rejected(graded_class: GradedClass) -> None:
     (graded_class.folder / "grades" / "adjustments.csv").write_text("Ann Smith,00,5,x\n")
     result = graded_class.grade()
     assert result.exit_code == 1
-    assert "Put this one above the others: learner,exercise,points,reason" in result.output
+    assert "Add this one at the top: learner,exercise,points,reason" in result.output
 
 
 def test_ambiguous_learner_name_gives_error_that_asks_for_id(tmp_path: Path) -> None:
@@ -144,4 +147,4 @@ def test_ambiguous_learner_name_gives_error_that_asks_for_id(tmp_path: Path) -> 
     roster = Roster(["Name", "ID"], [["Ann Smith", "1"], ["Ann Smith", "2"]])
     adjustments = read_adjustments(tmp_path / "a.csv", LearnerIndex([], roster), lambda _lesson: {"00.1": 1})
     assert [line.learner.row for line in adjustments.entries if line.learner] == [1]
-    assert "Ann Smith may be Ann Smith (1) or Ann Smith (2). Write an id" in adjustments.errors[0]
+    assert "Ann Smith may be Ann Smith (1) or Ann Smith (2). Use an id" in adjustments.errors[0]

@@ -44,7 +44,7 @@ def test_empty_submission_scores_zero_with_exit_code_0(tmp_path: Path, platform:
     (tmp_path / "class").mkdir()
     exit_code, report = grade_for_platform(GradedClass(tmp_path), platform)
     assert (exit_code, report["score"]) == (0, 0)
-    assert "There is no notebook of a lesson" in json.dumps(report)
+    assert "No lesson notebook was found" in json.dumps(report)
 
 
 def test_score_below_pass_mark_exits_with_1(tmp_path: Path) -> None:
@@ -70,5 +70,5 @@ def test_timeout_on_busy_machine_fails_and_leaves_no_result_file(
     )
     assert result.exit_code == 1
     assert "too busy" in result.output
-    assert f"{platform} gets no results" in result.output
+    assert f"No results were written for {platform}" in result.output
     assert not (tmp_path / FILES[platform]).exists()

@@ -68,7 +68,9 @@ def test_cell_error_in_passed_exercise_is_shown_as_remark(tmp_path: Path) -> Non
     learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=results)])
     write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
     texts = " ".join(ParsedPage((tmp_path / "Ann.html").read_text(encoding="utf-8")).texts)
-    assert "An error that cost nothing, in the answer cell: NameError: name 'shopp' is not defined" in texts
+    assert (
+        "No points were lost for an error in the answer cell: NameError: name 'shopp' is not defined" in texts
+    )
 
 
 def test_page_under_former_learner_name_is_deleted(tmp_path: Path) -> None:

@@ -99,7 +99,7 @@ def test_empty_missing_or_xlsx_roster_raises_roster_error(tmp_path: Path) -> Non
     (tmp_path / "empty.csv").write_text("Name\n")
     (tmp_path / "class.xlsx").write_bytes(b"PK\x03\x04")
     for name, message in {
-        "empty.csv": "names nobody",
+        "empty.csv": "lists no learners",
         "none.csv": "cannot be read",
         "class.xlsx": "as CSV",
     }.items():

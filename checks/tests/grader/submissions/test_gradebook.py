@@ -74,7 +74,7 @@ def test_filled_cell_is_replaced_only_with_overwrite_option(graded_class: Graded
     filled = CANVAS.replace("A,17,", "A,17,4").replace("A,12,", "A,12,EX")
     gradebook, output = graded_class.grade_with_roster(filled)
     assert [row[6] for row in gradebook[2:]] == ["4", "EX"]
-    assert "Smith, Ann has 4 there and 3 here" in output
+    assert "Smith, Ann has 4 in the gradebook but earned 3" in output
     gradebook, _ = graded_class.grade_with_roster(filled, "--overwrite")
     assert [row[6] for row in gradebook[2:]] == ["3", "5"]
 
@@ -90,7 +90,7 @@ def test_points_written_by_earlier_run_are_updated_without_overwrite_option(
             CANVAS.replace("A,17,", f'A,17,"{exported_points}"')
         )
         assert [row[6] for row in gradebook[2:]] == ["6", "5"]
-        assert "Left as they are" not in output
+        assert "existing grades were kept" not in output
     gradebook, _ = graded_class.grade_with_roster(CANVAS.replace("A,17,", "A,17,2"))
     assert gradebook[2][6] == "2"
 
@@ -99,14 +99,14 @@ def test_learner_in_two_sections_gets_points_in_both_rows(graded_class: GradedCl
     roster = f'{CANVAS}"Smith, Ann",4711,s1,asmith,B,17,\n'
     gradebook, output = graded_class.grade_with_roster(roster)
     assert [row[6] for row in gradebook[2:]] == ["3", "5", "3"]
-    assert "Several people" not in output
+    assert "more than one roster entry" not in output
     assert [row[0] for row in graded_class.read_csv("grades.csv") if row[2] == "00.1"] == [
         "Lee, Bo",
         "Smith, Ann",
     ]
     gradebook, output = graded_class.grade_with_roster(roster.replace("A,17,", "A,17,4"))
     assert [row[6] for row in gradebook[2:]] == ["4", "5", "3"]
-    assert "Smith, Ann has 4 there and 3 here" in output
+    assert "Smith, Ann has 4 in the gradebook but earned 3" in output
 
 
 def test_column_option_selects_column_and_rejects_unknown_name(graded_class: GradedClass) -> None:
@@ -127,11 +127,11 @@ def test_roster_matching_no_submitter_fails_but_ambiguous_match_only_warns(grade
     (graded_class.folder / "roster.csv").write_text("Name,ID\nCy,1\n")
     result = graded_class.grade("--roster", "roster.csv")
     assert result.exit_code == 1
-    assert "Nobody who handed something in is in the roster: leebo, smithann." in result.output
+    assert "None of the submitters is in the roster: leebo, smithann." in result.output
     (graded_class.folder / "roster.csv").write_text("Name,ID\nBo Lee,\nAnn Smith,\nAnn Smith,\n")
     result = graded_class.grade("--roster", "roster.csv")
     assert result.exit_code == 0
-    assert "Several people of the roster may be meant, and get no points: smithann." in result.output
+    assert "more than one roster entry, so their points aren't in the gradebook: smithann." in result.output
 
 
 def test_moodle_blind_marking_worksheet_gets_points_by_participant_number(tmp_path: Path) -> None:

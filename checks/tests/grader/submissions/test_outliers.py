@@ -68,10 +68,10 @@ def test_second_lesson_from_several_learners_gets_column_without_warning(graded_
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        (MERGE_CONFLICT.encode(), "mine.ipynb has merge marks from git, the first in line 3."),
+        (MERGE_CONFLICT.encode(), "mine.ipynb has git conflict markers, starting at line 3."),
         (
             MERGE_CONFLICT.replace("\n", "\r\n").encode("utf-16"),
-            "mine.ipynb has merge marks from git, the first in line 3.",
+            "mine.ipynb has git conflict markers, starting at line 3.",
         ),
         (b"{", "mine.ipynb is not a notebook"),
     ],

@@ -136,7 +136,7 @@ def test_multi_word_name_is_found_with_surname_first_or_last(name: str) -> None:
 
 @pytest.mark.parametrize("text", ["Ann Smith,4711\nBo Lee,4712\n", "Ann,a@x.org\nBo,b@x.org\n", ""])
 def test_roster_without_header_is_rejected(tmp_path: Path, text: str) -> None:
-    with pytest.raises(RosterError, match="names its columns"):
+    with pytest.raises(RosterError, match="has no header line"):
         parse_roster(tmp_path, text)
 
 

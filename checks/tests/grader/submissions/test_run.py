@@ -65,7 +65,7 @@ def test_file_named_for_another_lesson_is_reported_to_teacher_and_learner(graded
     graded_class.submit("ann/01_what_aurora_is.ipynb", 7, "01")
     graded_class.submit("ann/05_hands_on_psql.ipynb", 6, "00")
     graded_class.submit("bo/00_start_here.ipynb", 6, "00")
-    message = "Its name says lesson 05, but it contains lesson 00"
+    message = "Its name suggests lesson 05, but it contains lesson 00"
     assert (
         f"ann may have handed in the wrong file, class/ann/05_hands_on_psql.ipynb. {message}"
         in graded_class.grade().output
@@ -78,10 +78,10 @@ def test_file_named_for_another_lesson_is_reported_to_teacher_and_learner(graded
 @pytest.mark.parametrize(
     ("path", "expected"),
     [
-        ("leebo_4712_816_05_hands_on_psql-1.ipynb", "name says lesson 05"),
-        ("Copy of 05 Hands-on.ipynb", "name says lesson 05"),
-        ("ann/Lesson5.ipynb", "name says lesson 05"),
-        ("in/Lesson 05/ann/work.ipynb", "folder says lesson 05"),
+        ("leebo_4712_816_05_hands_on_psql-1.ipynb", "name suggests lesson 05"),
+        ("Copy of 05 Hands-on.ipynb", "name suggests lesson 05"),
+        ("ann/Lesson5.ipynb", "name suggests lesson 05"),
+        ("in/Lesson 05/ann/work.ipynb", "folder suggests lesson 05"),
         ("in/Lesson 05/ann/00_start_here.ipynb", ""),
         ("05_ann.ipynb", ""),
         ("2026-12-05_work.ipynb", ""),
@@ -107,7 +107,7 @@ def test_folder_with_only_first_name_gets_roster_suggestion_and_no_points(graded
         graded_class.submit(name, 3)
     gradebook, output = graded_class.grade_with_roster("Name\nAnn Smith\nKim Park\n")
     assert [row[1] for row in gradebook[1:]] == ["3", ""]
-    assert "If kim is Kim Park, give the folder that name." in output
+    assert "If kim is Kim Park, rename the folder to match the roster." in output
 
 
 def test_learners_merged_by_earlier_release_are_separated(graded_class: GradedClass) -> None:
@@ -147,5 +147,5 @@ def test_gradebook_keeps_separator_encoding_and_decimal_mark_of_roster(
 
     for roster in (csv_bytes(""), csv_bytes(points)):  # the platform's next export has our points in it
         (graded_class.folder / "roster.csv").write_bytes(roster)
-        assert "Left as they are" not in graded_class.grade("--roster", "roster.csv").output
+        assert "existing grades were kept" not in graded_class.grade("--roster", "roster.csv").output
         assert (graded_class.folder / "grades" / "gradebook.csv").read_bytes() == csv_bytes(points)

@@ -70,7 +70,9 @@ def test_copies_differing_in_numbers_and_layout_are_reported_as_one_group(honest
     (warning,) = similarity_warnings(
         {"Ann": personal_answers("ann"), "Bo": copy, "Cy": {**copy, "05.2": ""}, **honest}
     )
-    assert warning.startswith("Alike in lesson 05: the hand-ins of Ann, Bo and Cy have much the same words")
+    assert warning.startswith(
+        "Similar work in lesson 05: the submissions of Ann, Bo and Cy have unusually similar"
+    )
     assert "in 05.1, 05.2, 05.3" in warning
 
 
@@ -132,11 +134,11 @@ def test_copies_of_one_notebook_file_are_reported_except_within_team(tmp_path: P
         graded_class.submit(f"{name}/work.ipynb", 6, content=content)
     result, file = graded_class.grade(), tmp_path / "grades" / "alike-00.txt"
     assert result.exit_code == 0
-    assert "the hand-ins of ann and bo began as one file" in file.read_text()
+    assert "the submissions of ann and bo come from the same file" in file.read_text()
     assert file.read_text() in result.output
     assert "ann" not in (tmp_path / "grades" / "feedback" / "bo.html").read_text().split()
     assert (
-        "Alike"
+        "Similar work"
         not in graded_class.grade_with_roster("Name,Team\nann,1\nbo,1\ncy,2\n", "--teams", "roster.csv")[1]
     )
     assert not file.exists()

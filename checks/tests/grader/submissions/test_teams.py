@@ -28,7 +28,7 @@ def test_submission_by_member_or_under_team_name_counts_for_whole_team(tmp_path:
     assert gradebook_points(graded_class, TEAMS) == [["4"], ["4"], ["2"], ["2"], ["1"]]
     assert "work.ipynb (Red)" in (tmp_path / "grades" / "feedback" / "Ann_Smith.html").read_text()
     output = graded_class.grade_with_roster(ROSTER)[1]
-    assert "Teams: 2, the largest of 2." in output
+    assert "Teams: 2, largest team size: 2." in output
     assert "Not in the roster" not in output
 
 
@@ -66,7 +66,7 @@ def test_platform_feedback_zip_has_page_only_for_submitting_member(tmp_path: Pat
     ("teams", "message"),
     [
         ("Name,Room\nAnn Smith,1\n", "has no column called team or group. It has: Name, Room."),
-        ("Name,Team\nZoe Quinn,Red\n", "has Zoe Quinn in Red, but the roster has nobody like that"),
+        ("Name,Team\nZoe Quinn,Red\n", "has Zoe Quinn in Red, but that name doesn't match"),
         ("Name,Team\nAnn Smith,Red\nAnn Smith,Blue\n", "has Ann Smith in Red and in Blue"),
     ],
 )

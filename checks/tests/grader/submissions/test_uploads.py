@@ -68,7 +68,7 @@ def test_upload_zip_has_one_course_per_learner_in_platform_layout(
 
 def test_download_without_any_roster_learner_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "list.csv").write_text("Name\nAnn Smith\n")
-    with pytest.raises(RosterError, match="names nobody of the class"):
+    with pytest.raises(RosterError, match="lists no learner from the roster"):
         read_upload_paths(tmp_path / "list.csv", ROSTER)
 
 

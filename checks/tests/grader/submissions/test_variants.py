@@ -125,7 +125,7 @@ def test_resolve_key_rejects_original_course_but_accepts_bare_answers() -> None:
 def test_learner_not_on_roster_is_rejected_only_if_variant_is_unknown(tmp_path: Path) -> None:
     variants = class_variants(40)
     assert variants.resolve_key(STRANGER, "00", notebooks.read(PLACES.notebook_path("00"))) == ""
-    with pytest.raises(NotebookError, match="roster doesn't name this learner"):
+    with pytest.raises(NotebookError, match="learner isn't in the roster"):
         variants.resolve_key(STRANGER, "05", notebooks.read(PLACES.notebook_path("05")))
     notebook = variant_notebook(tmp_path, "05", variants.keys_by_row[3])
     assert variants.resolve_key(STRANGER, "05", notebook) == variants.keys_by_row[3]

@@ -35,7 +35,7 @@ def send_raw(host: str, port: int, request: RawRequest, seconds: float = RESPONS
             while chunk := connection.recv(65536):
                 response += chunk
         except (ConnectionResetError, BrokenPipeError):
-            pass  # it closed before it had read everything; keep what it sent until then
+            pass  # the server closed before reading the whole request; keep what it has sent
     return response
 
 

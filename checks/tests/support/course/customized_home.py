@@ -1,6 +1,6 @@
 """The home folder and environment of someone who uses AWS, PostgreSQL, MySQL and Jupyter at work.
 
-All their settings point to one loopback listener, which plays their account, databases and proxy.
+All their settings point to one loopback listener, which stands in for their account, databases and proxy.
 """
 
 from __future__ import annotations

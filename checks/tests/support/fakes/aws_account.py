@@ -1,4 +1,4 @@
-"""An in-process AWS account with injectable faults. It has as much of RDS as removing resources needs."""
+"""An in-process AWS account with injectable faults. It implements just enough of RDS to test resource cleanup."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def make_client_error(
 
 
 def lesson_tags(learner: str = "", lesson: str = "05") -> list[dict[str, str]]:
-    """Return the tags of a lesson's resources. Without `learner`, they are those that an earlier release wrote."""
+    """Return the tags of a lesson's resources. Without `learner`, return the tags that earlier releases wrote."""
     values = {"made-by": "aurora-lab", "lesson": lesson} | ({"learner": learner} if learner else {})
     return [{"Key": key, "Value": value} for key, value in values.items()]
 

@@ -52,7 +52,7 @@ def _track_transaction(transaction: AbstractContextManager[None]) -> Iterator[No
 
 
 def _assert_outside_transaction() -> None:
-    """A container engine may take 30 s to report on a server, and a transaction blocks all other threads."""
+    """Assert that no transaction is open. Querying a container can take 30 s, and would block all other threads."""
     assert not getattr(_thread_state, "depth", 0), "a server was queried inside a transaction of the store"
 
 

@@ -29,7 +29,7 @@ DISRUPTIONS = {
     ),
     "asks-for-input": solved_then_case("\ninput('go on?')", "", "StdinNotImplementedError"),
     "kernel-killed": solved_then_case("\nos.kill(os.getpid(), 9)", "kernel-died", "SIGKILL"),
-    "kernel-exit": solved_then_case("\nos._exit(0)", "kernel-died", "It ended itself"),
+    "kernel-exit": solved_then_case("\nos._exit(0)", "kernel-died", "It exited on its own"),
     "kernel-quit": solved_then_case(
         "\nimport time\nget_ipython().kernel.do_shutdown(False)\nos._exit(7)", "kernel-died", "code 7"
     ),
@@ -257,7 +257,7 @@ FAKED_PASSES = {
         "    kernel.session.send(kernel.iopub_socket, 'status', content, parent=kernel.get_parent())\n"
         "    kernel.session.send(kernel.iopub_socket, 'stream', content, parent=kernel.get_parent())",
         "kernel-died",
-        "messages that cannot be understood",
+        "malformed messages",
     ),
     "reply-forged": answer_case(
         "kernel = get_ipython().kernel\n"

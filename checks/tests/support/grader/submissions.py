@@ -51,7 +51,7 @@ def _pickled_lesson() -> bytes:
 
 
 def solved_notebook() -> Notebook:
-    """Return the lesson with honest answers to both exercises. That of 05.1 uses boto3, which is faster."""
+    """Return the lesson with honest answers to both exercises. The answer to 05.1 uses boto3, which is faster."""
     notebook = pickle.loads(_pickled_lesson())
     find_cell(notebook, "answer-05-1").source = CREATE_CLUSTER
     return notebook

@@ -25,7 +25,7 @@ class DsqlCluster:
     def __init__(self, region: LocalRegion, identifier: str = "") -> None:
         """Attach to the cluster `identifier` without changing it.
 
-        Without an identifier, take the region's cluster, or create one, and empty it. The next test may reuse it.
+        Without an identifier, reuse the region's cluster or create one, and empty it. Later tests may reuse it.
         """
         self.region = region
         self.api = region.boto_client("dsql")

@@ -36,7 +36,7 @@ FAST_CLOCK_SCALE = 300.0
 """At this scale, five lab minutes take one second."""
 
 MAX_LOG_CHARACTERS = 20_000
-"""The length of the region's log in a failure report."""
+"""How much of the region's log is included in a failure report."""
 
 
 def unique_name(prefix: str) -> str:

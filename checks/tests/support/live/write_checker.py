@@ -21,7 +21,7 @@ class WriteChecker:
     def __init__(self, region: LocalRegion, host: str, table: str = "referee") -> None:
         self.history = History()
         self.session_count = 0
-        """More than one if a connection was lost."""
+        """The number of connections opened. It is more than one if a connection was lost."""
         self._region, self._host, self._table = region, host, table
 
     @contextmanager

@@ -32,7 +32,7 @@ def mark_container_tests_ci(items: list[pytest.Item]) -> None:
     """Leave container tests to CI. Every run tests the same behavior on the embedded runtime."""
     for item in items:
         if item.get_closest_marker("containers"):
-            item.add_marker(pytest.mark.ci("the same on containers"))
+            item.add_marker(pytest.mark.ci("container variants"))
 
 
 def deselect_ci_tests(config: pytest.Config, items: list[pytest.Item], keep_share: str | None = None) -> None:
@@ -41,7 +41,7 @@ def deselect_ci_tests(config: pytest.Config, items: list[pytest.Item], keep_shar
         ("not_root", "an ordinary user") if os.geteuid() == 0 else ("root", "root")
     )
     deselected = {
-        item: f"what only {required_user} can run"
+        item: f"tests that only {required_user} can run"
         for item in items
         if item.get_closest_marker(unrunnable_mark)
     }

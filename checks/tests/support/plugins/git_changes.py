@@ -1,7 +1,7 @@
 """Finds the files that a contributor has changed, so that their tests run locally and not only in CI.
 
-pytest-testmon sees only code that runs in the test's process, and most of ours runs in a region's. With a bug planted
-in the formatting of clusters, it selected none of 7 tests of the commands, of which 5 failed.
+pytest-testmon sees only code that runs in the test's process, and most of ours runs in a region's. With a bug
+planted in cluster formatting, testmon selected none of the 7 CLI tests, although 5 of them failed.
 """
 
 from __future__ import annotations

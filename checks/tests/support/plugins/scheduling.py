@@ -36,8 +36,8 @@ class WorkUnitScheduling(LoadFileScheduling):  # type: ignore[misc]
 def worker_count(arguments: Sequence[str]) -> int:
     """Return the number of workers for these arguments. 0 means that the tests run in this process.
 
-    Use twice as many workers as CPUs, because most tests wait for servers. A single file or test is faster without
-    any.
+    Use twice as many workers as CPUs, because most tests wait for servers. A single file or test runs faster
+    without workers.
     """
     single = len(arguments) == 1 and ("::" in arguments[0] or arguments[0].endswith(".py"))
     return 0 if single else 2 * (os.cpu_count() or 1)

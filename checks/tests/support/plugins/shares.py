@@ -26,7 +26,7 @@ def parse_share(text: str) -> tuple[int, int]:
     match = re.fullmatch(r"(\d+)/(\d+)", text)
     if match is None or not 1 <= int(match[1]) <= int(match[2]):
         raise InvalidShareError(
-            f"--share wants two numbers, as --share=2/4: the second of four. This is {text!r}."
+            f"--share must be two numbers, such as --share=2/4 for the second of four shares, not {text!r}."
         )
     return int(match[1]), int(match[2])
 

@@ -46,7 +46,7 @@ def _find_removals(before: Any, current: Any, location: str) -> Iterator[str]:
         remaining = current if isinstance(current, list) else []
         yield from (f"{location}: {name} is gone" for name in before if name not in remaining)
     elif before != current and location != "files: home_format":  # a newer version opens the older format
-        yield f"{location}: was {before}, is {current}"
+        yield f"{location}: was {before}, is now {current}"
 
 
 def _compare_command(before: Surface, current: Surface, location: str) -> Iterator[str]:
@@ -54,10 +54,10 @@ def _compare_command(before: Surface, current: Surface, location: str) -> Iterat
     old, new = before["arguments"], current["arguments"]
     for number, argument in enumerate(new):
         if number >= len(old) and argument["required"]:
-            yield f"{location}: needs {argument['name'].upper()} now"
+            yield f"{location}: now requires {argument['name'].upper()}"
     for number, argument in enumerate(old):
         if number >= len(new):
-            yield f"{location}: takes no {argument['name'].upper()} any more"
+            yield f"{location}: no longer accepts {argument['name'].upper()}"
         else:
             yield from _compare_accepted_values(
                 argument, new[number], f"{location} {argument['name'].upper()}"
@@ -85,19 +85,19 @@ def _compare_options(before: Surface, current: Surface, location: str) -> Iterat
     old_spellings = {spelling for names in before for spelling in names.split()}
     for names, definition in current.items():
         if definition.get("required") and old_spellings.isdisjoint(names.split()):
-            yield f"{location}: needs {names} now"
+            yield f"{location}: now requires {names}"
 
 
 def _compare_accepted_values(before: Surface, current: Surface, location: str) -> Iterator[str]:
     """Compare the values that an option or argument accepts."""
     if current.get("required") and not before.get("required"):
-        yield f"{location}: is required now"
+        yield f"{location}: is now required"
     for trait in ("flag", "multiple", "nargs", "action"):
         if before.get(trait) != current.get(trait):
-            yield f"{location}: {trait} was {before.get(trait)}, is {current.get(trait)}"
+            yield f"{location}: {trait} was {before.get(trait)}, is now {current.get(trait)}"
     if current.get("choices"):
         removed = [choice for choice in before.get("choices") or ["any"] if choice not in current["choices"]]
-        yield from (f"{location}: {choice} can be chosen no more" for choice in removed)
+        yield from (f"{location}: no longer accepts {choice}" for choice in removed)
 
 
 def _compare_methods(before: Mapping[str, str], current: Mapping[str, str]) -> Iterator[str]:
@@ -109,14 +109,14 @@ def _compare_methods(before: Mapping[str, str], current: Mapping[str, str]) -> I
         old, new = _parse_parameters(signature), _parse_parameters(current[name])
         for number, (parameter, optional) in enumerate(old.items()):
             if parameter not in new:
-                yield f"lab.{name}: takes no {parameter} any more"
+                yield f"lab.{name}: no longer accepts {parameter}"
             elif optional and not new[parameter]:
-                yield f"lab.{name}: needs {parameter} now"
+                yield f"lab.{name}: now requires {parameter}"
             elif list(new).index(parameter) != number:
-                yield f"lab.{name}: {parameter} has another place"
+                yield f"lab.{name}: {parameter} changed position"
         for parameter, optional in new.items():
             if parameter not in old and not optional:
-                yield f"lab.{name}: needs {parameter} now"
+                yield f"lab.{name}: now requires {parameter}"
 
 
 def _parse_parameters(signature: str) -> dict[str, bool]:

@@ -69,7 +69,7 @@ def _git_command(root: Path) -> list[str]:
 def _build_home_archive(release: str, features: Sequence[str], target: Path) -> None:
     uv = os.environ.get("UV") or shutil.which("uv")
     if reason := missing_commit_reason(release) or ("" if uv else "uv is not installed"):
-        pytest.skip(f"the home of release {release} can't be made: {reason}")
+        pytest.skip(f"the home of release {release} can't be built: {reason}")
     # Use a short path that other users can enter, because root's servers run as another user.
     with tempfile.TemporaryDirectory(prefix="release-", dir="/tmp") as name:
         folder = Path(name).resolve()

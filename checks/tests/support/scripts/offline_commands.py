@@ -1,6 +1,6 @@
 """Runs commands of a lab shell in an empty network namespace, and records the hosts that they try to reach.
 
-Usage: `unshare --net python offline_commands.py FOLDER VERSION`. A stub server plays the region. `aws` is the lab's
+Usage: `unshare --net python offline_commands.py FOLDER VERSION`. A stub server acts as the region. `aws` is the lab's
 own CLI if VERSION is 1, and otherwise the learner's.
 
 Prints JSON with each command's exit code, its output, and the hosts that it resolved or connected to. Hosts are

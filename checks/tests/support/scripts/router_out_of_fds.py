@@ -31,8 +31,8 @@ with socket.socket() as client:
     client.settimeout(10)
     client.connect(("127.0.0.1", port))
     client.sendall(b"GET /")
-    assert warned.wait(10), "the router warns that it is out of file descriptors"
+    assert warned.wait(10), "the router didn't warn that it is out of file descriptors"
     resource.setrlimit(resource.RLIMIT_NOFILE, original_limits)
-    assert client.recv(1) == b"E", "the client that waited is answered"
+    assert client.recv(1) == b"E", "the waiting client got no error response"
 router.close()
 print("went on")

@@ -35,7 +35,7 @@ Node.js v20.20.2"""
 
 CONNECTION_CLOSED = "OperationalError: the connection is closed"
 BASELINE_ERRORS = ["cache error 1: no connection"]
-CLOSE_ADVICE, PAUSE_ADVICE, TIMEOUT_ADVICE = "Have it close", "Does it pause", "limit how long"
+CLOSE_ADVICE, PAUSE_ADVICE, TIMEOUT_ADVICE = "Close its connections", "Does it pause", "set a timeout"
 READ_ONLY = "cannot execute INSERT in a read-only transaction"
 
 
@@ -138,7 +138,7 @@ def test_workers_stuck_on_reader_get_advice_for_read_only_error(
 
 def test_silent_worker_with_one_refusal_gets_both_exit_and_reader_advice() -> None:
     text = report_text(silent=["jobs"], refused_writes=1)
-    assert ("worker end" in text, "SQLSTATE 25006" in text) == (True, True)
+    assert ("worker exit" in text, "SQLSTATE 25006" in text) == (True, True)
     assert "25006" not in report_text(silent=["jobs"])
 
 
@@ -181,7 +181,7 @@ def test_summary_claims_no_impact_only_without_errors_or_lost_sessions() -> None
     assert "as if nothing" in report_text(gap=0.2, sessions_before=3, sessions_after=3)
     assert "as if nothing" not in report_text(gap=0.2, last_line=CONNECTION_CLOSED)
     assert "only 2 of its connections" in report_text(gap=0.2, sessions_before=3, sessions_after=2)
-    assert "It said: Worker exited" in report_text(
+    assert "It printed: Worker exited" in report_text(
         sessions_before=3, sessions_after=2, last_line="Worker exited"
     )
 

@@ -183,7 +183,7 @@ def test_program_that_exits_on_failover_fails_drill_and_junit_report(tmp_path: P
     junit = tmp_path / "drill.xml"
     code, output, errors = run_drill(tmp_path, NEVER_RECONNECTS, "--only", "failover", "--junit", str(junit))
     assert code == 1, output + errors
-    assert "It ended with exit code 1. It said: psycopg" in output
+    assert "It ended with exit code 1. It printed: psycopg" in output
     (case,) = ElementTree.parse(junit).getroot().iter("testcase")
     assert case.get("name") == "failover"
     assert "exit code 1" in str(case.find("failure").get("message"))
@@ -199,7 +199,7 @@ def test_program_that_exits_on_failover_passes_with_restart_option(tmp_path: Pat
 def test_exit_before_any_incident_is_reported_as_error_not_as_finding(tmp_path: Path) -> None:
     code, output, errors = run_drill(tmp_path, EXITS_EARLY, "--only", "failover")
     assert (code, output) == (1, "")
-    assert "ended with exit code 1, though nothing had happened" in " ".join(errors.split())
+    assert "ended with exit code 1, although no fault had been injected" in " ".join(errors.split())
     assert "config.toml is missing" in errors
 
 
@@ -207,9 +207,9 @@ def test_exit_before_any_incident_is_reported_as_error_not_as_finding(tmp_path: 
 @pytest.mark.parametrize(
     ("source", "incident", "mistakes", "advice"),
     [
-        pytest.param(ONE_THREAD_DIES, "failover", ["stopped in part"], "nothing more to jobs", id="half"),
+        pytest.param(ONE_THREAD_DIES, "failover", ["stopped in part"], "stopped writing to jobs", id="half"),
         pytest.param(
-            KEEPS_READER, "old-names", ["stopped in part"], "stayed with a reader", id="keeps a reader"
+            KEEPS_READER, "old-names", ["stopped in part"], "stayed on a reader", id="keeps a reader"
         ),
         pytest.param(NOISY, "vanish", ["hangs"], "tcp_user_timeout", id="noisy"),
         pytest.param(ONE_THREAD_HANGS, "vanish", ["waits in part"], "kept 1 connection", id="one waits"),
@@ -231,7 +231,7 @@ def test_exit_before_any_incident_is_reported_as_error_not_as_finding(tmp_path: 
             reading_program("pass"),
             "reader",
             ["stopped reading"],
-            "read nothing more from orders",
+            "stopped reading from orders",
             id="old pages",
         ),
         pytest.param(reading_program("session = None"), "reader", [], "", id="new pages"),

@@ -108,7 +108,7 @@ def escape_xml(text: str) -> str:
 
     Characters that XML 1.0 forbids become U+FFFD. A carriage return is escaped, so that parsers keep it.
     """
-    if _needs_no_escaping(text):  # nearly every text
+    if _needs_no_escaping(text):  # fast path for almost all strings
         return text
     return _INVALID_XML_CHARACTERS.sub("\ufffd", text).translate(_ENTITIES)
 

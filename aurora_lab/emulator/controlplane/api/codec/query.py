@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from botocore.model import OperationModel, ServiceModel, Shape
 
 MAX_FIELD_DEPTH = 12
-"""The maximum number of dots in a field's name. No operation needs as many."""
+"""The maximum number of dots in a field's name. No operation needs this many."""
 
 MAX_FIELDS = 10_000
 """Far more than are needed to set all parameters of a parameter group in one request."""
@@ -154,7 +154,7 @@ def _read_fields(request: HttpRequest) -> Mapping[str, str]:
                     )
                 fields[name] = value
     except ValueError as error:
-        raise AwsError("MalformedQueryString", "The request is not a form in UTF-8.", 404) from error
+        raise AwsError("MalformedQueryString", "The request is not valid UTF-8 form data.", 404) from error
     return fields
 
 
@@ -213,7 +213,7 @@ def _parse_structure(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, 
 def _parse_list(shape: Any, node: FieldNode, path: ParamPath) -> list[Any]:
     _reject_scalar_value(shape, node, path)
     flat = shape.serialization.get("flattened")
-    # RDS uses its own names for items (`Tags.Tag.1`), its documentation mostly `Tags.member.1`: both work.
+    # RDS has its own item names (`Tags.Tag.1`), but its documentation mostly uses `Tags.member.1`. Accept both.
     item_name = shape.member.serialization.get("name", "member")
     containers = [node] if flat else [node.children[n] for n in {item_name, "member"} if n in node.children]
     items: dict[int, FieldNode] = {}
@@ -258,7 +258,7 @@ def _type_error(shape: Any, value: str, path: ParamPath) -> InvalidInputError:
     expected = TYPE_DESCRIPTIONS[shape.type_name]
     if shape.type_name == "list" and not shape.serialization.get("flattened"):
         name, item = _field_name(path), shape.member.serialization.get("name", "member")
-        expected = f"a list, as {name}.{item}.1, {name}.{item}.2"
+        expected = f"a list, written as {name}.{item}.1, {name}.{item}.2"
     return InvalidInputError(ParamViolation(path, "type", value, expected))
 
 

@@ -113,7 +113,7 @@ class RestJsonCodec(JsonCodec):
             query = list(parse_query_string(request.query))
             path_values = {name: unquote_strict(text) for name, text in labels.items()}
         except ValueError as error:
-            raise AwsError("MalformedQueryString", "The request's address is not in UTF-8.", 400) from error
+            raise AwsError("MalformedQueryString", "The request's URL is not valid UTF-8.", 400) from error
         payload = shape.serialization.get("payload")
         parsed = self._parse_body_params(request, shape, payload)
         for name, member in shape.members.items():

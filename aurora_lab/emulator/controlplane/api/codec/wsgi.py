@@ -70,7 +70,7 @@ def read_request_body(environ: WSGIEnvironment, max_bytes: int) -> bytes:
     if size > max_bytes:
         raise AwsError(
             "RequestEntityTooLarge",
-            f"The request's body has {size} bytes; at most {max_bytes} are allowed.",
+            f"The request's body is {size} bytes long, but the limit is {max_bytes}.",
             413,
         )
     return environ["wsgi.input"].read(size) if size else b""

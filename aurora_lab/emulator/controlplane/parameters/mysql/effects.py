@@ -39,7 +39,8 @@ def mysql_server_options(values: Mapping[str, str], host: HostSpec) -> dict[str,
     if (zone := options.pop("time_zone", None)) is not None:
         options["default_time_zone"] = zone
     if "collation_server" in options and not _is_compatible_collation(options["collation_server"], values):
-        del options["collation_server"]  # Left over from a reset. The server would not start with it.
+        # Left over from a reset of the character set. The server would not start with it.
+        del options["collation_server"]
     return options
 
 
@@ -48,20 +49,21 @@ def validate_character_sets(values: Mapping[str, str]) -> None:
     collation = values.get("collation_server")
     if collation is not None and not _is_compatible_collation(collation, values):
         raise invalid_parameter_combination(
-            f"collation_server {collation} does not belong to character_set_server {_server_character_set(values)}: "
-            "set both."
+            f"collation_server {collation} does not belong to character_set_server "
+            f"{_server_character_set(values)}: set both to matching values."
         )
     for name in DERIVED_CHARACTER_SETS:
         if name in values and _normalize_character_set(values[name]) != _server_character_set(values):
             raise invalid_parameter_combination(
-                f"{name} {values[name]} differs from character_set_server {_server_character_set(values)} "
-                "(the lab's servers use it for both): set both, or let clients name their character set."
+                f"{name} {values[name]} differs from character_set_server {_server_character_set(values)}, but "
+                "the lab's servers use character_set_server for both. Set both to the same value, or have "
+                "clients choose their own character set."
             )
     connection_collation = values.get("collation_connection")
     if connection_collation is not None and connection_collation != collation:
         raise invalid_parameter_combination(
-            f"collation_connection {connection_collation} differs from collation_server, which the lab uses for "
-            "both: set both."
+            f"collation_connection {connection_collation} differs from collation_server, but the lab's servers "
+            "use collation_server for both. Set both to the same value."
         )
 
 

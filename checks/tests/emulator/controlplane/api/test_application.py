@@ -85,7 +85,7 @@ def app() -> ApiApplication:
         ("CreateDBCluster", f"{REQUIRED}&Port=", BAD_VALUE, "for Port. Must be an integer"),
         ("CreateDBCluster", f"{REQUIRED}&Port.x=1", BAD_VALUE, "for Port. Must be an integer"),
         ("CreateDBCluster", f"{REQUIRED}&DeletionProtection=yes", BAD_VALUE, "true or false"),
-        ("CreateDBCluster", f"{REQUIRED}&Tags=x", BAD_VALUE, "a list, as Tags.Tag.1, Tags.Tag.2"),
+        ("CreateDBCluster", f"{REQUIRED}&Tags=x", BAD_VALUE, "written as Tags.Tag.1, Tags.Tag.2"),
         ("CreateDBCluster", f"{REQUIRED}&Tags.Tag.0.Key=x", BAD_VALUE, "for Tags. Must be a list"),
         ("CreateDBCluster", f"{REQUIRED}&Tags.1.Key=x", BAD_VALUE, "for Tags. Must be a list"),
         ("CreateDBCluster", f"{REQUIRED}&Tags.member.1=x", BAD_VALUE, "for Tags.member.1. Must be a structure"),
@@ -354,7 +354,7 @@ def test_find_provider_mismatches_lists_methods_that_differ_from_api_model() -> 
 
     assert find_provider_mismatches("rds", MismatchedProvider) == [
         "describe_clusters: rds has no such operation",
-        "describe_db_clusters: DBClusterIdentifier needs a default, clients may leave it out",
+        "describe_db_clusters: DBClusterIdentifier needs a default, because clients may omit it",
         "describe_db_clusters: Typo is not a parameter of the operation",
     ]
     assert find_provider_mismatches("rds", StubRds) == []

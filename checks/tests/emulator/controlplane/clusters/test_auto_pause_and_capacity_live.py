@@ -333,7 +333,7 @@ def test_logical_replication_and_provisioned_writer_prevent_auto_pause(
         "a reader of tier 1 is as large as the provisioned writer",
     )
     reasons = "; ".join(instance_status(fast_clock_region, writer)["serverless"]["not_paused_because"])
-    assert "its tier follows a writer that is not serverless" in reasons
+    assert "its promotion tier ties it to a writer that is not serverless" in reasons
 
 
 def test_connection_that_times_out_still_resumes_instance(fast_clock_region: LocalRegion) -> None:

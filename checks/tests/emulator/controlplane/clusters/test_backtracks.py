@@ -38,7 +38,7 @@ def test_backtrack_before_earliest_backup_is_rejected_or_clamped(fake_region: Fa
     before = {**SHOP, "BacktrackTo": first - timedelta(microseconds=1)}
     code, message = fake_region.rds.expect_error("BacktrackDBCluster", **before)
     assert code == "InvalidParameterValue"
-    assert "its earliest time is" in message
+    assert "its earliest backtrack time is" in message
     response = fake_region.rds("BacktrackDBCluster", **before, UseEarliestTimeOnPointInTimeUnavailable=True)
     eventually(lambda: bool(targets), "the volume is backtracked")
     assert targets == [earliest.timestamp()] == [datetime.fromisoformat(response["BacktrackTo"]).timestamp()]

@@ -195,4 +195,4 @@ def test_legacy_default_version_upgrades_and_emits_strict_mode_notice(region: Lo
     name = create_cluster(region, LEGACY_VERSION)
     start_upgrade(region, name)
     assert (wait_for_version(region, name), query(region, name, SELECT_SQL)) == (DEFAULT_VERSION, ROWS_BEFORE)
-    assert "the new version isn't strict" in str(event_messages(region, name))
+    assert "the new version doesn't use strict SQL mode" in str(event_messages(region, name))

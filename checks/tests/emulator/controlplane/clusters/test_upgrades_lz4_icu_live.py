@@ -44,7 +44,7 @@ def test_cluster_with_icu_column_upgrades_only_to_version_with_icu(region: Local
     region.wait_available(name, UPGRADE_SECONDS)
     assert region.describe_cluster(name)["EngineVersion"] == "17.10"
     assert any(
-        "person.name" in message and "17.11 has none" in message for message in region.event_messages(name)
+        "person.name" in message and "17.11 has no ICU" in message for message in region.event_messages(name)
     )
     start_upgrade(region, name, NEWEST_VERSION, AllowMajorVersionUpgrade=True)
     region.wait_available(name, UPGRADE_SECONDS)

@@ -204,7 +204,7 @@ def test_invalid_multi_region_properties_are_rejected(lab: LocalRegion) -> None:
         ({}, "needs witnessRegion"),
         ({"witnessRegion": PEER_REGION}, "a Region of their own"),
         ({"witnessRegion": "sa-east-1"}, "no multi-Region clusters in sa-east-1"),
-        ({"witnessRegion": "ca-central-1", "clusters": [cluster["arn"]]}, "another witness"),
+        ({"witnessRegion": "ca-central-1", "clusters": [cluster["arn"]]}, "different witness"),
         ({**WITNESS_PROPERTIES, "clusters": [cluster["arn"][:-26] + "a" * 26]}, "not found"),
         ({**WITNESS_PROPERTIES, "multiRegionEnabled": False}, "multiRegionEnabled is false"),
     ]

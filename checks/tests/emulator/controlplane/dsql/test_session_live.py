@@ -300,7 +300,7 @@ def test_sigv4_verification_rejects_wrong_action_cluster_expiry_or_signature(clu
         api.generate_db_connect_admin_auth_token(f"x{cluster.host}", name): "not for this cluster",
         cluster.auth_token(ExpiresIn=-1): "expired",
         cluster.auth_token().replace("X-Amz-Expires=900", "X-Amz-Expires=901"): "signature",
-        "correct-horse-9": "no authentication token",
+        "correct-horse-9": "not an authentication token",
     }
     for token, reason in invalid_tokens.items():
         message = region.connection_error(cluster.host, user="admin", password=token)

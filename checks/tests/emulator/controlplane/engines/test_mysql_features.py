@@ -39,7 +39,7 @@ def test_blue_green_deployment_and_branch_reject_mysql_cluster(fake_region: Fake
     for extra in ({}, {"TargetEngineVersion": "8.4.8"}):
         code, message = fake_region.rds.expect_error("CreateBlueGreenDeployment", **params, **extra)
         assert code == "SourceClusterNotSupportedFault"
-        assert "none of Aurora MySQL" in message
+        assert "of Aurora MySQL clusters" in message
     params = {"SourceDBClusterIdentifier": "shop", "BranchName": "try"}
     assert fake_region.rds.expect_error("CreateBranch", **params)[0] == "InvalidBranchSource"
 

@@ -267,7 +267,7 @@ def test_backtrack_restores_deleted_rows_on_writer_and_reader(region: LocalRegio
     ] == ["completed"]
 
 
-@pytest.mark.parametrize(("days", "message"), [(1, "in the future"), (-9, "its earliest time is")])
+@pytest.mark.parametrize(("days", "message"), [(1, "in the future"), (-9, "its earliest backtrack time is")])
 def test_backtrack_outside_window_is_rejected(
     region: LocalRegion, shop: str, days: int, message: str
 ) -> None:

@@ -30,7 +30,7 @@ def test_secondary_replicates_reports_lag_and_rejects_writes(lab: LocalRegion) -
     lab.query(database.endpoint, "INSERT INTO paid VALUES (1)")
     headless = database.describe_cluster(OTHER_REGION)
     assert (headless["Status"], headless["DBClusterMembers"]) == ("available", [])
-    with pytest.raises(ClientError, match="no instance"):
+    with pytest.raises(ClientError, match="no available instance"):
         database.switch_over(OTHER_REGION)
     database.add_secondary_instance()
     lab.query(database.writer, "INSERT INTO paid VALUES (2)")

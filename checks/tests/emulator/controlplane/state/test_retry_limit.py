@@ -162,7 +162,7 @@ def test_password_change_past_retry_limit_keeps_old_password(
     params = {"DBClusterIdentifier": "shop", "ApplyImmediately": True}
     region.rds("ModifyDBCluster", MasterUserPassword="battery-staple-9", **params)
     region.wait_for_status("shop")
-    assert "The master password stays as it was" in event_text(region, "shop")
+    assert "The master password was not changed" in event_text(region, "shop")
     assert not region.describe_cluster("shop").get("PendingModifiedValues")
 
 

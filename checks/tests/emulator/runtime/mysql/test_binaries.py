@@ -84,9 +84,7 @@ def test_missing_or_incomplete_bin_folder_raises_aws_error(
     write_fake_program(tmp_path / "mysqld", "mysqld  Ver 8.0.46 for Linux on x86_64")
     for folder, reason in ((tmp_path / "nowhere", "No such file"), (tmp_path, "has no mysql_tzinfo_to_sql")):
         monkeypatch.setenv(binaries.BIN_VARIABLE, str(folder))
-        with pytest.raises(
-            AwsError, match=f"{reason}.* Start the region with another {binaries.BIN_VARIABLE}"
-        ):
+        with pytest.raises(AwsError, match=f"{reason}.* Point {binaries.BIN_VARIABLE}"):
             AuroraMySql().resolve_and_install(NO_POSTGRESQL, None)
 
 
