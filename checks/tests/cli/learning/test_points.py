@@ -169,7 +169,7 @@ def test_exercise_passed_only_in_learner_region_gets_explanation(learner: Learne
     assert "changed the lesson's cell that begins with `print(rds.meta.endpoint_url)`" in cards["00.1"]
     assert "no answer in the notebook" in cards["00.2"]
     assert "Did you solve it in a terminal?" in cards["00.2"]
-    assert "follows from 00.1" in cards["00.3"]
+    assert "may be a consequence of 00.1" in cards["00.3"]
     assert "your own region" not in cards["00.3"]
     assert cards["00.4"] == "○ 00.4 Leave a note: no answer in the notebook"
     assert "would get 0 of 6 points" in cards["00_start_here.ipynb"]
