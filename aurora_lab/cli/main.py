@@ -110,7 +110,7 @@ class AuroraLabGroup(click.Group):
 
     def _defaults_to_open(self, args: list[str]) -> bool:
         """Return whether `args` has no subcommand, only options of `open` or a lesson number."""
-        if "--help" in args or "--version" in args:
+        if {"-h", "--help", "--version"}.intersection(args):
             return False
         options_with_value = {"--home", "--runtime", "--scale", "--port", "--workspace"}
         remaining = iter(args)

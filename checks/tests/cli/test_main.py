@@ -52,6 +52,10 @@ def test_help_lists_each_command_once_under_audience_headings(run_cli: RunCli) -
     assert [names[0] for names in listed] == ["open", "start", "drill", "class", "build"]
 
 
+def test_short_help_option_lists_the_commands(run_cli: RunCli) -> None:
+    assert run_cli("-h").output == run_cli("--help").output
+
+
 def test_every_command_is_listed_and_has_help(run_cli: RunCli) -> None:
     main_help = run_cli("--help").output
     assert "See `aurora-lab open --help` to choose a port" in " ".join(main_help.split())
