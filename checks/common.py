@@ -160,8 +160,9 @@ def was_cluster_deleted(region: RegionView, name: str) -> bool:
 def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query: str) -> str:
     """Verify that each trial with a randomly broken connection stored exactly one row.
 
-    Return a summary for the card, or "" for a notebook of an earlier release that ran no trials. `count_query` counts
-    the rows of the trial `t`. Raise Mistake `not-each-time` if a trial failed.
+        Return a summary for the card, or "" for a notebook of an earlier release that ran no trials. `count_query` is a
+    subquery that counts the rows stored by one trial, which it refers to by the alias `t`. Raise Mistake
+    `not-each-time` if a trial failed.
     """
     if run_query("select to_regclass('trials')::text") == [(None,)]:
         return ""

@@ -60,7 +60,8 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 def optimized_python(system: Path) -> Path | None:
     """Return the system's Python of the same version, if it is much faster and the user hasn't pinned this one.
 
-    Unlike distributions, pyenv builds Python without profile-guided optimization, and the tests take 50 % longer.
+        Linux distributions build Python with profile-guided optimization, but pyenv doesn't. Without it, the tests take
+    50 % longer.
     """
     optimized = "--enable-optimizations" in (sysconfig.get_config_var("CONFIG_ARGS") or "")
     pinned = os.environ.get("UV_PYTHON") or (ROOT / ".python-version").exists()

@@ -132,7 +132,8 @@ def confirm(question: str, consequence: str, yes: bool, details: Iterable[str] =
 def activate_region_environment(home: Home, info: RegionInfo, audience: Audience = Audience.NOTEBOOK) -> None:
     """Point this process's environment at the region. Raise OSError on failure.
 
-    A Jupyter server passes `Audience.SHELL` for its terminals. Its kernels make the remaining changes themselves.
+    Pass `Audience.SHELL` before starting a Jupyter server, because its terminals inherit this environment. Its kernels
+    apply the notebook-only settings themselves.
     """
     configure_shell_clients(home, info, os.environ)
     replace_environment(

@@ -20,7 +20,9 @@ from aurora_lab.cli.signals import handle_signals
 from aurora_lab.emulator.runtime.environment import isolated_environment
 
 ISOLATED_COMMANDS = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
-"""Commands that run in an isolated environment. They call a region in-process and start no user program."""
+"""Commands that run without the user's AWS and database client settings. They call a region from this process, and
+start no user program that would need those settings.
+"""
 
 COMPLETION_VARIABLE = "_AURORA_LAB_COMPLETE"
 """The environment variable that a shell sets to request tab completion."""
@@ -151,7 +153,9 @@ def _exit_with_error(prog_name: str, message: str, code: int = 1) -> NoReturn:
 
 
 def _show_version(ctx: click.Context, _parameter: click.Parameter, is_requested: bool) -> None:
-    """Print the version. Unlike `click.version_option`, read the package's source only on request."""
+    """Print the version. It includes a hash of the package's source, so compute it only for `--version`.
+    `click.version_option` would need it on every run.
+    """
     if is_requested and not ctx.resilient_parsing:
         from aurora_lab.emulator.controlplane.release import release_version  # noqa: PLC0415
 

@@ -103,7 +103,8 @@ def _detach_from_terminal() -> None:
     """Redirect terminal streams to /dev/null. Writing to a closed terminal would raise during cleanup."""
     for fd in _STANDARD_FDS:
         with suppress(OSError):
-            if stat.S_ISCHR(os.fstat(fd).st_mode):  # a closed terminal is no longer a tty
+            # isatty() is false once the terminal has closed, so test for a character device
+            if stat.S_ISCHR(os.fstat(fd).st_mode):
                 _redirect_to_devnull(fd)
 
 

@@ -36,7 +36,9 @@ from aurora_lab.course.notebooks import Notebook
 
 IN, UNDER, BELOW, RETRY = "in", "under", "below", "again"
 Slot = tuple[str, str]
-"""Where a learner's code runs: IN or UNDER with the id of a lesson's cell, or BELOW or RETRY with an exercise."""
+"""Where a learner's code runs, as (position, key). For IN and UNDER, the key is the id of one of the lesson's cells.
+For BELOW and RETRY, it is an exercise id.
+"""
 ONLY_LAB_CALLS = re.compile(r"(?:\s*+lab\.(?:check|hint|map|fact|progress|resume)\([^()]*+\))*+\s*+")
 """Matches a cell that contains only calls such as `lab.check` and `lab.hint`."""
 

@@ -168,7 +168,8 @@ def reload_instructions(exercise: str) -> str:
 def fill_in_solutions(path: Path, lesson_path: Path, cells: list[Notebook], solved: Collection[str]) -> str:
     """Return a learner's notebook as JSON with solutions in its unanswered cells, or "" if nothing changes.
 
-    The learner's answers are kept. If one hasn't passed yet, the solution is shown below it. Raises NotebookError.
+    The learner's answers are kept. If an answer hasn't passed its check yet, the solution is shown below it. Raises
+    NotebookError.
     """
     notebook = notebooks.read(path)
     try:

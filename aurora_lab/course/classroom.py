@@ -27,7 +27,7 @@ HOME_FOLDER_NAME = "region"
 TEACHER_USER = "teacher"
 """The JupyterHub user who isn't a learner."""
 STUCK_SECONDS = 600
-"""A learner who has tried nothing for this long may need help."""
+"""A learner who has made no attempt at an exercise for this long may need help."""
 STUCK_FAILURES = 5
 """A learner who has failed an exercise this many times may need help."""
 MAX_SHIFT_AGE_SECONDS = 12 * 3600
@@ -49,7 +49,7 @@ class Attempts:
     """The mistake's name; empty if there was none."""
     prediction: str
     last_attempt_at: str = ""
-    """Empty in the records of earlier releases."""
+    """The time of the last attempt. It is empty in the records of earlier releases."""
 
 
 @old_names(at="current_exercise", done="is_done", night="shift")

@@ -133,7 +133,7 @@ class Exercise:
     needs: Sequence[str] | None = None
     """The earlier exercises whose changes to the region this one needs when opened standalone. None means all."""
     cell_seconds: float = 0.0
-    """The minimum time limit for its cells during grading, if the exercise makes learners wait."""
+    """The grader allows each of the exercise's cells at least this long. Set it if the exercise involves waiting."""
     copied: Copied | None = None
     """Finds the pid or time that learners may copy from their region. It is different in the grader's region."""
 
@@ -224,7 +224,7 @@ class Lesson:
     setup_cell: str = ""
     """A cell that creates the lesson's initial resources in an empty region (`BEGIN` in its checks)."""
     cell_seconds: float = 0.0
-    """The minimum time limit for a cell during grading (`CELL_SECONDS` in its checks)."""
+    """The grader allows each cell at least this long (`CELL_SECONDS` in its checks)."""
     needs_mysql: bool = False
     """If true, a grader fetches MySQL and lets the submission reach it (`MYSQL` in its checks)."""
 
@@ -238,7 +238,7 @@ class Lesson:
 
 def load_lesson(path: Path) -> Lesson:
     """Load a lesson's checks from a file, or from the files of a folder. Raises CheckLoadError."""
-    # Shared code comes first, so that exercises import its newest version.
+    # Load the shared code first, so that the exercises import its current version and not one loaded earlier.
     files = sorted(path.glob("[!.]*.py"), key=lambda file: (file.name not in SHARED_CHECKS_FILES, file)) or [
         path
     ]

@@ -44,7 +44,10 @@ class LessonFileWatcher:
         return self._stat_signature() not in (None, self._signature)
 
     def read_changes(self) -> list[SavedCell]:
-        """Read the file, and return the cells that changed. After a NotebookError, the file still counts as changed."""
+        """Read the file, and return the cells that changed.
+
+        If reading raises NotebookError, `has_changed` stays true, so that the caller can try again.
+        """
         signature = self._stat_signature()
         before = set(self.cells)
         self.cells = self._read_cells()

@@ -43,7 +43,8 @@ def connect_to_region(home: Home, environ: MutableMapping[str, str]) -> RegionIn
         if running.age is ReleaseAge.EARLIER:
             print_to_stderr(OUTDATED_REGION_WARNING)
     if any(environ.get(name) != value for name, value in home.environment(info).items()):
-        # A kernel never switches back, so the learner's real keys aren't saved.
+        # A kernel is never switched back to the learner's own environment, so there is no need to save their real
+        # keys.
         configure_shell_clients(home, info, environ)
         apply_environment_change(
             activation_change(

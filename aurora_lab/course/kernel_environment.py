@@ -19,7 +19,8 @@ from aurora_lab.emulator.runtime.environment import replace_environment
 def disconnect_from_account(environ: MutableMapping[str, str]) -> None:
     """Keep clients away from the user's AWS account.
 
-    If `environ` points to the lab, they reach the lab. Otherwise they can't connect anywhere.
+    If `environ` already points to the lab, clients keep using the lab. Otherwise it is changed so that they can't
+    connect anywhere.
     """
     apply_environment_change(
         notebook_change(environ) if is_connected_to_region(environ) else offline_change(environ), environ
@@ -42,7 +43,8 @@ def _reset_boto3_session(*, outdated: bool) -> None:
     boto3 = sys.modules.get("boto3")
     if (session := getattr(boto3, "DEFAULT_SESSION", None)) is None:
         return
-    # The public API would run a credential helper, or fail for a profile that no longer exists.
+    # Read private attributes, because boto3's public API for credentials would run a credential helper, or fail for a
+    # profile that no longer exists.
     core = session._session
     keys = getattr(core._credentials, "__dict__", {"access_key": DUMMY_KEY})
     if outdated or core.profile is not None or keys.get("access_key") != DUMMY_KEY:

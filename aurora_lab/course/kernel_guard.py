@@ -3,7 +3,7 @@
 `from aurora_lab import lab` connects a kernel to the region, but people skip cells, restart kernels, and use tools
 that reorder cells. This module is therefore an IPython extension. `etc/ipython/ipython_kernel_config.json` in the
 lab's Python environment loads it into every kernel, in any front end. Before a lesson's first cell, it takes the
-kernel offline until that import. In other notebooks' kernels, it changes nothing and imports very little.
+kernel offline until `lab` is imported. In other notebooks' kernels, it changes nothing and imports very little.
 
 A startup file wouldn't work, because IPython skips it if one of the user's startup files has failed.
 """

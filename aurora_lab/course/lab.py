@@ -107,7 +107,7 @@ class Lab(LabHelpers, MySqlHelpers):
         self._metadata: dict[str, dict[str, Any]] = {}
         self._maps = LiveMapManager(lambda: client.fetch_live_state(self._map_home))
         self._map_home = home
-        """A copy of the home, whose `region` is the AWS Region that maps show."""
+        """The home that maps read from. `map` replaces it with a copy whose `region` is the AWS Region to show."""
         self.real_aws = RealAwsMagic(run=_run_cell, print_line=print_line)
 
     def __repr__(self) -> str:
@@ -136,7 +136,7 @@ class Lab(LabHelpers, MySqlHelpers):
 
     @_card_instead_of_error
     def hint(self, exercise: str) -> Card:
-        """Show the next hint of an exercise. The last hint is repeated."""
+        """Show the next hint of an exercise. Once all have been shown, show the last one again."""
         metadata = self._exercise_metadata(exercise)
         title = f"{metadata['id']} {metadata['title']}"
         return Card(Status.INFO, title, (self._next_hint(metadata, self._lesson_record(exercise)),))

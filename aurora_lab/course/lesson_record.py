@@ -72,7 +72,10 @@ class LessonRecord:
         return {name: entry for name, entry in self._read().items() if isinstance(entry, dict)}
 
     def has_activity(self) -> bool:
-        """Return whether the learner has worked on the lesson. A checkpoint records only evidence."""
+        """Return whether the learner has worked on the lesson.
+
+        Evidence alone doesn't count, because a checkpoint records evidence without the learner doing anything.
+        """
         return any(entry.keys() - {"evidence"} for entry in self.entries().values())
 
     def record_prediction(self, exercise: str, letter: str) -> str:

@@ -10,8 +10,8 @@ The marker after `# %%` gives a cell's role:
     picture="goal.png"  (Markdown) the picture `attachment:goal.png`, from `solutions/pictures/`
     no marker           a given cell: Markdown, or code that the learner runs unchanged
 
-Below a row of the honesty table, `<!-- held by test_x, test_y | test_z -->` names the tests that verify the row's
-first two columns. These lines are removed from notebooks.
+A lesson's honesty table compares the lab with real Aurora. Below each row, `<!-- held by test_x, test_y | test_z -->`
+names the tests that verify the row's first two columns. These lines are removed from notebooks.
 """
 
 from __future__ import annotations

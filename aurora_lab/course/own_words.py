@@ -4,8 +4,9 @@ Variants differ in names, sizes and order. `checks/own_words.toml` lists alterna
 each learner, a word and one of its alternatives are swapped everywhere: in the notebook, the checks and the hints. A
 grader makes the same swaps, so it runs the variant that the learner got.
 
-A key selects the words. It ends with the learner's number in the class, which gives each learner a different main
-name. Courses handed out by earlier releases have keys without a number, which select all words at random.
+Each learner has a key, which selects the words. It ends with the learner's number in the class. That number gives each
+learner a different *main name*, which replaces one chosen word of the lesson (see `WordTable`). Courses handed out by
+earlier releases have keys without a number, which select all words at random.
 """
 
 from __future__ import annotations
@@ -25,7 +26,9 @@ WORD_TABLE_FILE = "own_words.toml"
 VARIANT_METADATA_KEY = "aurora_lab_own_words"
 """The notebook metadata field that holds the variant's key, or `true` in older notebooks."""
 NAME_OFFSET_PER_LESSON = 31
-"""The offset into the list of names between lessons, so that one lesson's name doesn't reveal another's."""
+"""Each lesson starts this much further along the list of names, so that a learner's name in one lesson doesn't reveal
+their name in another.
+"""
 
 
 WordAlternatives = Sequence[Sequence[tuple[str, ...]]]
@@ -123,7 +126,8 @@ def build_word_substitution(checks: Path, lesson: str, key: str) -> Callable[[st
             name = variant_name(checks, lesson, number)
             swaps.append(_build_swap(dict(zip(original, (f"{name}s", name)[-len(original) :], strict=True))))
             continue
-        # If a class has more learners than names, the rotation separates those who share a name.
+        # If a class has more learners than there are names, some learners share a main name. `rotation` shifts their
+        # choice of the other words, so that their variants still differ.
         hash_key, rotation = (
             (key, 0)
             if number < 0
@@ -131,7 +135,7 @@ def build_word_substitution(checks: Path, lesson: str, key: str) -> Callable[[st
         )
         digest = hmac.digest(hash_key.encode(), f"{lesson}.{index}".encode(), "sha256")
         choice = (int.from_bytes(digest, "big") + rotation) % (len(alternatives) + 1)
-        # The remaining choice keeps the original word.
+        # There is one more choice than there are alternatives. That last choice keeps the original word.
         if choice < len(alternatives):
             swaps.append(_build_swap(dict(zip(original, alternatives[choice], strict=True))))
 

@@ -56,7 +56,9 @@ class Section:
 
     cells: Sequence[ParsedCell]
     shortcut: Sequence[ast.stmt] | None = None
-    """Statements that replace the section's changes to the region, if the exercise declares any."""
+    """Faster statements that leave the region in the same state as the section does, if the exercise declares any in
+    `Exercise.leaves`.
+    """
 
 
 class PrerequisiteFinder:
@@ -267,7 +269,7 @@ def _is_cheap_definition(statement: ast.stmt) -> bool:
 
 
 def _direct_calls(node: ast.AST) -> Iterator[ast.Call]:
-    """Yield the calls that a statement makes, skipping nested functions and lambdas, which belong to experiments."""
+    """Yield the calls that a statement makes, except in nested functions and lambdas, which only experiments run."""
     if isinstance(node, ast.Call):
         yield node
     for child in ast.iter_child_nodes(node):

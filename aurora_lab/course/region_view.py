@@ -275,7 +275,7 @@ class RegionView:
         )
 
     def cooldowns(self, cluster: str) -> dict[str, float]:
-        """Return the ScaleOutCooldown, in seconds, that applied when each policy's scale-out began, by ActivityId."""
+        """Return, by ActivityId, the ScaleOutCooldown in seconds that was in effect when each scale-out began."""
         return self._call_lab_api(f"cooldowns?cluster={urllib.parse.quote(cluster)}")
 
     def dsql_clusters(self) -> dict[str, Document]:

@@ -124,7 +124,8 @@ class ReviewSchedule:
     def record_answer(self, exercise: str, is_correct: bool, now: datetime | None = None) -> int:
         """Record an answer, and return the number of days until the next review. Raises OSError."""
         now = now or datetime.now(UTC)
-        # The same question may be open in a notebook and in a terminal. Ignore the second answer.
+        # The same question may be open in a notebook and in a terminal. After the first answer it is no longer due,
+        # so the second answer isn't recorded.
         if exercise in self.due_exercises(now):
             self._progress.record_review(exercise, is_correct, now)
         return (_local_date(self.due_dates()[exercise]) - _local_date(now)).days

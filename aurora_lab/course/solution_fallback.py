@@ -1,7 +1,8 @@
 """Lets an exercise start from the solved lesson if an earlier exercise failed, as `checkpoint` does.
 
-The solution runs in the learner's kernel, so that later cells find its definitions. Afterwards its source is removed,
-and so are values that an exercise asks for and the rest of the lesson doesn't need.
+The solution runs in the learner's kernel, so that later cells find its definitions. Afterwards the solution's source is
+removed from the kernel. So is each variable that holds the answer to an exercise, unless the rest of the lesson needs
+it.
 """
 
 from __future__ import annotations

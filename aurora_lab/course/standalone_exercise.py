@@ -1,7 +1,7 @@
 """Builds a small notebook for one exercise, together with the setup code that must run first.
 
-`PrerequisiteFinder` selects the setup from the solved lesson's cells. A slow exercise can declare a faster way to
-reach the state that later exercises need: `leaves="…"`.
+`PrerequisiteFinder` selects the setup from the solved lesson's cells. A slow exercise can declare `leaves="…"`, which
+is code that runs in its place and reaches the state that later exercises need more quickly.
 """
 
 from __future__ import annotations

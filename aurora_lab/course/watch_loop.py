@@ -9,7 +9,7 @@ The loop has one current exercise, and handles these events:
     c  check       Check again, for work done in a terminal.
     x  run         Run the answer again and check it (text files only).
     s  solution    Show the solution, after a pass or MIN_TRIES_FOR_SOLUTION tries.
-    r  reset       After a y, back up the file, restore the original answer cell, and clear hints and tries.
+    r  reset       Confirm, then back up the file, restore the original answer cell, and clear hints and tries.
     l  list        List all exercises and their status.
     q  quit
 

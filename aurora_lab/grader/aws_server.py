@@ -1,4 +1,4 @@
-"""A server that loads the AWS CLI once and forks it for each call, which cuts `aws` from 0.5 s to 0.1 s.
+"""A server that loads the AWS CLI once and forks it for each call, so that a call takes 0.1 s instead of 0.5 s.
 
 Each call runs the AWS CLI's own code in a new process, with the caller's arguments, environment, working directory,
 standard streams and signals. `aws_client.py` replaces the `aws` command. That client runs the CLI directly if this

@@ -59,8 +59,8 @@ def grade_notebooks(
     """Grade notebooks in `jobs` parallel processes, and return the submissions in input order.
 
     Call `on_graded` for each submission as soon as it is graded. If a notebook can't be graded, set its submission's
-    `trouble` instead of raising. After Ctrl-C, `on_graded` still receives the completed ones, and all others stop at
-    once.
+    `trouble` instead of raising. After Ctrl-C, `on_graded` still receives the submissions that were completely graded,
+    and all other grading stops at once.
 
     Notebooks that timed out are passed to `on_retry`, then retried one at a time with longer timeouts. All runs use
     `options.shared`, or new shared resources if that is empty.

@@ -62,7 +62,7 @@ class PrintedValue(NamedTuple):
     """The number of values before it in its line."""
     line: str
     line_index: int
-    """The number of earlier lines with the same shape."""
+    """The number of earlier lines with the same shape, that is, the same text apart from their values."""
     grader_output: str
     """The output of the same cell in the grader's region."""
 

@@ -29,8 +29,10 @@ POLL_SECONDS = 10.0
 NOTIFY_AFTER_SECONDS = 3.0
 """How long to wait before reporting that there are no workers."""
 ROUNDS_PER_BATCH = 3
-"""The batch size, as a multiple of a worker's parallel jobs. Several rounds amortize the last one, in which some CPUs
-are idle.
+"""The batch size, as a multiple of a worker's parallel jobs.
+
+Some CPUs are idle while the last notebooks of a batch finish. In a larger batch, that wastes a smaller share of the
+time.
 """
 
 

@@ -31,7 +31,7 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.grader.bytecode import compile_packages
 
 INHERITED_VARIABLES = ("TZ",)
-"""Python reads these at startup, so they can't be set in a forked child."""
+"""The variables that the fork server inherits. Python reads them at startup, so a forked child can't set them."""
 REGION_TMPFS_BYTES = 2 << 30
 """The limit for a graded region's data in memory.
 

@@ -1,4 +1,5 @@
-"""The fork server: preloads the modules of regions and kernels, and forks them in a tenth of their startup time.
+"""The fork server: preloads the modules of regions and kernels, and forks these processes ten times faster than they
+would start.
 
 Run it as `python -m aurora_lab.grader.forkserver SOCKET [MODULE …]` with a minimal environment. It also preloads the
 named modules, which is how a class's hub forks each learner's JupyterLab. The server runs no learner code and never

@@ -40,7 +40,8 @@ class FreshRegion:
     def environment(self) -> dict[str, str]:
         """Return this process's environment variables, adjusted for a kernel that uses this region."""
         variables = jupyter_environment(internal_environment(os.environ))
-        # Exercises that are solved during grading must not appear on the learner's home page.
+        # Unset the learner's workspace, so that exercises that are solved during grading don't appear on the
+        # learner's home page.
         variables.pop(WORKSPACE_ENV_VAR, None)
         configure_shell_clients(self.home, self.info, variables)
         change = activation_change(

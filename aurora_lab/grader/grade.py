@@ -108,7 +108,11 @@ class GradeOptions:
     try_wrong_answers: bool = True
     """Whether `prove` includes the known wrong answers."""
     use_solutions: bool = True
-    """Whether to retry an answer that fails after an earlier failure, starting from the solved lesson if available."""
+    """Whether to retry a failed answer that follows an earlier failure.
+
+    The retry runs in a new region, after the solved lesson has run up to that exercise. It needs the course's
+    solutions.
+    """
     shared: SharedResources = NOTHING_SHARED
 
     def pytest_arguments(self) -> list[str]:
@@ -274,7 +278,8 @@ def run_pytest(arguments: Sequence[str], folder: Path, timeout_seconds: float, s
         if not name.startswith("PYTEST_")
     }
     environment |= {"TMPDIR": str(folder), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    # With -p, pytest would search all installed distributions for each plugin.
+    # Name the plugins in this variable, because with -p, pytest would search all installed distributions for each
+    # one.
     environment["PYTEST_PLUGINS"] = ",".join(PYTEST_PLUGINS)
     output_file = folder / "said"
     with output_file.open("wb") as output:

@@ -8,7 +8,7 @@ import sys
 from aurora_lab.grader import aws_server
 
 OUTPUT_STREAM_CLASS = "aurora_lab.grader.paced_output.BackpressureStream"
-"""A dotted name instead of an import, because the AWS CLI server doesn't need ipykernel."""
+"""The class is named instead of imported, because the AWS CLI server also runs here and doesn't need ipykernel."""
 
 
 def preload() -> None:

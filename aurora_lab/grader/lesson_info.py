@@ -10,7 +10,7 @@ from pathlib import Path
 from aurora_lab.course.places import CatalogEntry, CourseError, find_places, read_catalog
 
 LESSON_NUMBER_PATTERN = re.compile(r"(?<![a-z])(?:lesson|lektion)[ _-]*(\d\d?)(?!\d)")
-"""A bare number doesn't match: `05.ipynb` and `05_ann.ipynb` may belong to the fifth learner."""
+"""Matches `lesson 5` and the like, but no bare number: `05.ipynb` or `05_ann.ipynb` may be the fifth learner's."""
 
 
 def extra_exercise_ids(lesson: str) -> frozenset[str]:

@@ -59,7 +59,9 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
         self.cells: list[NbvalLessonCell] = []
         for number, cell in enumerate(cell for cell in self.nb.cells if cell.cell_type == "code"):
             if cell.setdefault("execution_count", None) is None:
-                cell.outputs = []  # nbval rejects the sample card below a check that hasn't run
+                # Under a check that hasn't run, the lesson shows a sample card. nbval rejects outputs of a cell that
+                # hasn't run.
+                cell.outputs = []
             options = defaultdict(
                 bool, [*find_metadata_tags(cell.metadata), *find_comment_markers(cell.source)]
             )

@@ -206,7 +206,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         if self.load_error:
             return
         options = self.config.option
-        # With `pytest --grade`, the checks run in the user's own pytest.
+        # Isolate the environment, because with `pytest --grade` the checks run in the user's own pytest process,
+        # which has the user's client settings.
         self._settings_stack.enter_context(isolated_environment())
         # nbval reads this option whenever it runs a cell.
         self._settings_stack.callback(setattr, options, "nbval_cell_timeout", options.nbval_cell_timeout)
@@ -292,8 +293,9 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
                 self._record_setup_error(
                     f"The course's own solution of {last_verdict.exercise} failed: {last_verdict.seen}"
                 )
-            # If the learner's definitions hang, that isn't a grader error. They never overwrite a name that the
-            # lesson's own cells need.
+            # The next cell restores the learner's own definitions, so a hang in it isn't a grader error. Afterwards
+            # the region counts as pristine again, because those definitions never overwrite a name that the lesson's
+            # own cells need.
             self._is_pristine = False
             self.run_cells([build_namespace_restore_cell(self.lesson, solved, earlier_count, self.blocks)])
             self._is_pristine = True
@@ -325,7 +327,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             if failures:
                 self.in_doubt = True
                 raise CellAbortedError(SETUP_FAILED, f"The lesson's setup cell failed: {failures[0]}")
-        # Some may fail, for example after an unsolved exercise. The checks will notice what is missing.
+        # Some of these cells may fail, for example after an unsolved exercise. The checks will notice what is missing.
         self.run_cells(self._given_cells)
 
     def _stop_kernel(self) -> None:

@@ -16,7 +16,10 @@ from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise
 OPTIONAL_FIELDS = ("content", "late", "graded", "place", "feedback", "newer", "contains")
 """Fields of a submission that are missing in reports of earlier releases."""
 ENVIRONMENT_DEPENDENT_VERDICTS = (REGION_GONE, "database-refused")
-"""Verdicts that the teacher's own variables, such as PGOPTIONS, could cause in earlier releases."""
+"""Verdicts that may be wrong in reports of earlier releases.
+
+In those releases, the teacher's own environment variables, such as PGOPTIONS, could cause them.
+"""
 
 
 @dataclass(frozen=True, slots=True)

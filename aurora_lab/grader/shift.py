@@ -72,7 +72,8 @@ class ShiftCollector(SubmissionCollector):
         )
         self.blocks = merge_answers(self.nb, build_submission_notebook(seed))
         for block in self.blocks:
-            # Each new shop has a different login, and each incident gets only one answer.
+            # Run only the learner's own cells. The setup cell is built when the shop opens, because each new shop has
+            # a different login. There are no retry cells, because each incident gets only one answer.
             block.before_answer, block.answer, block.below_check, block.retry_cells = (
                 [],
                 block.learner_cells,
@@ -135,7 +136,7 @@ class ShiftCollector(SubmissionCollector):
         return failures
 
     def run_cells(self, cells: Iterable[CodeCell]) -> list[str]:
-        """Run cells, unless no incident has started. In that case there is no kernel and the cells are empty."""
+        """Run the cells. If there is neither a kernel nor an incident, the answer is empty, so run nothing."""
         return super().run_cells(cells) if self.kernel or self._active_incident else []
 
     def _ensure_healthy_shop(self) -> None:

@@ -70,7 +70,8 @@ class SubmissionEnvironment:
             and sandbox.has_private_network
             and not is_port_free(region.info.address, MYSQL_PORT)
         ):
-            # Clusters would fall back to a random port, but the listeners are opened before any cluster exists.
+            # If the port is taken, a cluster falls back to a random one. The sandbox couldn't reach that port,
+            # because its listeners are opened before any cluster exists.
             raise RuntimeUnavailableError(
                 f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, but it is in use. "
                 "Stop the program that uses it while you grade."
@@ -130,7 +131,7 @@ class SubmissionEnvironment:
             doors=self._listen_addresses(),
             bridge=bridge.path if bridge else None,
             limits=self._limits,
-            # The parent folder also contains the programs' libraries.
+            # Expose the whole MySQL installation, not only `bin`, because it also contains the programs' libraries.
             visible=[
                 program.parents[1]
                 for program in self._mysql_programs[:1]

@@ -32,7 +32,7 @@ Operation = tuple[str, str, str]
 
 
 class OperationWaiter:
-    """Waits for the operations in one region. It ignores a dead region, which the check will report."""
+    """Waits for the operations in one region. If the region has died, it leaves reporting that to the check."""
 
     def __init__(self, view: RegionView, timeout_factor: float = 1.0) -> None:
         self._view = view

@@ -54,8 +54,9 @@ class Rates:
 def mean_time_to_loss(needed: int, placement: Placement, rates: Rates) -> float:
     """Return the mean hours from full health until fewer than `needed` copies are available for the first time.
 
-    With `needed` = Vr, that is when repair from the other copies becomes impossible. The result is exact under the
-    module's assumptions. The Markov chain is solved without subtraction, so very long times keep their precision.
+    If `needed` is the read quorum (Vr), that is when repair from the other copies becomes impossible. The result is
+    exact under the module's assumptions. The Markov chain is solved without subtraction, so very long times keep their
+    precision.
     """
     start: State = tuple(sorted((0, 0) for _ in placement.copies))
     if len(set(placement.copies)) > 1:

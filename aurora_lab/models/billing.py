@@ -4,9 +4,9 @@
     serverless        its capacity, integrated over time                    (FACTS 5.21)
     volume            the size of one copy, integrated over time            (FACTS 8.1)
     I/O               reads and writes; only while storage is Standard      (FACTS 8.4)
-    automated backup  the part above the volume's size; nothing with 1 day  (FACTS 8.36)
+    automated backup  the part above the volume's size, unless the retention period is 1 day (FACTS 8.36)
     snapshots         each at its full size                                 (FACTS 8.36)
-    global database   each write once more for each secondary, always       (FACTS 8.8)
+    global database   each write once more for each secondary, with either storage type (FACTS 8.8)
     Extended Support  each vCPU-hour and ACU-hour, readers too              (FACTS 8.12)
 
 A change of the storage type or of the Extended Support tier starts a new period with its own prices. A month has 730

@@ -6,8 +6,8 @@ prices, where I/O is free. I/O-Optimized is cheaper when
     I  >  (C' - C) + (S' - S)
 
 I/O-Optimized instances cost 1.30 times as much, and storage 2.25 times. That gives I > 0.30 C + 1.25 S for
-provisioned instances, and I > C/3 + 1.25 S for Serverless at 0.16 instead of 0.12. The price list rounds each
-instance's price, so the factor is only close to 0.30, and this module uses the actual prices.
+provisioned instances, and I > C/3 + 1.25 S for Serverless, where an ACU-hour costs $0.16 instead of $0.12. The price
+list rounds each instance's price, so the factor is only close to 0.30, and this module uses the actual prices.
 """
 
 from __future__ import annotations
@@ -65,7 +65,9 @@ class BreakEven:
 
     @property
     def share(self) -> Fraction:
-        """I/O's share of the Standard cost of compute, storage and I/O at the break-even point: AWS's "25 %"."""
+        """I/O's share of the Standard cost of compute, storage and I/O at the break-even point.
+
+        This is the figure for which AWS's rule of thumb gives 25 %."""
         total = self.rest + self.io_spend
         return self.io_spend / total if total else Fraction(0)
 
@@ -116,13 +118,14 @@ def compute_break_even(book: PriceBook, usage: ClusterUsage, start: Number, end:
 def break_even_io_cost(compute: Number, storage: Number, premium: Number = Fraction("0.30")) -> Fraction:
     """Return the break-even I/O cost in dollars, from the Standard costs of compute and storage (FACTS 8.37).
 
-    `premium` is the relative surcharge on I/O-Optimized compute: 0.30, or 1/3 for Serverless at 0.16.
+    `premium` is the relative surcharge on I/O-Optimized compute: 0.30, or 1/3 for Serverless ($0.16 instead of $0.12
+    per ACU-hour).
     """
     return to_fraction(premium) * to_fraction(compute) + Fraction("1.25") * to_fraction(storage)
 
 
 def break_even_io_share(compute: Number, storage: Number, premium: Number = Fraction("0.30")) -> Fraction:
-    """Return the break-even I/O cost as a share of the Standard bill, like AWS's "25 %" (FACTS 8.37)."""
+    """Return the break-even I/O cost as a share of the Standard bill, which AWS puts at 25 % (FACTS 8.37)."""
     spend = break_even_io_cost(compute, storage, premium)
     total = to_fraction(compute) + to_fraction(storage) + spend
     return spend / total if total else Fraction(0)

@@ -58,7 +58,7 @@ def book_from_price_list(products: Iterable[str], region: str, base: PriceBook) 
         if region == base.region or price.unit == "times"
         else _with_region_note(price, base.region)
         for item, price in base.prices.items()
-        # Instance prices of another Region or day must not be mixed with today's.
+        # Drop the instance prices that only the base book has, if that book is for another Region.
         if item in current or item_unit(item) != "hour" or region == base.region
     }
     rows = {item: _fill_from_base(price, base) for item, price in current.items()}

@@ -8,8 +8,8 @@ Scaling.
     2. without a reader there is no metric, so no scaling happens (FACTS 6.5)
     3. high alarm: above the target for 3 of 3 one-minute points (observed, FACTS 6.10)
     4. low alarm: below 90 % of the target for 15 of 15 one-minute points (observed elsewhere, FACTS 6.10)
-    5. desired capacity: ceil(readers × metric ÷ target), in both directions. AWS publishes no formula; this is
-       "in proportion to the metric" for whole readers, and never removes a reader that would be needed again.
+    5. desired capacity: ceil(readers × metric ÷ target), in both directions. AWS publishes no formula; this one scales
+      "in proportion to the metric", and rounds up so that it never removes a reader that would be needed again.
        A scale-out counts only the readers in the metric, because a new one has no load yet
     6. the capacity stays between the minimum and the maximum (FACTS 6.2)
     7. no scaling happens while the cluster or one of its instances is not `available` (FACTS 6.6)

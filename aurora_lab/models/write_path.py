@@ -5,8 +5,8 @@ reproduces those figures from the following assumptions, which are all fields of
 
     the workload    SysBench write-only on 100 GB: each transaction changes seven random pages, three of the
                     tables and four of an index (an update of each kind, a delete and an insert)
-    page writes     the redo log and the binlog are flushed for each group commit; a page is written once for
-                    all its changes until the log is full, first to the double-write buffer and then in place
+    page writes     the redo log and the binlog are flushed for each group commit; a page collects changes
+                   until the log is full, and is then written once: to the double-write buffer, then in place
     log only        each protection group of 10 GB has a buffer, which is sent to six segments a fixed time
                     after its first record (FACTS 1.6, 2.32, 2.33)
 

@@ -64,7 +64,8 @@ def build_program_environment(cluster: ProgramCluster, environ: Mapping[str, str
         save_secrets=False,
         audience=Audience.PROGRAM,
     ).apply(environ)
-    # The host names resolve without PGHOSTADDR, which would also redirect the program's other connections.
+    # The program can resolve the endpoints' host names, so it doesn't need PGHOSTADDR. Remove it, because it would
+    # also redirect the program's connections to other hosts.
     variables.pop("PGHOSTADDR", None)
     addresses = (cluster.endpoint, port), (cluster.reader_endpoint, port)
     if cluster.engine == MYSQL:

@@ -48,7 +48,7 @@ class ConnectionCut:
 
 
 def plan_cuts(seed: int, statements: int) -> list[ConnectionCut]:
-    """Return one or two cuts for a program that sends `statements` per attempt. The second may hit its retry.
+    """Return one or two cuts for a program that sends `statements` per attempt. The second may hit a retry.
 
     Any eight consecutive seeds cover every order of lost requests and lost responses.
     """

@@ -98,7 +98,9 @@ def psycopg_options(home: Home, host: str, user: str, password: str) -> dict[str
 
 
 def _templates_folder() -> Path:
-    """Return the folder in which temporary regions share their template, which takes a second or two to build."""
+    """Return the folder in which temporary regions share the template for new volumes.
+
+    The template is shared because it takes a second or two to build."""
     return cache_folder() / "templates"
 
 

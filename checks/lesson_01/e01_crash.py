@@ -105,7 +105,8 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
             f"Orders {FIRST_ORDER} to {LAST_ORDER} are stored, but bakery-1 didn't restart while they came in.",
             "A crash halfway through.",
         )
-    # Use the earlier time: the server may have taken orders between its start and the event.
+    # The server may have taken orders before its restart event was logged, so use the earlier of the event's time and
+    # the server's start time.
     recovered_at = min(restart_times[0], started_at)
     if recovered_at > until:
         raise Mistake(

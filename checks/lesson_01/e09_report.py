@@ -83,7 +83,8 @@ def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
     if report_instance is None:
         raise Mistake(
             "no-report",
-            f"The instances: {format_names(instances)}. The range of the cluster: {'none' if not scaling else 'set'}.",
+            f"The cluster's instances: {format_names(instances)}. Its capacity range: "
+            f"{'none' if not scaling else 'set'}.",
             "An instance named `bakery-report`, too.",
         )
     if report_instance["DBInstanceClass"] != "db.serverless":

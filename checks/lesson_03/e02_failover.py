@@ -57,7 +57,8 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
             _FAIL_BACK,
         ),
         "another-instance-name": Wrong(
-            # `settle` connects to the writer endpoint. That connection must not count as the learner's.
+            # `settle` opens a connection of its own to the writer endpoint. The check must not count it as the
+            # learner's.
             _failover_code("tickets-2")
             + 'tickets.settle()\nsell(2, host)\nhost = own_name("tickets-2")\nsell(3, host)\n',
             "The name of tickets-2 is right until the next failover, and then it breaks the same way. Run "

@@ -39,7 +39,7 @@ for connection in pool:
 @exercise(
     "03.3",
     "One pool, both readers",
-    cell_seconds=120,  # a learner who waits as long as on AWS needs 100 s
+    cell_seconds=120,  # a learner who pauses for AWS's DNS TTL of 5 s needs 100 s
     hints=[
         "When does a DNS lookup return a different answer?",
         "Once the old answer has expired. The text above says which function tells you how long that takes here.",
@@ -86,7 +86,7 @@ for connection in pool:
     ),
 )
 def check_pool(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that 20 reader endpoint connections reached both readers, and that `answers` matches them.
+    """Check that 20 connections to the reader endpoint reached both readers, in the shares that `answers` shows.
 
     If connecting takes longer than the DNS TTL, connections spread out without any pause. `pause` is therefore
     checked too, so that the verdict doesn't depend on the machine's speed. Notebooks of earlier releases have no

@@ -94,7 +94,7 @@ _READ_ONLY_DEFAULT_QUERY = """select 1 from pg_db_role_setting
 def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the job's `delete` went through the reader endpoint, was refused, and deleted nothing.
 
-    Only connections since the rows were restored count.
+    A connection counts only if it was opened after the rows were restored and the readers were deleted.
     """
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)

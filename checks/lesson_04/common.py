@@ -31,7 +31,7 @@ CASE_COUNT = 3
 ACTIVE_INSERT_QUERY = """select 1 from pg_stat_activity
   where state = 'active' and query like 'insert into measurements%%' and datname = %s"""
 CATCH_UP_SECONDS = 8.0
-"""How long a commit may take on an idle machine after a node is back, since it must first catch up."""
+"""How long a commit may take, on an idle machine, after a storage node comes back. The node must catch up first."""
 
 FAIL_AZ_CODE = 'lab.fault("az", "us-west-2c")\n'
 
@@ -83,7 +83,7 @@ def nodes_down_now(region: RegionView) -> frozenset[str]:
 
 
 def measurement_time(region: RegionView, number: int) -> datetime | None:
-    """Return when a measurement was sent, or None if other sessions can't see it.
+    """Return when a measurement was sent, or None if its row is missing or not yet committed.
 
     If there is a write quorum, first wait for running inserts to commit.
     """

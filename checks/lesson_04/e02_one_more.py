@@ -88,7 +88,7 @@ _RESET = "mend()\nsecond.look(10)\n" + psql_code("delete from measurements where
     ),
 )
 def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that measurement 2 waited on three storage nodes, and committed once a fourth came back.
+    """Check that measurement 2 waited while only three storage nodes were up, and committed when a fourth came back.
 
     Both endpoints must have been queried during the wait.
     """

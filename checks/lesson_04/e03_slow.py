@@ -9,7 +9,7 @@ from .common import CLUSTER, SLOW_NODE, StorageState, nodes_down_now, psql_code,
 
 RUN_NAMES = ("well", "one_slow", "no_spare")
 MIN_UNBLOCKED_SPAN = timedelta(seconds=1)
-"""A run whose rows span less time than this was blocked. An unblocked run lasts three times as long."""
+"""If a run's rows span less time than this, one of its commits was blocked. A normal run lasts three times as long."""
 
 _RUN_WELL = 'well = pace("well", 1)\n'
 _RUN_ONE_SLOW = 'with slow("b1"):\n    one_slow = pace("one_slow", 1)\n'

@@ -9,7 +9,7 @@ from .common import CLUSTER, cluster_events
 SEGMENT_SIZES_GB = [1, 10, 100, 1000, 10000]
 MAX_RISK = 1e-8
 MAX_UNDER_SECONDS, MAX_OVER_SECONDS = 0.1, 2.0
-"""The answer may be lower than the logged time because of rounding, or higher because of the polling interval."""
+"""How far `seconds` may be below the logged repair time (rounding) and above it (the learner's polling interval)."""
 
 _DESTROY_AND_WAIT = """
 lab.fault("storage-node", "b1", "destroy")

@@ -9,7 +9,9 @@ MONTHLY_DOLLARS = 10.0
 """100 GB at $0.10 (FACTS 8.1)."""
 LAST_LOAD_MB_QUERY = """select pg_total_relation_size('history') / 1e6::float8
   * count(*) filter (where at = (select max(at) from history)) / nullif(count(*), 0) from history"""
-"""Returns the size of the latest load in MB, since a learner who loads again measures only that load."""
+"""A query for the size in MB of the most recent data load. A learner who loads the data again measures only that
+load.
+"""
 
 
 def _price_code(dollars: str) -> str:

@@ -27,7 +27,7 @@ def _capture_answers_code(writer_command: str, reader_command: str) -> str:
 @exercise(
     "05.6",
     "Count who answers",
-    cell_seconds=180,  # a learner who waits as long as on AWS, 16 times for each endpoint, needs 160 s
+    cell_seconds=180,  # a learner who pauses for AWS's DNS TTL of 5 s, 16 times for each endpoint, needs 160 s
     hints=[
         "Each call of `who_answers` is one new connection. A loop can make sixteen.",
         "In the loop, `append` each answer to its list. For the reader endpoint, sleep before the next one.",

@@ -97,7 +97,7 @@ def peak_acus(region: RegionView, name: str, since: float) -> float:
 
 
 def capacity_points(region: RegionView, name: str) -> list[tuple[float, float, float]]:
-    """Return (time, ACUs, clock scale) for each point of the newest instance that had this name."""
+    """Return the capacity history, as (time, ACUs, lab clock scale), of the newest instance that had this name."""
     histories = [history for history in region.capacity(CLUSTER) if history["instance"] == name]
     newest = max(histories, key=lambda history: float(history["until"]), default=None)
     return [(point["at"], point["acus"], point["scale"]) for point in newest["points"]] if newest else []
@@ -132,7 +132,8 @@ class Resume:
 
     def was_triggered_at(self, attempt_at: datetime) -> bool:
         """Return whether a connection attempt at this time found the instance paused, and not yet resuming."""
-        # A client takes a moment to arrive, and the event log truncates its times to milliseconds.
+        # Allow 1 s at the start, because a connection reaches the instance a moment after the attempt begins. Allow 1
+        # ms at the end, because the event log truncates its times to milliseconds.
         return (
             self.pause_started_at - timedelta(seconds=1)
             <= attempt_at

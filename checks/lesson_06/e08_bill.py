@@ -107,7 +107,11 @@ def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
 
 
 def _read_chosen_days(evidence: Evidence) -> set[str]:
-    """Read the days in `cheaper`, a list or one string. Their names contain spaces. Raise Mistake `no-day`."""
+    """Return the names of the days in `cheaper`, which may be a list or a single string.
+
+    The names contain spaces, so search the text for them instead of splitting it. Raise Mistake `no-day` if `cheaper`
+    holds anything else.
+    """
     answer = decode_literal(need(evidence, "cheaper"))
     items = [unwrap_singleton(item) for item in answer] if isinstance(answer, list) else [answer]
     text = " ".join(map(str, items)).lower()

@@ -38,8 +38,9 @@ _MANUAL_PREFIX = "rail-"
             "print(seats())\n",
             "Waiting doesn't help: a connection never moves on its own. You have to close each one and connect again.",
         ),
-        # Keep this before the wrong answers whose undo code connects to the reader endpoint, because that endpoint
-        # may resolve to any reader.
+        # This entry must come first among those that move passengers. The undo code of a later entry reconnects
+        # through the reader endpoint, which may put a passenger on any reader, and this entry needs the new readers
+        # to be empty.
         "one-is-empty": Wrong(
             _MOVE_PASSENGER.format(source=_MANUAL_PREFIX, target=AUTO_SCALED_PREFIX),
             "One passenger has moved, but there are two new readers, and each needs at least one passenger. Keep "

@@ -14,9 +14,9 @@ from .common import (
 COOLDOWN_SECONDS = 36_000
 """Ten hours."""
 MAX_GAP_SECONDS = 300
-"""The most real time between two scale-outs that counts as within the cooldown.
+"""The longest real time between two scale-outs for the second to count as within the cooldown of the first.
 
-The limit holds for clock scales of up to 100.
+This is shorter than the cooldown as long as the lab clock runs at most 100 times faster than real time.
 """
 RUSH_READERS = 6
 
@@ -32,7 +32,11 @@ policy()
 board(10)
 watch(5)
 """
-"""This deletes readers directly: on a busy machine, waiting for the low alarm would exceed the cell's time limit."""
+"""Undo code that goes back to five readers.
+
+It deletes the extra readers itself, because on a busy machine, waiting for the low alarm to remove them would exceed
+the cell's time limit.
+"""
 
 
 @exercise(

@@ -1,4 +1,4 @@
-"""Shared by the checks of lesson 08: failovers from the event log, and the payments at each gate."""
+"""Shared by the checks of lesson 08: failovers from the event log, and the payments at each toll gate."""
 
 import re
 from dataclasses import dataclass
@@ -30,7 +30,7 @@ class Failover:
 
 @dataclass(frozen=True, slots=True)
 class GatePayments:
-    """The payments of one gate, oldest first: when each was taken, and by which instance."""
+    """The payments at one toll gate, oldest first: when each was recorded, and by which instance."""
 
     name: str
     times: tuple[datetime, ...]

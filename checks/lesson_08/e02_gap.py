@@ -112,7 +112,7 @@ def _reject_wrong_incident(
 ) -> None:
     """Raise Mistake if the output of `watch` for this gate contains one of `markers`.
 
-    Notebooks of earlier releases don't keep that output, and pass.
+    Notebooks of earlier releases don't keep that output, so nothing is checked for them.
     """
     output = str(read_dict(evidence, "stories").get(gate, "")) if evidence.get("stories") else ""
     if any(marker in output for marker in markers):

@@ -12,7 +12,7 @@ REPEAT_CUSTOMERS = ("customer-10", "customer-20")
 EXPECTED_PAYMENTS.update(REPEAT_CUSTOMERS)
 PRICE_CENTS = 250
 TRIAL_PREFIX = "trial "
-"""The name prefix of the customers whose connection is broken at a random moment."""
+"""The name prefix of the customers in the extra trials, which break a payment's connection at a random moment."""
 
 _KEYED_COLUMNS = "key uuid primary key, customer text, cents integer"
 _RETRY_WITH_SAME_KEY = (

@@ -108,7 +108,10 @@ def _was_az_restored(region: RegionView, zone: str, since: datetime, until: date
 
 
 def _require_writer_az_up(region: RegionView) -> None:
-    """Raise Mistake if the writer's AZ is down: no other instance can take over, so no query would be answered."""
+    """Raise Mistake if the writer's AZ is down.
+
+    If the writer is still in that AZ, no other instance has taken over, and the check's queries would get no answer.
+    """
     writer = require_writer(require_cluster(region, CLUSTER))
     zone = region.instances(CLUSTER)[writer]["AvailabilityZone"]
     outage_times = [failed_at for failed_at, name in _az_outages(region) if name == zone]

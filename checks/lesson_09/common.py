@@ -60,8 +60,8 @@ def is_rounded_from(value: float, amount: float) -> bool:
 def classify_amount(value: float, correct: float, known_errors: Mapping[str, float]) -> str:
     """Return CORRECT, the name of the known error that gives `value`, or OTHER_AMOUNT.
 
-    The closest match wins, because an error can be within RELATIVE_TOLERANCE of the correct amount: for example, ten
-    forgotten minutes on a long bill.
+    The closest match wins, because a known error can also be within RELATIVE_TOLERANCE of the correct amount. For
+    example, leaving out ten minutes hardly changes a bill for many hours.
     """
     if is_rounded_from(value, correct):
         return CORRECT

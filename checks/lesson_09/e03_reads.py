@@ -18,7 +18,7 @@ from .common import (
 )
 
 MIN_UNINDEXED_READS = 100
-"""The loaded table exceeds the cache by more than this many pages."""
+"""A lower bound for the page reads without an index: the table exceeds the cache by more than this many pages."""
 
 _MEASURE_BEFORE = "before, _ = billed(ASK)\n"
 _CREATE_ADDRESS_INDEX = 'billed("create index parcel_address on parcel (address)")\n'
@@ -156,7 +156,9 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
 
 
 def _require_address_index(region: RegionView, evidence: Evidence) -> None:
-    """Raise Mistake unless the query uses `parcel_address` efficiently and `before` fits the table's size."""
+    """Raise Mistake unless the query uses `parcel_address` efficiently and `before` is at most about the table's size
+    in pages.
+    """
     plan = " ".join(
         str(line)
         for (line,) in query_writer(region, "explain select id from parcel where address = 'Lane 17'")

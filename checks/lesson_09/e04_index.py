@@ -15,7 +15,7 @@ ADDRESS_INDEX_PREFIX, NOTE_INDEX_PREFIX = "(address", "(note"
 MIN_WRITES = 20
 """A lower bound for the log writes of 300 new parcels, whose 120 KB are billed as 30 writes."""
 MIN_READS_WITH_INDEX = 100
-"""A lower bound for the page reads with the note's index, where nearly every insert reads a new page."""
+"""A lower bound for the page reads while the index on `note` exists: nearly every insert then reads another page."""
 
 _MEASURE_WITH = "with_it = billed(*arrivals())\n"
 _MEASURE_WITHOUT = "without = billed(*arrivals())\n"

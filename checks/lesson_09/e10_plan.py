@@ -22,7 +22,9 @@ MEMORY_GIB = {
     "2xlarge": 64,
     "4xlarge": 128,
 }
-"""The memory of each instance class that the price book lists."""
+"""The memory of each instance class that the price book lists. A key without a family, such as `large`, applies to
+all other families.
+"""
 MIN_MEMORY_GIB = 16
 DAY_HOURS, NIGHT_HOURS = range(8, 18), (*range(8), *range(18, 24))
 
@@ -104,7 +106,7 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
     variables=("plan", "better_storage", "better_instances"),
 )
 def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
-    """Check that the plan is the cheapest that meets the requirements, and that both differences are correct."""
+    """Check that the plan is the cheapest that meets the requirements, and the savings over its two alternatives."""
     text = need(evidence, "plan")
     try:
         if not isinstance(text, str):

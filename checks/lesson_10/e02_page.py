@@ -15,7 +15,9 @@ from .common import (
 )
 
 MAX_PAGE_SECONDS = 0.9
-"""A page faster than this can't have waited for replication to Ireland, which takes one second."""
+"""A purchase and page view that together take less than this can't have waited for replication to Ireland, which
+takes one second.
+"""
 
 _BUY = "def buy(fan):\n    return sell(WORLD, fan)\n\n"
 _RUN_EVENING = "visits = evening()\n"
@@ -140,7 +142,9 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
         for item in region.connections(host)
         if started_at <= item.at < ended_at
     ]
-    # Each fan reads one page before buying. A slow machine alone must not count as waiting for the secondary.
+    # Each fan reads one page before buying, so two connections to Ireland per fan suggest that the page after the
+    # purchase came from there too. Check the connections as well as the time, because a busy machine can be slow even
+    # if nobody waits for the secondary.
     if (
         fastest_seconds > MAX_PAGE_SECONDS
         and ireland_connections >= 2 * len(pages)

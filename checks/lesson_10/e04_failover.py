@@ -20,7 +20,10 @@ from .common import (
 )
 
 SCRIPTED_FANS = re.compile(r"fan \d+|Oisin|Sean|Tadhg|Una")
-"""The fans that the lesson's own cells sell to. Any other buyer counts as Niamh, so that misspellings pass."""
+"""The fans that the lesson's own cells sell to.
+
+The exercise asks for a sale to Niamh. Any buyer who doesn't match counts as her, so that misspellings pass.
+"""
 
 _FAILOVER_ARGUMENTS = (
     'GlobalClusterIdentifier="tickets",\n    TargetDbClusterIdentifier=ireland.about()["DBClusterArn"]'
@@ -143,7 +146,8 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
         )
     seat, fan = new_sales[0]
     seen = f"Ireland has taken over, and {fan} has seat {seat}."
-    # Notebooks of earlier releases name no host, so a sale through Ireland's own endpoint counts, too.
+    # Notebooks of earlier releases don't say which host to use, so a sale through Ireland's own endpoint passes too,
+    # with a warning.
     reached_instances = count_connections(region, global_cluster["Endpoint"], since).keys()
     if not reached_instances & cluster_region(region, "ireland").instances("ireland"):
         seen += (

@@ -55,7 +55,8 @@ _READ_IRELAND_SALES = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n
 def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
     """Check that `lost` holds the receipts of the sales that never reached Ireland.
 
-    Every receipt from the first missing one onward counts as lost, because 10.6 restores some of the later seats.
+    Every receipt from the first missing one onward counts as lost, even if Ireland has that sale now. Exercise 10.6
+    puts some of the lost sales back, and this check must still pass afterward.
     """
     receipts, lost = _read_receipts(evidence), _read_receipts(evidence, "lost")
     require_outage_failover(region)

@@ -200,7 +200,10 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
 
 
 def _sales_before_merge(region: RegionView) -> dict[int, str] | None:
-    """Return the fans by seat before the first attempt, or None for a notebook of an earlier release."""
+    """Return the fan of each seat as it was before the learner's first attempt, from the table `sunday`.
+
+    Return None for a notebook of an earlier release, which doesn't create that table.
+    """
     if query_cluster(region, "ireland", "select to_regclass('sunday')::text") == [(None,)]:
         return None
     return dict(query_cluster(region, "ireland", "select seat, fan from sunday"))

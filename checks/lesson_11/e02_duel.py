@@ -76,7 +76,8 @@ def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
 def _has_past_duel(region: RegionView) -> bool:
     """Return whether a one-row transaction (Ann's) lost a conflict to one that began later (Ben's).
 
-    Other exercises can't match: a sale in a rush changes more rows, and in 11.5 the later transaction loses.
+    The transactions of other exercises can't be mistaken for these two: a sale in a rush changes more than one row, and
+    in 11.5 the later transaction loses.
     """
     try:
         single_row = [item for item in recent_transactions(region) if item.changed_rows == 1]

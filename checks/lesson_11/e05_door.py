@@ -85,13 +85,14 @@ def check_no_write_skew(region: RegionView, _evidence: Evidence) -> Passed:
     if len(on_duty) > 1:
         raise Mistake("both-stay", seen, expected)
     if not on_duty:
-        # If both guards left at once, there was no third transaction an hour later.
+        # The latest transactions include no conflict if both guards left at once. There was then no third transaction
+        # an hour later, so only the last two belong to this attempt.
         locked = any(item.has_locked_rows for item in transactions[-2:])
         raise Mistake(
             "last-one-left" if _has_conflict(latest) else "own-row" if locked else "both-left", seen, expected
         )
-    # Updating the other guard's row instead of reading it FOR UPDATE is correct too. Such a transaction isn't marked
-    # as locked, but it is among the latest.
+    # Updating the other guard's row instead of reading it FOR UPDATE is correct too. Such a transaction doesn't have
+    # `has_locked_rows` set, so include the latest transactions as well.
     if not _has_conflict([item for item in transactions if item.has_locked_rows] + latest):
         raise Mistake(
             "by-hand",

@@ -1,4 +1,6 @@
-"""Shared by the checks of lesson 12: queries on the loans, the branch, and notebook code for wrong answers."""
+"""Shared by the checks of lesson 12: queries on the library's book loans, the cluster's branch, and notebook code for
+wrong answers.
+"""
 
 from collections.abc import Iterable
 from datetime import datetime

@@ -1,4 +1,6 @@
-"""Shared by the checks of lesson 13: the brief and the plan, the rides, and the feature table."""
+"""Shared by the checks of lesson 13: the customer's requirements (the brief), the learner's cost plan, the runs of
+the bikes' workload (rides), and the table of database features.
+"""
 
 import re
 import sys
@@ -38,7 +40,7 @@ ROUNDING_FACTOR = Fraction(98, 100)
 END_OF_RIDES = (sys.maxsize, datetime.max.replace(tzinfo=UTC))
 """A sentinel that ends the last ride: the first report number and start time of an imaginary next ride."""
 CANDIDATES = ("rds", "rds-mysql", "aurora", "aurora-mysql", "global", "global-mysql", "dsql")
-"""The names that the lesson uses, simplest first."""
+"""The lesson's names for the database options that the learner chooses from, simplest first."""
 AZ_OUTAGE_EVENT = re.compile(r"AZ (\S+) is out")
 
 
@@ -158,7 +160,8 @@ def query_optional_table(region: RegionView, query: str) -> list[tuple[Any, ...]
 def latest_ride(region: RegionView, predicate: Callable[[Ride], bool]) -> Ride:
     """Return the latest ride that satisfies `predicate`, or else the latest ride.
 
-    The predicate skips the rides of later exercises. Raise Mistake `no-ride` or `no-reports`.
+    A check uses `predicate` to skip the rides that later exercises have started. Raise Mistake `no-ride` or
+    `no-reports`.
     """
     ride_starts = query_writer(
         region, "select first, extract(epoch from at)::float8 from ride order by first"
@@ -260,7 +263,7 @@ def parse_candidates(line: Any) -> set[str]:
 
 
 def recorded_typos(region: RegionView) -> list[tuple[datetime, int]]:
-    """Return the time of each typo and the number of the last report before it."""
+    """Return the time of each mistyped `delete` in the table `diary`, and the number of the last report before it."""
     query = "select extract(epoch from at)::float8, last_report from diary order by at"
     return [
         (from_epoch(at), int(last)) for at, last in query_optional_table(region, query) if last is not None

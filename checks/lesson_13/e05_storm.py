@@ -13,7 +13,10 @@ DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
 TRIAL_ROW_COUNT_SQL = " + ".join(
     f"(select count(*) from {table} where number = -t.number)" for table in ("report", "past")
 )
-"""Counts the rows of a report whose connection was cut at a random moment. A later ride moves them to `past`."""
+"""An SQL expression that counts the rows stored for one trial, a report whose connection was cut at a random moment.
+
+It counts in both tables, because a later ride moves the rows from `report` to `past`.
+"""
 
 _INSERT = '"insert into report values (%s, %s)'
 _ON_CONFLICT = " on conflict do nothing"

@@ -4,7 +4,9 @@ from aurora_lab.course.region_view import RegionView
 from .common import format_report_numbers, latest_ride, query_optional_table, recorded_typos, typos_during
 
 TYPO_BIKE = 5
-"""The typo deleted the reports of all bikes below this number, instead of only this bike's."""
+"""The stolen bike. The mistyped `delete` was meant for its reports, but deleted those of all bikes with a lower
+number.
+"""
 
 _RESTORE = (
     '((typo,),) = bikes.ask("select max(at) from diary")\n'

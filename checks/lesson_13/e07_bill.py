@@ -100,7 +100,7 @@ def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
             "`measured()` returns both numbers, for the same period. Divide them.",
         )
     usage, _ = read_priced_plan(evidence)
-    # Some learners round the number that they report, but price the exact one.
+    # Some learners round `each`, but compute `month` from the exact ratio. Accept either price.
     correct = min(
         (
             _monthly_cost_with_writes(usage, per_report * MONTHLY_REPORTS)
@@ -113,7 +113,8 @@ def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
         f"The plan, with {writes_per_report:.2f} log writes for each of the {MONTHLY_REPORTS:,} reports."
     )
     if abs(month - correct) > TOLERANCE_DOLLARS:
-        # The learner may have replaced the guess in `plan` by now, so price the guess explicitly.
+        # The original plan guessed one log write per report. The learner may have edited `plan` since, so compute the
+        # price of that guess here.
         if abs(month - _monthly_cost_with_writes(usage, MONTHLY_REPORTS)) < TOLERANCE_DOLLARS:
             raise Mistake("same-plan", seen, expected)
         raise Mistake(

@@ -25,7 +25,7 @@ class Rush:
 
 @dataclass(frozen=True, slots=True)
 class LoginRecord:
-    """One of the two connections that the notebook's scenario opens. `number` is 1 or 2."""
+    """One of the two connections that `florist.again` opens: `number` is 1 for the first, and 2 for the second."""
 
     number: int
     user: str

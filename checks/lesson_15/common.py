@@ -123,7 +123,7 @@ def green_cluster_name(deployment: Document) -> str:
 
 
 def upgrade_downtime_seconds(region: RegionView, cluster: str, belt: str) -> float | None:
-    """Return the longest gap between two scans of a belt, or None if its scans don't span an upgrade."""
+    """Return the longest gap between two scans of a conveyor belt, or None if its scans don't span an upgrade."""
     versions, longest = query_writer(
         region,
         cluster,

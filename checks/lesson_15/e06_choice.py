@@ -17,7 +17,8 @@ from .common import (
 )
 
 WEEKEND_MINUTES = (5 * MINUTES_PER_DAY + 18 * 60, 7 * MINUTES_PER_DAY + 6 * 60)
-"""Tacoma is closed from Saturday 6 p.m. until Monday 6 a.m. Both are in minutes of the week, local time."""
+"""The start and end of Tacoma's weekend (Saturday 6 p.m. to Monday 6 a.m.), in minutes since Monday 00:00 local time.
+"""
 
 
 def _modify_tacoma_code(arguments: str) -> str:

@@ -155,7 +155,7 @@ def _find_program_by_pid(region: RegionView, pid: int) -> str:
     if rows := query_writer(region, "select application_name from pg_stat_activity where pid = %s", pid):
         return _match_program(str(rows[0][0]))
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
-    # Read two files, because each covers only one hour.
+    # Read two log files, because each covers only one hour and the session may have ended in the previous one.
     for server_log in region.logs(writer, 2):
         if users := re.findall(
             rf":(\w+)@{DATABASE}:\[{pid}\]:.*(?:administrator command|user request)", server_log
@@ -221,7 +221,10 @@ def count_sessions(region: RegionView, program: str) -> int:
 
 
 def make_culprit_pid_finder(number: int) -> Copied:
-    """Return a function that finds the pid of the session that causes an incident, for answers that contain it."""
+    """Return a function that finds the pid of the session that causes an incident.
+
+    Pass it to `exercise` as `copied`, for answers in which the learner copies that pid from an earlier cell's output.
+    """
 
     def find_pid(region: RegionView) -> int:
         query = "select pid from pg_stat_activity where application_name = %s"

@@ -14,7 +14,7 @@ from .common import (
 )
 
 SAMPLE_POSITIONS, MIN_POSITIONS_PER_COMMIT = 200, 20
-"""How many of one district's newest positions are inspected, and the fewest that a commit must average."""
+"""How many of one district's newest positions are inspected, and the minimum average number of positions per commit."""
 INSERT_TIMEOUT_SECONDS = 5.0
 """The time to wait for a new position. The scooters send several a second."""
 

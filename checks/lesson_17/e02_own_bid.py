@@ -7,7 +7,9 @@ from ..common import require_available_writer
 from .common import CLUSTER, query_writer, require_auction_cluster
 
 MAX_PAGE_SECONDS = 1.5
-"""A page with a 0.2 s timeout is faster than this, even on a busy machine. One that waits out the lag is slower."""
+"""The time limit for a page. A page with a 0.2 s timeout meets it even on a busy machine, but a page that waits until
+a lagging reader catches up doesn't.
+"""
 LAGGED_BIDDERS = 5
 """The number of bidders, at the end of the evening, who bid while the readers lag by seconds."""
 TIMED_OUT_SECONDS = 0.18
@@ -129,7 +131,8 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
         if median(writer_durations) > TIMED_OUT_SECONDS:
             raise Mistake("never-there", f"{seen}, after they had waited.", "Most pages come from a reader.")
         raise Mistake("all-from-the-writer", f"{seen}.", "Most pages come from a reader.")
-    # A page without a timeout blocks on the first lagged bidder. Any other page may be slow by chance.
+    # Only time the first bidder after the readers fall behind, because that is where a `page` without a timeout
+    # blocks. Any other page may be slow by chance.
     if (first_lagged := durations[-LAGGED_BIDDERS:][0]) > MAX_PAGE_SECONDS:
         raise Mistake(
             "too-slow",

@@ -77,7 +77,8 @@ def check_vacuum_unblocked(region: RegionView, _evidence: Evidence) -> Passed:
             "A session on one of the readers still needs the old rows.",
             "That session is ended.",
         )
-    # A later report adds a column, which also ends the guide's session.
+    # A later part of the lesson adds a column while a report runs, which also ends the guide's session. So don't
+    # blame the learner once a report has run.
     if "guide" not in holds_xmin and not query_writer(region, "select 1 from reports limit 1"):
         raise Mistake(
             "harmed", f"On `{REPORT_READER}`, the program `guide` isn't connected.", "`guide` keeps reading."

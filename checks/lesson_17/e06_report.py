@@ -4,7 +4,7 @@ from aurora_lab.course.region_view import RegionView
 from .common import REPORT_READER, latest_report, require_no_blocked_visitors
 
 INITIAL_DELAY_MS, MIN_DELAY_MS = 3000, 10_000
-"""The initial `max_standby_streaming_delay`, and one that outlasts the report even on a busy machine."""
+"""The initial `max_standby_streaming_delay`, and a delay that lets the report finish even on a busy machine."""
 
 
 def _set_standby_delay_code(value: str, host: str = "VISITORS") -> str:

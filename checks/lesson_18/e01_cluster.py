@@ -6,7 +6,7 @@ from .common import CLUSTER, require_cluster_and_writer
 
 DAY_SECONDS = 24 * 3600
 RETRY_ADVICE = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."
-"""Asks for a fix in the answer cell itself, because a grader may run only that cell."""
+"""Advice that tells the learner to fix the answer cell itself, because a grader may run only that cell."""
 
 
 def _create_cluster_code(extra_arguments: str) -> str:

@@ -59,7 +59,8 @@ def pytest_configure() -> None:
     # The same goes for SIGHUP under `nohup`. Unlike SIG_IGN, a handler isn't inherited across exec.
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, lambda _number, _frame: None)
-    # Root's servers run as another user, who can't enter the private temporary folder that `pam_tmpdir` creates.
+    # When the tests run as root, the database servers run as another user, who can't enter the private temporary
+    # folder that `pam_tmpdir` creates.
     temporary = Path(tempfile.gettempdir()).resolve()
     if os.geteuid() == 0 and not all(path.stat().st_mode & 0o001 for path in (temporary, *temporary.parents)):
         os.environ["TMPDIR"] = tempfile.tempdir = "/tmp"
@@ -91,7 +92,7 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> scheduling.W
 def pytest_collection(session: pytest.Session) -> Generator[None, object, object]:
     """Precompile this worker's part of the test files, and collect with the garbage collector off.
 
-    Modules and test items live until the end of the run, so they are frozen to save repeated scans.
+    Modules and test items live until the end of the run, so `gc.freeze` exempts them from later garbage collections.
     """
     gc.disable()
     config = session.config

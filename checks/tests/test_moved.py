@@ -18,7 +18,8 @@ from aurora_lab.moved import old_names
 from aurora_lab.moved_paths import MOVED
 from support.commands import run_command
 
-# By module of aurora_lab, from 0f9fba8, e6aeac2, 361d4cf6 and 0f7fcccb. Importing `lab` would start a region.
+# The names that the releases 0f9fba8, e6aeac2, 361d4cf6 and 0f7fcccb import, keyed by module of aurora_lab. `lab` is
+# left out, because importing it would start a region.
 IMPORTED_NAMES = {
     "cli.hub_spawner": "ForkingSpawner",
     "cluster.quorum": "NAMES",

@@ -72,7 +72,10 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def start_region_and_load_boto3(home: Home, cluster: str) -> int:
-    """Run `start_region` while loading boto3, which takes half as long. Return the region's process ID."""
+    """Run `start_region`, and load boto3 meanwhile to save time. Return the region's process ID.
+
+    Loading boto3 takes half as long as starting the region.
+    """
     with ThreadPoolExecutor(1) as executor:
         future = executor.submit(start_region, home, cluster)
         import boto3  # noqa: PLC0415
@@ -152,7 +155,7 @@ def create_cluster(cluster: ProgramCluster, cluster_parameters: Mapping[str, str
 
 
 def are_instances_available(cluster: ProgramCluster) -> bool:
-    """Check the instances with a request that costs the region a sixth of a full health check."""
+    """Return whether all instances are available. This costs the region a sixth as much as a full health check."""
     instances = cluster.rds.describe_db_instances()["DBInstances"]
     return all(instance["DBInstanceStatus"] == "available" for instance in instances)
 

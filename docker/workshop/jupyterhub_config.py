@@ -49,11 +49,11 @@ c.SimpleLocalProcessSpawner.home_dir_template = f"{folder}/learners/{{username}}
 c.SimpleLocalProcessSpawner.environment = {"AURORA_LAB_HOME": lambda spawner: f"{spawner.home_dir}/region"}
 c.SimpleLocalProcessSpawner.cmd = ["serve", "--runtime", "embedded"]
 c.Spawner.start_timeout = c.Spawner.http_timeout = 300  # Seconds. A whole class starts at once.
-c.LocalProcessSpawner.interrupt_timeout = 60  # It also stops at once.
+c.LocalProcessSpawner.interrupt_timeout = 60  # A whole class also stops at once.
 atexit.register(stop_regions, folder / "learners")
-# The page on which a learner waits sends one request, which is answered when the server is ready. By default the
-# proxy gives up after 20 seconds, which leaves the page waiting forever. It also forwards only ten requests at a
-# time, which would lock out the eleventh learner.
+# While a learner's server starts, the hub's progress page sends one request, which is answered when it is ready. By
+# default the proxy gives up after 20 seconds, which leaves the page waiting forever. It also forwards only ten requests
+# at a time, which would lock out the eleventh learner.
 PROXY_SCRIPT = """
 from tornado.httpclient import AsyncHTTPClient
 AsyncHTTPClient.configure(None, max_clients=10_000)

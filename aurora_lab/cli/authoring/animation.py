@@ -26,7 +26,7 @@ from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, POSTGRESQL_ENGINE
 from aurora_lab.testing.temporary_region import aws_client, temporary_region
 
 OUTPUT_FILE = "pictures/failover.svg"
-"""The path relative to the lessons folder, because every copy of the course has that folder."""
+"""Where the animation is written. It goes inside the lessons folder, which every copy of the course includes."""
 LESSON, EXERCISE = "01", "01.8"
 CLUSTER = "bakery"
 FAILOVER_PATTERN = re.compile(r"(us-\w+-\d\w) failed, (\S+) took over")
@@ -77,7 +77,7 @@ def _record_failover(home: Home, instance_zones: dict[str, str], zone: str) -> l
         MasterUserPassword="fresh-rolls-1",
         **POSTGRESQL_ENGINE_PARAMS,
     )
-    # The first instance becomes the writer.
+    # The first instance created becomes the writer, so start with the one in the AZ that will fail.
     for name in sorted(instance_zones, key=lambda name: instance_zones[name] != zone):
         params = {
             "DBInstanceIdentifier": name,

@@ -30,7 +30,7 @@ INCLUDED_PATHS = (
     "README.md",
     "LICENSE",
 )
-"""The paths that learners get, if they exist. README links to other files are broken in the copy."""
+"""The paths that learners get, if they exist. The README's links to anything else won't work in the copy."""
 IGNORE_INSTRUCTOR_FILES = shutil.ignore_patterns("__pycache__", ".*_cache", "tests", "grading", "conftest.py")
 """Tests contain the answers, and the grading tools are only for instructors."""
 PACKAGE = "aurora_lab"
@@ -39,7 +39,7 @@ INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int | None]] = {
     "Prediction": {"tempting": 3, "ask": 4},
     "exercise": {"leaves": None},
 }
-"""The arguments to remove from each call: keyword and position (None if keyword-only)."""
+"""For each callable, the arguments that learners must not see, as name to position (None if keyword-only)."""
 
 
 def write_handout(paths: CoursePaths, target: Path) -> None:

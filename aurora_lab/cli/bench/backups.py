@@ -28,7 +28,9 @@ LARGE_ROWS = 4_600_000
 """The number of rows with `--large`: about 3 GB."""
 TIMEOUT_SECONDS = 600.0
 DISK_STABLE_SECONDS = 6.0
-"""How long disk usage must stay constant. A base backup may start three or four seconds after a load."""
+"""How long disk usage must stay constant before a load counts as finished. This allows for a base backup, which may
+start three or four seconds after the load.
+"""
 _POLL_SECONDS = 0.01
 _CREATE_TABLE_SQL = (
     "CREATE TABLE big AS SELECT i, repeat(md5(i::text), 20) AS t FROM generate_series(1, %d) AS i"
@@ -121,7 +123,8 @@ def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster)
         delete_seconds = time_call(restored.delete)
         free_bytes = shutil.disk_usage(data).free
         cloned, clone_seconds = time_creation(clone)
-        # Only the file system knows which blocks are shared, but its count includes other programs' files.
+        # With reflinks, only the file system knows which blocks are shared, so measure the drop in free space. That
+        # figure also includes whatever other programs write in the meantime.
         clone_bytes = (
             free_bytes - shutil.disk_usage(data).free
             if has_reflinks

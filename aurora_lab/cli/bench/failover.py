@@ -30,7 +30,9 @@ from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 
 ROUNDS = 3
 WARMUP_SECONDS = 1.5
-"""Longer than one DNS TTL on the lab clock (0.5 s), like a client that has been connected for a while."""
+"""How long the client writes before the failure. This exceeds one DNS TTL on the lab clock (0.5 s), so that the
+client behaves like one that has been connected for a while.
+"""
 FAILOVER_TIMEOUT_SECONDS = 30.0
 
 DRILL_CLIENT_SCRIPT = """

@@ -3,9 +3,9 @@
 All three run the same solved notebook against real databases held in memory.
 
 nbgrader is configured by `docker/grading/nbgrader_config.py`. Each submission gets its own region, so that one
-learner's clusters don't count for the next. otter can't do that, so it shares one running region (the lesson cleans
-up after itself). Both run one submission at a time as the grader's user, start each kernel and `aws` process from
-scratch, and trust the notebook's own checks.
+learner's clusters can't earn points for the next learner. otter can't do that, so it shares one running region (the
+lesson cleans up after itself). Both run one submission at a time as the grader's user, start each kernel and `aws`
+process from scratch, and trust the notebook's own checks.
 
 Our grader gives each submission its own region and user, forks kernels and `aws` from preloaded processes, and grades
 in parallel.

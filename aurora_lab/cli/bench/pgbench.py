@@ -15,11 +15,15 @@ from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.temporary_region import require_region_info
 
 REGION_RESTARTS = 5
-"""How many region starts to sample. A process runs up to 10% faster or slower depending on its placement."""
+"""How many times the region is restarted and measured again. The same code runs up to 10% faster or slower from one
+process to the next, depending on where the operating system places it.
+"""
 WARMUP_SLICE_SECONDS = 3
 SLICES = 4
 SLICE_SECONDS = 1
-"""Slices are short, so that second-to-second changes in the machine's speed affect both routes equally."""
+"""The length of one pgbench run (a slice). Routed and direct runs alternate and are short, so that second-to-second
+changes in the machine's speed affect both equally.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -38,7 +38,9 @@ POOL_SIZE = 9
 POOL_PERCENT = 2
 SLICES = 3
 TRANSACTIONS_PER_CLIENT = 200
-"""Each slice runs a fixed count, because pgbench's time limit would include connecting the clients."""
+"""Each pgbench run (a slice) executes a fixed number of transactions. A time limit would include the time that the
+clients take to connect.
+"""
 PROXY_NAME = "bench"
 
 

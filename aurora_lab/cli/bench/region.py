@@ -27,7 +27,9 @@ USER, PASSWORD = "bench", "bench-mark-1"
 TIMEOUT_SECONDS = 60.0
 ROUNDS = 3
 PAUSE_SECONDS = 4.0
-"""The pause before creating each cluster. The idle region uses it to prepare one, as it would for a learner."""
+"""The pause before creating each cluster. An idle region prepares the next cluster in advance, and this gives it the
+time that it would have between a learner's commands.
+"""
 BECOME_IDLE_SECONDS = 60.0
 """The time until a new cluster is idle. PostgreSQL writes WAL for about 40 s, and idling starts 10 s later."""
 IDLE_SAMPLE_SECONDS = 30.0
@@ -42,7 +44,9 @@ def time_call(action: Callable[[], object]) -> float:
 
 
 def wait_until_connectable(connect: Callable[[], psycopg.Connection[Any]], in_recovery: str = "f") -> None:
-    """Wait until a new connection reaches a reader (`t`) or a writer (`f`). Raise TimeoutError otherwise."""
+    """Wait until a new connection reaches a reader (`in_recovery="t"`) or a writer (`"f"`). Raise TimeoutError if none
+    does in time.
+    """
 
     def has_expected_role() -> bool:
         try:
@@ -128,7 +132,7 @@ class BenchRegion:
     def measure_memory(self, instance_class: str) -> tuple[int, int]:
         """Return the PSS in bytes of the region and three servers, just after work and when idle.
 
-        The volume benchmark measures the storage nodes.
+        The storage nodes are left out, because the volume benchmark measures them.
         """
         with self.temporary_cluster(3, instance_class):
             time.sleep(3.0)

@@ -36,7 +36,9 @@ class ResultRow:
     failure: str = ""
     """The reason why there is no value."""
     noise: float | None = None
-    """Two standard errors of the ratio, from the slices of this run."""
+    """The measurement noise: twice the standard error of the ratio, computed from the alternating samples of this
+    run.
+    """
     within_noise: bool = False
     """Whether the ratio misses its target by less than the noise, which makes this run inconclusive."""
 

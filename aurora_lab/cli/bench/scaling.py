@@ -1,6 +1,6 @@
 """Checks that CPU time scales well, for failovers with many readers and downloads of long server logs.
 
-CPU time depends little on the machine's other load.
+It measures CPU time rather than elapsed time, because CPU time depends little on the machine's other load.
 """
 
 from __future__ import annotations
@@ -71,7 +71,8 @@ def _failover_cpu_seconds(bench: BenchRegion, cluster: ProgramCluster, failover_
     region = psutil.Process(require_region_info(bench.home).pid)
     (server,) = (process for process in region.children() if _cluster_name_setting(process) == resource)
     time.sleep(PAUSE_SECONDS)
-    # A killed server's children aren't reaped here, so their time is missing from the second count.
+    # When the server is killed, its children are orphaned and their CPU time is missing from the total taken after
+    # the failover. So leave them out of the total taken before it, too.
     orphans = process_tree(server)[1:] if failover_kind == "killed" else []
     before = cpu_seconds(process.pid for process in process_tree(region) if process not in orphans)
     trigger_failover(cluster, failover_kind)

@@ -175,7 +175,7 @@ def measure_stock_commit_rates(bench: BenchRegion, clients: int) -> tuple[float,
     spec = ServerSpec(
         name=f"{root.parent.name[:8]}-stock", root=root, data=root / "data", port=find_free_port()
     )
-    # By default, this role in the template doesn't wait for the quorum.
+    # The template configures rdsadmin not to wait for the quorum, so turn synchronous commit back on.
     variables = {"PGOPTIONS": "-c synchronous_commit=on"}
     login = PgbenchLogin("127.0.0.1", spec.port, "rdsadmin", manual.password, variables)
     conninfo = f"host=127.0.0.1 port={spec.port} user={login.user} password={login.password}"

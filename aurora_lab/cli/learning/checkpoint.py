@@ -76,7 +76,8 @@ def checkpoint_command(
             solved_cells, silent_runner, lambda message: click.echo(message, err=True)
         )
         for name in {notebooks.cell_mark(cell).get("exercise", "") for cell in solved_cells} - {""}:
-            # `lab.resume()` replays only the exercises that have an entry.
+            # Record an empty entry, because `lab.resume()` replays only the exercises that appear in the lesson's
+            # record.
             LessonRecord(home, selected_lesson.number).record_evidence(name, {})
     _fill_in_answers(
         learner_workspace, selected_lesson, solved_cells, ProgressLog(home).solved_exercises().keys()

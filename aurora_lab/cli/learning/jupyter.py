@@ -354,7 +354,9 @@ def _can_encrypt() -> bool:
 
 
 def _is_wsl(binfmt_dir: Path = Path("/proc/sys/fs/binfmt_misc")) -> bool:
-    """Return whether Windows programs can run here. With systemd, WSL names the entry `WSLInterop-late`."""
+    """Return whether Windows programs can run here. WSL registers a binfmt_misc entry for them, called `WSLInterop`, or
+    `WSLInterop-late` under systemd.
+    """
     return any(binfmt_dir.glob("WSLInterop*"))
 
 

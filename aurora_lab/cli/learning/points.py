@@ -64,7 +64,7 @@ FOLLOW_ON_FAILURE_MESSAGE = (
 
 
 class PartlyGradedError(Exception):
-    """The grader failed on some exercises. `cards` names them, and has the points of the others."""
+    """The grader itself failed on some exercises. `cards` lists those exercises and shows the points for the others."""
 
     def __init__(self, cards: list[Card]) -> None:
         super().__init__()
@@ -97,7 +97,7 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
 
 
 def _print_cards(cards: Sequence[Card], *, html: bool) -> None:
-    if html:  # a page is read from the top, so put the total first
+    if html:  # in the browser, the reader starts at the top, so put the total first
         click.echo("\n".join(card.mime_bundle()["text/html"] for card in (cards[-1], *cards[:-1])))
     else:
         for card in cards:

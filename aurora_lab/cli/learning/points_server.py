@@ -30,7 +30,9 @@ class PointsHandler(APIHandler):
 
     auth_resource = "kernels"
     _grading_lock: ClassVar[asyncio.Lock] = asyncio.Lock()
-    """Grade one notebook at a time. Each needs a region's memory, and a class may share the machine."""
+    """Grade one notebook at a time. Each grading run needs the memory for a whole region, and many students may share
+    this machine.
+    """
     _process: subprocess.Popen[bytes] | None = None
     _client_disconnected = False
 
@@ -69,7 +71,8 @@ class PointsHandler(APIHandler):
                 return {}
             with tempfile.TemporaryFile() as stdout, tempfile.TemporaryFile() as stderr:
                 code = await self._run_points(notebook, stdout, stderr)
-                if code == 0 or (code == 1 and _read_text(stdout)):  # the cards list what wasn't graded
+                # with exit code 1, any cards on stdout say which exercises weren't graded
+                if code == 0 or (code == 1 and _read_text(stdout)):
                     return {"cards": _read_text(stdout)}
                 return {"message": _read_text(stderr).rpartition("aurora-lab: ")[2]}
 

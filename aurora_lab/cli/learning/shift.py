@@ -100,7 +100,8 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
         os.environ.update(PGPASSWORD=cluster.login.password, PGDATABASE=DATABASE)
         shop = Shop(cluster, seed)
         shop.open()
-    # The grader rebuilds a shift from its seed alone, so a replay can't be graded.
+    # The grader rebuilds a shift from its seed alone. A --missed replay also depends on the previous shift, so it
+    # can't be graded.
     submission = (
         None
         if missed

@@ -217,7 +217,9 @@ def _join_lines(value: Any) -> Any:
 
 
 def _hash_file(path: Path) -> str | None:
-    """Return the hash of a regular file, or None for anything else, which this module never creates."""
+    """Return the hash of a regular file, or None for anything else. A symlink or folder must be the learner's own,
+    because this module copies only regular files.
+    """
     return None if path.is_symlink() or not path.is_file() else _hash_content(path.name, path.read_bytes())
 
 

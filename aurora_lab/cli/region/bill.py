@@ -105,7 +105,7 @@ def _bill_cluster(
 ) -> None:
     home = context.get_home()
     info = context.require_running_region(home)
-    # Imported only if there is a region.
+    # Import these late, because pricing a plan doesn't need them.
     from aurora_lab.course.views.cluster_bill import compute_cluster_bill  # noqa: PLC0415
     from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
 

@@ -29,7 +29,8 @@ def start_command(runtime: str, scale: float | None) -> None:
     """
     home = context.get_home()
     info = context.start_region(home, runtime, scale)
-    configure_shell_clients(home, info, os.environ)  # for shells that are still open
+    # update the client settings for shells that were pointed at the region before this start
+    configure_shell_clients(home, info, os.environ)
     click.echo(f"The region {info.region} is ready ({info.runtime} runtime): {info.url}")
     for notice in pop_startup_notices(home):
         click.echo(notice)

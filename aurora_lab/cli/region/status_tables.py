@@ -63,7 +63,7 @@ def format_megabytes(size: object) -> str:
 
 def _summary_table(state: Mapping[str, Any]) -> Table:
     rows = Table.grid(padding=(0, 2))
-    # The reason begins with the runtime's name.
+    # `runtime_reason` begins with the runtime's name, so it can replace `runtime`.
     runtime = state.get("runtime_reason") or state.get("runtime")
     rows.add_row("Region", f"{state.get('region')} at {state.get('url')}, process {state.get('pid')}")
     rows.add_row("Version", str(state.get("version")))

@@ -373,7 +373,9 @@ def _report_similar_submissions(
 
 
 def _write_platform_results(platform: str, graded: GradingSummary) -> None:
-    """Write a platform's results file. Raise CommandError if a grader failure would count as no points."""
+    """Write a platform's results file. If the grader itself failed, raise CommandError instead, because the platform
+    would record the failure as zero points.
+    """
     if graded.failed:
         autograder_results_path(platform).unlink(missing_ok=True)
         raise CommandError(

@@ -47,7 +47,9 @@ class _SharedResources:
                 folder = Path(
                     self._exit_stack.enter_context(tempfile.TemporaryDirectory(prefix="aurora-lab-hub-"))
                 )
-                folder.chmod(0o755)  # under root, the database servers' user must traverse it
+                # when the hub runs as root, the database servers run as another user, who must be able to enter this
+                # folder
+                folder.chmod(0o755)
                 self._socket = self._exit_stack.enter_context(run_fork_server(folder / "own", SERVER_MODULE))
                 create_cluster_template(folder / TEMPLATES_FOLDER, "embedded")
             return self._socket
@@ -79,7 +81,8 @@ class ForkingSpawner(SimpleLocalProcessSpawner):  # type: ignore[misc]
             self.log.warning("The fork server isn't responding (%s). Starting a new process instead.", error)
             return await self._start_subprocess()
         child.detach()
-        # `poll` and `stop` work without a Popen, as for servers that outlive a restart of the hub.
+        # There is no Popen object for a forked child. The inherited `poll` and `stop` then use the PID alone, as they
+        # do for servers that outlive a restart of the hub.
         self.proc, self.pid = None, child.pid
         return self.ip or "127.0.0.1", self.port
 

@@ -56,7 +56,7 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
     context.activate_region_environment(home, info, Audience.SHELL)
 
     def on_ready(address: str) -> None:
-        # Use a single stream, because a container's log may interleave two.
+        # Print everything to stdout, because a container's log may mix up the order of stdout and stderr.
         click.echo(f"The region {info.region} is ready. Open this address in your browser:")
         click.echo(address)
         click.echo("Ctrl-C stops JupyterLab and the region. Your notebooks and clusters are kept.")
@@ -70,7 +70,8 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
             with jupyter.reserve_port(port) as jupyter_port:
                 jupyter.serve_jupyterlab(session, notebook, jupyter_port, False, on_ready, ip=ip)
     finally:
-        # Free an absent learner's memory, and stop the region cleanly before a container kills it.
+        # Stop the region together with JupyterLab. That frees its memory when the learner has left, and shuts it down
+        # cleanly before a stopping container kills it.
         client.stop_region(home)
 
 

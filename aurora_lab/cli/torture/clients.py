@@ -105,8 +105,8 @@ class Workload:
         with self._connect(host) as connection:
             ((server,),) = self._fetch_all(connection, self.instance_name_query)
             visible, staleness, _ = self._read_and_record(connection, server, VisibleRows())
-            # An instance may lag while it is unavailable or has only just recovered, so check its status and read
-            # again.
+            # An instance is allowed to lag while it is unavailable or has only just recovered. So report it as stale
+            # only if it is available now and a second read is stale, too.
             if staleness and self._target.is_instance_available(server):
                 visible, staleness, missing = self._read_and_record(connection, server, visible)
                 if staleness:

@@ -69,7 +69,9 @@ RESTORE_CHECK_CLASSES: dict[str, type[RestoreCheck]] = {
     DsqlTarget.engine: DsqlRestoreCheck,
 }
 MIN_WRITES = 100
-"""The number of writes to acknowledge before a source is stopped, and on each side of a backtrack's target."""
+"""How many writes must be acknowledged before the cluster is stopped for a restore check. A backtrack check needs this
+many both before and after its target time.
+"""
 FAULTS_PER_ROUND = 10
 DEFAULT_FAULTS = 100
 RETRY_TIMEOUT_SECONDS = 60.0

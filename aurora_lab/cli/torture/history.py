@@ -32,7 +32,7 @@ MAX_STALENESS_SECONDS = 10.0
 OUTAGE_SECONDS = 2.0
 """After this long without an acknowledgment, the writer counts as down."""
 LOAD_SAMPLE_SECONDS = 1.0
-"""The longest time to which one sample of the load factor is applied."""
+"""The longest interval that one sample of the load factor may scale. Any time beyond it counts as real time."""
 
 
 class Duration(NamedTuple):
@@ -246,7 +246,7 @@ class History:
     def find_restore_violations(
         self, rows: Sequence[int], since: HistoryPoint, until: HistoryPoint
     ) -> list[str]:
-        """Return the violations in a copy that was restored to a point from `since` to `until`."""
+        """Return the violations in a restored copy whose recovery target lies somewhere between `since` and `until`."""
         present = set(rows)
         violations = self._find_invalid_rows(rows)
         if missing := set(islice(self.acknowledged, since.acknowledged)) - present:

@@ -67,7 +67,9 @@ class MySqlWorkload(Workload):
 
 
 def _identify_server(cursor: Any) -> tuple[str, str]:
-    """Return the instance's name and its server's start time, which stands in for the timeline that binlogs lack."""
+    """Return the instance's name and its server's start time. MySQL has no WAL timelines, so the history uses the start
+    time as the timeline.
+    """
     start_times = []
     for _ in range(3):  # each estimate is at most a second late
         cursor.execute("SHOW GLOBAL STATUS LIKE 'Uptime'")

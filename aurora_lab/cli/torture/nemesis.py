@@ -64,7 +64,9 @@ NODES_LOST_BY_FAULT = {"node": 1, "pause": 1, "az": 2}
 MAX_NODES_DOWN = len(NODE_NAMES) - READ_QUORUM
 """One AZ and one more storage node."""
 IN_SYNC_TIMEOUT_SECONDS = 120.0
-"""This is long because storage nodes have no writer to replicate from during an upgrade."""
+"""How long to wait for all storage nodes to be in sync. It is long because they have no writer to replicate from during
+an upgrade.
+"""
 SLOW_REBOOT_SECONDS_RANGE = 12.0, 14.0
 INJECTION_RETRY_SECONDS = 5.0
 
@@ -103,7 +105,7 @@ class Nemesis:
                 writer = self._target.server_processes(self._target.writer_and_readers()[0])
                 injected = self._inject_fault(kind)
             except TimeoutError:
-                raise  # It is an OSError, which the next clause would swallow.
+                raise  # TimeoutError is an OSError, so the next clause would swallow it.
             except TRANSIENT_ERRORS:
                 return False
             self.writer_kills += injected and any(map(is_dead_or_frozen, writer))

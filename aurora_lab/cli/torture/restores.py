@@ -1,7 +1,7 @@
 """Restores the torture target during faults, and checks the restored copy.
 
 Each check restores the target to a point in time, reads the copy and deletes it. The copy needn't become available
-while faults continue, but it must soon after the last one.
+while faults continue, but it must become available soon after the last one.
 """
 
 from __future__ import annotations
@@ -66,7 +66,9 @@ class RestoreCheck:
         self._last_error = ""
         self.title = f"from a {target.stopped_label} source" if kind == STOPPED_SOURCE else f"from a {kind}"
         self._violations = ["the check ended without a result"]
-        """The initial value is reported if the thread ends without a result."""
+        """The thread replaces this placeholder with its findings. If it crashes first, the placeholder is reported as a
+        violation.
+        """
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
@@ -113,7 +115,7 @@ class RestoreCheck:
 
     def _restore_point_in_time(self) -> tuple[HistoryPoint, HistoryPoint]:
         def attempt() -> HistoryPoint:
-            # A major upgrade begins a new backup.
+            # A major upgrade starts a new backup, so points from before the upgrade may no longer be restorable.
             earliest = self._target.earliest_restorable_time()
             candidates = [point for point in self._candidate_points if earliest and point.at > earliest]
             if self._kind == BEFORE_NEW_BASE_BACKUP:

@@ -1,7 +1,8 @@
 """The base class for torturing RDS instances and DSQL clusters, which archive the WAL of a single primary.
 
-Their backup is most at risk while it takes a new base backup. Each round therefore runs a bulk load until there is
-one, and restores to the last point before it. The restore window may shrink only when the backup is full.
+Their continuous backup is most at risk while a new base backup is being taken. Each round therefore runs a bulk load
+until it triggers a base backup, and then restores to the last point before that base backup ended. The restore window
+may shrink only when the backup is full.
 """
 
 from __future__ import annotations
@@ -26,7 +27,9 @@ from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 RETENTION_DAYS = 35
 BATCH_INTERVAL_SECONDS = 0.15
 BATCHES_PER_TABLE = 10
-"""The bulk load then recreates its table, so that the WAL grows but the database doesn't."""
+"""After this many batches, the bulk load drops and recreates its table, so that the WAL grows but the database
+doesn't.
+"""
 _BATCH_SQL = "INSERT INTO ballast SELECT repeat(md5(i::text), 30) FROM generate_series(1, 2000) AS i"
 """Inserts 2 MB, which is within DSQL's limits for a transaction."""
 
@@ -45,7 +48,9 @@ class SinglePrimaryTarget(TortureTarget, ABC):
         """Return each server's port, by its name in `writer_and_readers`. May raise `client.RegionError`."""
 
     def has_window_shrink_event(self) -> bool:
-        """Return whether an event names the current start of the restore window. True if the target has no events."""
+        """Return whether an event has announced the new start of the restore window. A target that has no event log
+        always returns True.
+        """
         return True
 
     def read_backup_manifest(self) -> dict[str, Any]:

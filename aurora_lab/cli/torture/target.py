@@ -144,9 +144,10 @@ class TortureTarget(ProgramCluster):
         return contextlib.nullcontext()
 
     def check_restore_window(self, _violations: list[str]) -> contextlib.AbstractContextManager[None]:
-        """Check the restore window during a round.
+        """Return a context manager that checks that the restore window doesn't shrink during a round.
 
-        An Aurora cluster's window may shrink, because upgrades start a new backup.
+        This default checks nothing. An Aurora cluster's window is allowed to shrink, because upgrades start a new
+        backup.
         """
         return contextlib.nullcontext()
 

@@ -94,9 +94,9 @@ class RealAws:
     ) -> None:
         """Raise RealAwsError if the session's keys must not be sent to the endpoint.
 
-        `endpoint_url` substitutes the lab's region for AWS. `regions` are the Regions to search for resources; the
-        default is all. If `is_profile_explicit` is false, the account is only the shell's default, and may not be the
-        one that the user means.
+        If `endpoint_url` is given, requests go to the lab's region there instead of to AWS. `regions` are the Regions
+        to search for resources; the default is all. If `is_profile_explicit` is false, the account is only the shell's
+        default, and may not be the one that the user means.
         """
         validate_keys_for_endpoint(session, endpoint_url)
         self._session = session
@@ -415,7 +415,8 @@ class RealAws:
             raise RealAwsError(prefix + " ".join(deployment.format_reminder() for deployment in outstanding))
         other_profiles = [name for name in self._session.available_profiles if name != self.profile]
         if other_profiles and not (to_delete or self._on_lab or self._is_profile_explicit):
-            # The cells always name a profile, and may have run on another computer or with an earlier release.
+            # Suggest the other profiles. The cells always name a profile, but there is no record of it here if they
+            # ran on another computer or with an earlier release.
             command = format_teardown_command(
                 lesson, other_profiles[0] if len(other_profiles) == 1 else "PROFILE", None
             )

@@ -20,7 +20,7 @@ class RealAwsMagic:
         self._print = print_line
         self._aws: RealAws | None = None
         self._plan: LessonPlan | None = None
-        """The plan of the last cell that declared one."""
+        """The most recent plan (the resources to create) that a cell declared in its `%%real_aws` line."""
 
     @property
     def aws(self) -> RealAws:

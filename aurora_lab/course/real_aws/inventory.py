@@ -54,7 +54,7 @@ class Inventory:
     def unowned_resource_hints(
         self, include_unowned: bool, command: str = "aurora-lab aws teardown"
     ) -> list[str]:
-        """Return instructions for removing unowned resources too. `command` is the one that removes the others."""
+        """Return instructions for removing unowned resources too. `command` is the teardown command to extend."""
         if include_unowned or not self.unowned:
             return []
         return [

@@ -1,4 +1,4 @@
-"""Records the accounts in which lessons were run, so that a teardown with another profile can point to them.
+"""Records the accounts in which lessons were run, so that a teardown can warn about accounts that it didn't search.
 
 The records are stored outside the lab's home, because AWS keeps billing after `aurora-lab reset` or a switch to
 another home.

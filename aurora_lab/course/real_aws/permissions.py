@@ -1,8 +1,8 @@
 """Finds the IAM permissions that the caller lacks for a lesson's cells, without creating anything (FACTS 8.48).
 
 IAM's policy simulator covers every action, but most learners aren't allowed to use it. The fallback probes the calls
-that would otherwise fail only after an instance is being billed. It sends them for nonexistent resources, so AWS
-answers either "access denied" or "not found".
+that the cells make only after they have created an instance, when a denial would already have cost money. It sends them
+for nonexistent resources, so AWS answers either "access denied" or "not found".
 """
 
 from __future__ import annotations
@@ -153,7 +153,7 @@ def _policy_source_arn(iam: Any, principal: Principal) -> str:
 def _probe_access(
     create_client: Callable[[str], Any], principal: Principal, actions: Collection[str]
 ) -> AccessReport:
-    """Test permissions with harmless calls. Those for creating and deleting remain unverified."""
+    """Test permissions with harmless calls. The permissions to create and delete remain unverified."""
     missing_name = f"aurora-lab-probe-{uuid.uuid4().hex}"
     secret = _sample_resource_arn("secretsmanager:", principal, missing_name)
     cluster = principal.resource_arn("rds", f"cluster:{missing_name}")
@@ -164,7 +164,7 @@ def _probe_access(
         "rds-data:ExecuteStatement": lambda data: data.execute_statement(
             resourceArn=cluster, secretArn=secret, sql="select 1"
         ),
-        # Not alias/aws/secretsmanager: describing it creates that key.
+        # Use a made-up key ID instead of alias/aws/secretsmanager, because describing that alias creates the key.
         "kms:DescribeKey": lambda kms: kms.describe_key(
             KeyId=_sample_resource_arn("kms:", principal, missing_name)
         ),

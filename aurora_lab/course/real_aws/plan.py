@@ -29,7 +29,9 @@ MAGIC = "%%real_aws"
 DEFAULT_BUDGET_DOLLARS = 3.0
 """The most that a lesson may cost before its resources expire."""
 DEFAULT_EXPIRY_HOURS = 2.0
-"""After this time, a lesson's resources count as forgotten."""
+"""The default lifetime of a lesson's resources. After it, they are listed as expired, but aren't deleted
+automatically.
+"""
 OR_EXPRESS = "or express"
 PLAN_EXAMPLE = "`NN | 2 Aurora db.t4g.medium | 1 RDS Multi-AZ db.t4g.medium 20 GB`"
 RDS_STORAGE_PRICE: Final = (float(price_book().get("rds.gp3").price), price_book().get("rds.gp3").fact)

@@ -208,7 +208,9 @@ def _is_default_group(item: Mapping[str, Any], kind: ResourceKind) -> bool:
 
 
 def _infer_backup_tags(kind: ResourceKind, item: Mapping[str, Any]) -> dict[str, str]:
-    """Infer a retained backup's tags from its name. It has no tags unless its cluster was created with them."""
+    """Infer a retained backup's tags from the name of its cluster or instance.
+
+    A backup has no tags of its own, unless they were requested for it when the cluster or instance was created."""
     name_field = {CLUSTER_BACKUP: "DBClusterIdentifier", BACKUP: "DBInstanceIdentifier"}.get(kind, "")
     match = _LESSON_NAME_PATTERN.fullmatch(str(item.get(name_field) or ""))
     return {TAG_KEY: TAG_VALUE, LESSON_KEY: match[1]} if match else {}

@@ -49,7 +49,7 @@ def is_transient_error(error: BotoCoreError | ClientError) -> bool:
 
 
 class Teardown:
-    """Deletes the confirmed resources, and those that have since joined their clusters."""
+    """Deletes the resources that the user confirmed, and any that have been added to those clusters since."""
 
     def __init__(
         self,
@@ -67,7 +67,7 @@ class Teardown:
         self._last_errors: dict[tuple[str, str, str], str] = {}
         """AWS's latest reason for not deleting each resource."""
         self._undeletable: dict[tuple[str, str, str], Resource] = {}
-        """Resources that AWS has refused permanently."""
+        """Resources that AWS refuses to delete, for a reason that waiting won't fix."""
         self._shared_clusters: set[tuple[str, str]] = set()
         """The (Region, name) of clusters that contain another person's resource."""
         self._failed_rounds = 0
@@ -208,7 +208,7 @@ class Teardown:
         return False
 
     def _is_blocked_permanently(self, resource: Resource) -> bool:
-        """Return whether a resource that won't be deleted depends on this one."""
+        """Return whether this resource is still in use by another one that the teardown can't or mustn't delete."""
         undeletable = [other for other in self._undeletable.values() if other.region == resource.region]
         if resource.kind is CLUSTER:
             is_shared = (resource.region, resource.name) in self._shared_clusters

@@ -9,7 +9,7 @@ from typing import Any
 INCIDENT_DELAY_SECONDS = 0.5
 """How long the client runs undisturbed before the incident."""
 RECOVERED_ATTEMPTS = 40
-"""A watch ends after this many consecutive successful attempts."""
+"""The client counts as recovered, and stops, after this many consecutive successful attempts."""
 ATTEMPT_PAUSE_SECONDS = 0.02
 FAULT_PREFIX = "fault: "
 

@@ -173,7 +173,8 @@ class LabCluster:
         if is_global or cluster["Engine"] == MYSQL_ENGINE:
             time.sleep(self.dns_ttl())  # its endpoint may just have moved
         elif instances and SERVERLESS_CLASS not in {item["DBInstanceClass"] for item in instances.values()}:
-            self._wait_until_writer_reachable()  # A connection would wake a serverless instance.
+            # This is skipped for serverless instances, because a connection would wake a paused one.
+            self._wait_until_writer_reachable()
 
     def _wait_until_writer_reachable(self) -> None:
         """Connect to the cluster endpoint until that succeeds or fails with a permanent error.

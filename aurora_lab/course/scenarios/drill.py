@@ -29,8 +29,8 @@ class DrillScenario(Scenario):
         """Run a Python program while these incidents happen to the cluster, and report how it handled them.
 
         The incidents are those of `aurora-lab drill --list`, except those that change a cluster permanently. The
-        drill stops at the program's first mistake. If it includes `cut`, a program that passes gets 20 more cuts at
-        random times.
+        drill stops at the program's first mistake. If the incidents include `cut` and the program passes, its
+        connections are then cut 20 more times, at random moments.
         """
         cuts = self._run_drill(program, DRILL_DATABASE, incidents, SEEDS if "cut" in incidents else ())
         if cuts is None:

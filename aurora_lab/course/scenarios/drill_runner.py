@@ -48,8 +48,8 @@ CLI_ONLY_ADVICE = re.compile(r" If something starts it again in production.*--re
 class NotebookCluster(ProgramCluster):
     """A learner's cluster, which can also be used from a notebook that is being graded.
 
-    Such a notebook can't administer the region or reach all of its addresses. It uses the learner's login and the
-    region's first address instead.
+    A notebook that is being graded doesn't have the region's token, so it can't administer the region or reach all of
+    its addresses. It uses the learner's login and the region's first address instead.
     """
 
     def endpoint_addresses(self) -> dict[str, str]:

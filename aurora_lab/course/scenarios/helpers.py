@@ -57,7 +57,8 @@ class BackgroundStatement(Thread):
         self.state = "still waiting"
         self._connected = Event()
         self.start()
-        # The caller relies on the statement having reached the server: it may read while the commit waits.
+        # Give the statement time to reach the server. The caller's next step may be a read that must happen while
+        # this statement's commit is waiting.
         self._connected.wait(CONNECT_SECONDS)
         self.join(STATEMENT_HEAD_START_SECONDS)
 
@@ -169,7 +170,8 @@ class LabHelpers:
                     incident_thread = Thread(target=_run_and_print, args=[incident])
                     incident_thread.start()
                 elif incident_thread and number == (first + 3 * last) // 4:
-                    # The last orders must follow the incident, however long it takes. This doesn't count as a wait.
+                    # Wait for the incident to finish, so that the last quarter of the orders is sent after it. This
+                    # pause doesn't count toward the longest wait.
                     incident_thread.join()
                     waiting_since = time.monotonic()
                 while True:
@@ -291,7 +293,10 @@ def _run_and_print(incident: Callable[[], object]) -> None:
 
 
 def _find_fault_error(fault: str) -> str:
-    """Return why a fault's text is invalid, or "". Call it before the first order, since orders can't be repeated."""
+    """Return why a fault's text is invalid, or "" if it is valid.
+
+    Call this before the first order. Orders that are already stored can't be taken again with a corrected fault.
+    """
     kind, _, name = fault.partition(" ")
     if not name:
         return f'A fault needs both a kind and a name, such as "instance shop-1", not "{fault}".'

@@ -21,7 +21,7 @@ from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
-"""How long a watch lasts if no attempt fails, and its stall timeout while attempts are failing."""
+"""How long `FailoverScenario.watch` runs if no attempt fails, and its stall timeout while attempts are failing."""
 INCIDENT_STALL_SECONDS = 10.0
 """Stall timeout for an incident that outlasts the watch, such as one that is stuck on a failed AZ."""
 QUORUM_BLOCKING_NODES = ("a1", "b1", "c1")

@@ -33,7 +33,9 @@ MIN_ATTEMPTS, ATTEMPT_PAUSE_SECONDS = 5, 0.08
 COLUMN_SECONDS, MAX_COLUMNS = 0.2, 80
 """The time per column of a sales timeline. It grows if the timeline would have too many columns."""
 SATURDAY_SALES, UNREPLICATED_SALES = 30, 8
-"""The number of sales on Saturday, and how many of them happen just before the outage."""
+"""The number of sales in `sell_until_region_outage`, which the lesson calls Saturday, and how many of the last ones
+never reach the other Region.
+"""
 
 
 class ScenarioError(Exception):
@@ -198,7 +200,7 @@ def copy_old_sales(source_host: str, target_host: str) -> None:
 
 
 def reset_sales(host: str) -> None:
-    """Undo an earlier attempt's changes to Saturday's seats, and empty the table `sorry`."""
+    """Undo an earlier attempt at the exercise: restore the sales that `copy_old_sales` saved, and empty `sorry`."""
     _query(
         host,
         """delete from sorry;
@@ -242,7 +244,8 @@ def _wait_for_attempts(box_offices: Sequence[BoxOffice]) -> None:
 
 
 def _apply_change(change: Callable[[], object]) -> None:
-    # Learners often run a cell with both switchovers when the first one is already done.
+    # Print a refusal instead of raising it, because learners often run a cell with both switchovers when the first
+    # one is already done.
     try:
         change()
     except ClientError as error:

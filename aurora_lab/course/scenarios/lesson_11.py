@@ -29,7 +29,9 @@ CREATE_TRIAL_SQL = """create table if not exists trial (
 SAVE_RESULTS_SQL = """insert into trial (customer, seat, buyer)
   select customer, seat, (select buyer from seat where number = payment.seat) from payment
   where customer like 'trial %'"""
-"""Saves each customer's paid seats and their owners before the lesson's rush empties those tables."""
+"""Saves the seats that each trial customer paid for, and who owns them.
+
+The lesson's next step is a rush of concurrent buyers, which resets the tables `payment` and `seat`."""
 UNDO_SALES_SQL = (
     "delete from payment where customer like 'trial %'",
     "update seat set buyer = null where buyer like 'trial %'",
@@ -38,7 +40,9 @@ RIVAL = "a rival"
 
 
 MAX_EXTRA_ATTEMPTS = 2
-"""How many attempts `sell` may start after the one without a conflict."""
+"""How many more attempts `sell` may start after the attempt that had no conflict, before it counts as retrying
+endlessly.
+"""
 
 
 class EndlessRetryError(BaseException):
@@ -101,7 +105,9 @@ class ConflictTrials:
         return f"the customer has paid {len(paid_seats)} times, and has {len(owned_seats)} seats"
 
     def undo_trial(self, seed: int) -> None:
-        """Undo the sale to this seed's customer, which restores the tables of the last rush."""
+        """Undo the sale to this seed's customer, so that the tables are again as the lesson's last rush of buyers left
+        them.
+        """
         self._rival.execute("delete from payment where customer = %s", [f"trial {seed}"])
         self._rival.execute("update seat set buyer = null where buyer = %s", [f"trial {seed}"])
 

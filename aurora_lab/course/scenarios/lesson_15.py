@@ -39,7 +39,9 @@ MAINTENANCE_HOUR_UTC = 8
 INSERT_SCAN_SQL = "insert into scans (belt) values (%s)"
 PARCELS = 60_000
 PARCEL_PERCENT_BY_HOUR = (11, 12, 12, 10, 8, 4, 3, 3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1, 3, 5, 6, 6, 7, 7)
-"""The share of parcels in each hour of the day in Portland. One parcel in 400 arrives during the day."""
+"""The share of parcels in each hour of the day in Portland. In addition, one parcel in 400 is moved to the daytime
+hours whose share is 0.
+"""
 DEPOT_SCHEMA_SQL = (
     """create table scans (id bigint generated always as identity primary key, belt text,
   at timestamptz default clock_timestamp(), version text default current_setting('server_version'))""",

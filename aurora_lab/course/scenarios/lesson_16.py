@@ -31,7 +31,7 @@ from aurora_lab.emulator.runtime.timeouts import load_factor, wait_until
 from aurora_lab.moved import keep_old_names
 
 CALL_DELAY_SECONDS = 8.0
-"""How long an incident runs before the phone rings, so that the load plot has data.
+"""How long an incident runs before the learner is told about it ("The phone rings"), so that the load plot has data.
 
 Performance Insights takes one sample a second.
 """

@@ -121,10 +121,12 @@ class AuctionScenario(Scenario):
                 count_fresh_reads()
 
     def take_bids(self, page: Callable[[str, int], Any], name: str = "evening") -> None:
-        """Take 30 bids, and call `page(bidder, position)` after each. Its rows must end with the serving instance.
+        """Take 30 bids, and call `page(bidder, position)` after each. Its last column must name the instance that
+        served it.
 
         `position` is the writer's durable LSN after the bid. The last five bidders raise an earlier bid while both
-        readers are far behind. The evening named `before` demonstrates a bug, and is repeated if the bug didn't show.
+        readers are far behind. `name` labels this run. The run named `before` demonstrates a stale-read bug, so it is
+        repeated with lagging readers if the bug hardly showed.
         """
         fresh_reads = self._take_bids(page, name, BIDDERS_WITHOUT_LAG)
         if name == "before" and fresh_reads < BIDDERS and has_too_many_fresh_reads(fresh_reads, BIDDERS):
@@ -308,7 +310,11 @@ class AuctionScenario(Scenario):
 
     @contextmanager
     def _block_reader_replay(self, writer: Any) -> Iterator[None]:
-        """Make the readers lag. A session on each reads a table, which the writer then locks exclusively."""
+        """Make the readers lag while the block runs.
+
+        An open transaction on each reader reads a table, which the writer then locks exclusively. The readers can't
+        replay that lock, or any later WAL, until those transactions end.
+        """
         with ExitStack() as stack:
             for name in self.cluster.instances().keys() - {self.cluster.writer()}:
                 session = self._connect(name, autocommit=False)

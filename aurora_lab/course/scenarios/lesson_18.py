@@ -47,7 +47,9 @@ EXAM_SCHEMA_SQL = (
   set new.taken_by = @@aurora_server_id, new.session = connection_id()""",
     "create table outcomes (number int primary key, error text)",
 )
-"""Each exam uses new numbers (101 to 110, and so on), because a learner's open transaction would block `truncate`."""
+"""The exam's tables. They are never emptied, because a learner's open transaction would block `truncate`.
+
+Instead, each exam uses new answer numbers: 101 to 110, then 201 to 210, and so on."""
 LAST_NUMBER_SQL = "select max(number) from (select number from answers union select number from outcomes) n"
 ANSWERS_BEFORE_FAILOVER, TOTAL_ANSWERS = 5, 10
 STALE_DNS_ATTEMPTS, MAX_ATTEMPTS = 2, 5
@@ -132,8 +134,8 @@ class SchoolScenario(Scenario):
         finished = Event()
 
         def expire_stale_dns() -> None:
-            # Use a stall timeout, as the call's time limit does, so that a load spike can't change which expires
-            # first.
+            # `wait_until` stretches this timeout on a busy machine, just as it stretches the time limit of the
+            # learner's call. A load spike therefore can't change which of the two expires first.
             if not wait_until(finished.is_set, MAX_STALE_DNS_SECONDS, 0.05):
                 self.cluster.inject_fault("dns", self.cluster.name, "undo")
 

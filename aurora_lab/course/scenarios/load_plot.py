@@ -18,7 +18,7 @@ COLORS_BY_WAIT_TYPE = {
     "Lock": ("#c4622d", "#e39a6f", "#7d3d1b", "#f0c4a8"),
 }
 OTHER_COLORS = ("#6b7280", "#a3a9b3", "#3f4550", "#cfd3d9")
-"""The color shows whether sessions were on the CPU, waited for storage, or waited for locks."""
+"""Grays for all other wait types, so that CPU, storage waits and lock waits stand out by their color."""
 
 
 def show_database_load(instance: str, minutes: float) -> None:
@@ -100,7 +100,7 @@ def _plot_load(name: str, by_wait: list[dict[str, Any]], end: datetime) -> None:
     areas = [series[first:] for series in values]
     axes.stackplot(times, areas, labels=labels, colors=colors, step="pre")
     axes.set(title=name, xlabel=unit, ylabel="active sessions", xlim=(times[0], 0), ylim=(0, None))
-    # The legend goes beside the plot, which the load may fill, and follows the order of the areas.
+    # Put the legend outside the axes so that it hides no data. Reverse it to match the stacking order.
     axes.legend(loc="upper left", bbox_to_anchor=(1, 1), fontsize="small", frameon=False, reverse=True)
     plt.show()
 

@@ -149,7 +149,8 @@ class ProgramFactory:
     def _lookup_programs(self) -> list[Program]:
         programs = []
         for name, column in LOOKUP_COLUMNS.items():
-            # The culprit serves two customers at a time, and each retries while the screen stays empty.
+            # In incident 1, the culprit creates the load: it runs on two connections, and repeats its lookup almost
+            # without a pause.
             is_hot = self.number == 1 and name == self.culprit
             for index in range(2 if is_hot else 1):
                 rng = self._seeded_rng(f"{name} {index}")

@@ -146,9 +146,10 @@ def add_gift_column(session: Session, _stop_event: Event) -> None:
 def build_report_work(is_migration_waiting: Callable[[], bool]) -> Work:
     """Return work that reads all orders page by page, which would take hours, with breaks between its parts.
 
-    There is no break while the first migration waits. After that, a session that tries briefly and gives up gets its
-    lock at the next attempt. One that keeps waiting is blocked for MAX_BLOCKING_SECONDS. The table `queues` records
-    the longest wait during each part.
+    Each part is one transaction, which blocks schema changes to `orders`. No part ends while the incident's own
+    migration is waiting. After that, a part ends as soon as another session gives up waiting for its lock, so that
+    session's next attempt succeeds. A session that keeps waiting is blocked for MAX_BLOCKING_SECONDS. The table
+    `queues` records the longest wait during each part.
     """
 
     def work(session: Session, stop_event: Event) -> None:

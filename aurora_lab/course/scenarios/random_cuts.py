@@ -53,7 +53,7 @@ class RelayedCluster(ProgramCluster):
 
 @contextmanager
 def open_relay(cluster: ProgramCluster) -> Iterator[CutRelay]:
-    """Yield a relay to the cluster's region, calibrated with the length of a handshake there."""
+    """Yield a relay to the cluster's region, after measuring how many round trips it takes to connect through it."""
     info = require_region_info(cluster.home)
     with closing(CutRelay((info.address, info.port))) as relay:
         cluster.connect(hostaddr=RELAY_HOST, port=relay.port).close()
@@ -110,7 +110,9 @@ class RandomCuts:
         yield
 
     def _record_missing_row(self, scene: IncidentContext, writer: str, since: str) -> bool:
-        """Return whether the program has skipped a row. If so, record it as lost, since the program moved on."""
+        """Return whether the program has skipped a row. If so, record the row as lost.
+
+        The program has already stored later numbers, so it won't retry the missing one."""
         missing = triggers.query_recorder(scene.cluster, writer, MISSING_ROW_SQL, since)
         if missing:
             time.sleep(REORDER_GRACE_SECONDS)

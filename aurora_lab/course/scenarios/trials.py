@@ -179,7 +179,8 @@ class _TrialRunner:
         """Call the function without cuts, to count the statements at which a cut can happen."""
         result = self.run_trial(0, run_started_at)
         if not result.timed_out and not result.steps:
-            # The function has kept an earlier connection, which bypasses the relay.
+            # The relay saw nothing, so the function has kept an earlier connection that bypasses it. Terminate that
+            # connection, and try again.
             self.fetch_rows(TERMINATE_OTHER_SESSIONS_SQL)
             result = self.run_trial(0, run_started_at)
         self._statement_count = max(1, result.steps.count(ANSWERED))

@@ -200,8 +200,8 @@ def inject_missing_index(shop: Shop, program: str) -> Iterator[None]:
 @contextmanager
 def inject_table_bloat(shop: Shop, program: str) -> Iterator[None]:
     """A program holds an old snapshot on the reader, while rows of the menu are inserted and deleted on the writer."""
-    # The snapshot is on the reader, because clients of the writer would hardly slow down: the writer marks dead rows
-    # when a query first visits them.
+    # The culprit and the affected clients use the reader. Clients of the writer would hardly slow down, because the
+    # writer marks dead rows when a query first visits them.
     shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
     snapshot_sql = "set transaction isolation level repeatable read; select sum(price) from menu"
     culprit = ShopClient(
@@ -285,7 +285,9 @@ def inject_replay_conflict(shop: Shop, program: str) -> Iterator[None]:
 
 
 def _ensure_tablets_on_reader(shop: Shop) -> bool:
-    """Return whether the tablets use a reader. If not, reconnect them, since a failover may have promoted theirs."""
+    """Return whether the program `tablets` is connected to a reader. If it isn't, make it reconnect.
+
+    A failover may have promoted the reader that it was connected to."""
     if any(
         shop.admin_query(COUNT_CONNECTIONS_SQL, TABLETS, instance=reader) != [[0]]
         for reader in shop.cluster.writer_and_readers()[1]

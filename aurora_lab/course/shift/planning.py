@@ -33,7 +33,9 @@ def plan_shift(seed: int) -> list[PlannedIncident]:
 
 
 def plan_replay(previous: ShiftRecord, seed: int) -> list[PlannedIncident]:
-    """Plan the incidents that were missed. They get other culprits, so that the report doesn't give them away."""
+    """Plan a replay of the incidents that were missed in the previous shift.
+
+    They get different culprits, because the previous shift's report has revealed the old ones."""
     rng = Random(seed)
     names = previous.missed_incidents()
     rng.shuffle(names)

@@ -1,4 +1,4 @@
-"""The fix for each incident that harms no other program, as two shell commands.
+"""For each incident, two shell commands that fix it without harming any other program.
 
 The first command usually identifies the culprit. The tests fix each incident with exactly these commands.
 """
@@ -50,7 +50,8 @@ REMEDIES = {
         'psql -h $READER -c "select application_name, xact_start from pg_stat_activity where backend_xmin is not null"',
         f'psql -h $READER -c "{TERMINATE_SQL} and backend_xmin is not null"',
     ),
-    # The program reconnects until the reader has replayed NOLOGIN, and its lock blocks that replay.
+    # The program can reconnect until the reader has replayed NOLOGIN, but the program's lock blocks that replay. Its
+    # session may therefore have to be terminated several times.
     "report": (
         'psql -c "alter role {program} nologin"',
         f'for try in 1 2 3 4 5; do psql -h $READER -c "{TERMINATE_SQL}"; sleep 1; done',

@@ -151,7 +151,7 @@ class ShiftRunner:
             fixed_at = self._wait_for_fix(paged_at + limit_seconds)
             ended_at = time.monotonic()
             final_instances = shop.instance_classes()
-            with suppress(TimeoutError):  # harmed programs have recorded their errors anyway
+            with suppress(TimeoutError):  # the programs that were harmed have already recorded their errors
                 shop.restore_cluster()
             harmed = find_collateral_damage(baseline, shop, program, final_instances)
         outcome = Outcome(
@@ -192,7 +192,9 @@ class ShiftRunner:
                     self._require_cluster()
                 continue
             fixed_at = fixed_at or now
-            if now < fixed_at + SALES_WINDOW_SECONDS:  # a partial fix helps only briefly
+            if (
+                now < fixed_at + SALES_WINDOW_SECONDS
+            ):  # sales must stay healthy, since a partial fix is short-lived
                 continue
             if self._diagnosis is None and prompted_for != fixed_at:
                 prompted_for = fixed_at

@@ -73,7 +73,7 @@ class Shop:
         """Programs that keep a transaction open without blocking anyone."""
         self._seed = seed
         self._guests = 0
-        """The number of guests at a table. Each sale runs a lookup for every guest."""
+        """The number of guests in one order. Each sale runs one lookup per guest, so this sets its cost."""
         self._tablets: SeparateConnectionQuery | None = None
 
     def open(self) -> None:
@@ -248,7 +248,9 @@ class Shop:
         return str(self.cluster.status()["status"])
 
     def fail_over(self, program: str) -> None:
-        """Fail over to the reader. Wait until the cluster is healthy and all programs except `program` are back."""
+        """Fail over to the reader. Wait until the cluster is healthy and every program except `program` has
+        reconnected.
+        """
         target = self.reader_id()
         self.cluster.rds.failover_db_cluster(
             DBClusterIdentifier=self.cluster.name, TargetDBInstanceIdentifier=target

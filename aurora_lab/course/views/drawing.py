@@ -58,8 +58,8 @@ def _truncate_middle(content: str, max_chars: float) -> str:
 def html_image(content: str | bytes, width: int, alt_text: str, subtype: str = "svg+xml") -> str:
     """Return an <img> element, at most `width` pixels wide, with the content embedded.
 
-    Inline SVG wouldn't do, because a notebook that hasn't been run strips it and leaves only its text. An image is
-    always shown.
+    Inline SVG wouldn't do, because Jupyter strips its markup from a notebook that the user hasn't run, leaving only the
+    text. An image is always shown.
     """
     data = base64.b64encode(content.encode() if isinstance(content, str) else content).decode()
     return (

@@ -98,7 +98,7 @@ class LiveMap:
             data: Mapping[str, Any] = (
                 widget_bundle[0] if isinstance(widget_bundle, tuple) else widget_bundle or {}
             )
-            # Keep the map's text, because the widget's is only its repr.
+            # Keep the map's text/plain form, because the widget's text/plain form is only its repr.
             bundle |= {kind: value for kind, value in data.items() if kind != "text/plain"}
             if isinstance(widget_bundle, tuple):
                 # Google Colab only shows a widget with this metadata.

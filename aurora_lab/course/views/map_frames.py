@@ -11,7 +11,9 @@ from aurora_lab.course.views.text_map import LiveState
 
 LIVE, UNREACHABLE, STOPPED = "live", "away", "still"
 MAX_CHANGE_LINES = 3
-"""More than one, because a failover causes several changes within a second."""
+"""How many lines of recent changes a frame keeps. One wouldn't do, because a failover causes several changes within a
+second.
+"""
 
 _LIVE_STATUS_LINE = "This map is live."
 

@@ -150,7 +150,10 @@ def _draw_zone(left: float, top: float, width: float, bottom: float, zone: str) 
 
 
 def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute) -> str:
-    """Draw an endpoint with a line down its lane in each AZ, and an arrow to each of its instances."""
+    """Draw an endpoint's label, and a line from it to each instance that it resolves to.
+
+    The line runs down the left edge of the instance's AZ, where each endpoint has its own lane, and ends in an arrow.
+    """
     step = (WIDTH - 2 * MARGIN) / len(layout.endpoints)
     middle, width = MARGIN + step * (number + 0.5), min(step - 8, 270)
     color, dashes = ROLE_COLORS[endpoint.kind], DASHES[endpoint.kind]

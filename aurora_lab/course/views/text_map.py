@@ -110,7 +110,7 @@ def format_tier_and_class(item: LiveState) -> str:
 def is_idle_or_starting(volume: LiveState) -> bool:
     """Return whether a volume lacks a write quorum only because no writer runs, or the writer has just started.
 
-    A node that is catching up doesn't qualify. It has missed WAL, so commits did wait for it.
+    The result is False if any node is catching up. Such a node has missed WAL, so commits really had to wait.
     """
     return not volume["write_quorum"] and all(
         node["state"] in UP_TO_DATE_NODE_STATES for node in volume["nodes"]

@@ -1,4 +1,4 @@
-"""A plugin that keeps version 1 of the AWS CLI in the lab. `launchers.configure_shell_clients` enables it.
+"""A plugin that keeps AWS CLI v1 from contacting real AWS. `launchers.configure_shell_clients` enables it.
 
 The AWS CLI overrides `AWS_ENDPOINT_URL` with a real AWS address for RDS and similar services in us-east-1, which
 tutorials use, and for SQS, EMR and Health in every Region (`awscli/customizations/overridesslcommonname.py`). This

@@ -59,7 +59,7 @@ def _remove_orphan(path: Path) -> None:
     with suppress(OSError, psutil.Error):
         kill_orphans(path)
     with suppress(OSError):
-        # Restore the machine's hosts file only if nobody has changed it since.
+        # Restore the machine's hosts file only if it still matches the one that the program installed.
         if (path / HOSTS_BACKUP_NAME).exists() and hosts_file.read_hosts(
             hosts_file.HOSTS_PATH
         ) == hosts_file.read_hosts(path / HOSTS_FILE_NAME):

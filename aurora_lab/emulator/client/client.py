@@ -43,7 +43,7 @@ NOT_RUNNING_MESSAGE = "The region is not running. Start it with `aurora-lab star
 ProgressCallback = Callable[[str], None]
 
 LIVE_STATE_TIMEOUT_SECONDS = 2.0
-"""Short, because a healthy region responds in milliseconds."""
+"""The timeout for fetching the live map's state. It is short, because a healthy region responds in milliseconds."""
 
 LATER_RELEASE_MESSAGE = (
     "This region runs a later release of aurora-lab than the one you are using. To switch it to your release, "
@@ -84,7 +84,7 @@ class RegionUnresponsiveError(RegionError):
     """The region's process is running but does not respond."""
 
     def __init__(self, pid: int, *, connection_refused: bool) -> None:
-        """`connection_refused` is usually true while a region starts or stops."""
+        """`connection_refused` means that nothing listens on its port, which is usual while it starts or stops."""
         super().__init__(
             f"The region is running (process {pid}) but is not responding. It may be busy, starting or stopping. Retry "
             "in a moment. You can still stop it with `aurora-lab stop`, which keeps its clusters and data."
@@ -442,7 +442,8 @@ def upgrade_region(home: Home, progress: ProgressCallback = lambda _step: None) 
 
 def _compare_release(info: RegionInfo, status: dict[str, Any]) -> ReleaseAge:
     releases = status.get("releases") or []
-    # Without its token (in a graded notebook) a region can't be stopped, and an unhealthy one reports no release.
+    # Report SAME, so that the region is left alone, in two more cases: we lack the token that is needed to stop it
+    # (as in a graded notebook), or it is unhealthy and so reports no releases.
     if not info.token or not status or releases[-1:] == [region_code_digest()]:
         return ReleaseAge.SAME
     return ReleaseAge.LATER if region_code_digest() in releases else ReleaseAge.EARLIER

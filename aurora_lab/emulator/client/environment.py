@@ -39,7 +39,7 @@ SECRET_PREFIXES = (
     "AWS_BEARER_TOKEN_",
     "AWS_CONTAINER_AUTHORIZATION_TOKEN",
 )
-"""Variables with these prefixes are saved only in the user's shell."""
+"""Prefixes of secret variables. They are copied to `SAVED_VARIABLE` only with `save_secrets` (in a shell)."""
 AWS_ISOLATION_SETTINGS = {
     # Requests to some S3 access points, and those with a host prefix, ignore the endpoint that was set.
     "AWS_S3_DISABLE_MULTIREGION_ACCESS_POINTS": "true",
@@ -198,7 +198,7 @@ def _reversible_change(
 
 
 def _connection_variables() -> set[str]:
-    """Return the variables that every release sets in a connected shell."""
+    """Return the variables that every release of the lab sets when it points a shell at a region."""
     return {*AWS_ISOLATION_SETTINGS, *Home(Path(MISSING_FILE)).environment(UNREACHABLE_REGION)}
 
 

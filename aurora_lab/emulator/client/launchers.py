@@ -1,8 +1,8 @@
 """Writes launcher scripts for `aws`, `mysql` and `mysqldump` into the home. They are first on a lab shell's PATH.
 
 `aws` runs the learner's AWS CLI if that is version 2. The lab ships version 1, which lacks newer commands such as
-`aws rds create-branch`, and needs a plugin to stay in the lab. A launcher is needed because the folder of the
-learner's `aws` may also have a `python` and a `psql`, which must not come before the lab's.
+`aws rds create-branch`, and needs a plugin to stay in the lab. We can't simply put the folder of the learner's `aws`
+first on the PATH, because it may also have a `python` and a `psql`, which would then shadow the lab's.
 
 MySQL's programs can't resolve the region's endpoints by themselves (see `testing/mysql_client.py`).
 """

@@ -1,6 +1,6 @@
 """Measures a lab cluster's usage from the region's ledger and metrics. `models.billing` prices it.
 
-Metrics come from a `MetricSource`. If the region hasn't published one of these, that usage is "not measured":
+Metrics come from a `MetricSource`. If one of these wasn't published, its usage is reported as "not measured":
 
     VolumeBytesUsed                   gauge, bytes               the volume
     VolumeReadIOPs                    I/Os per 5 lab minutes     page reads (FACTS 8.33)

@@ -105,9 +105,9 @@ def alarm_datapoints(
 ) -> list[Datapoint | None]:
     """Return one datapoint for each period that the alarm evaluates, the newest last.
 
-    Periods are in lab seconds, as for reader scaling. The region measures only roughly once per lab minute, so
-    periods are counted back from the newest sample, which is placed in the middle of a minute. `metric_data` comes
-    from moto, with naive UTC timestamps.
+    Periods are in lab seconds, as for reader scaling. The region takes a sample about once per lab minute, but not at
+    exact times. So the periods aren't aligned to the clock: the last one ends half a lab minute after the newest
+    sample, and the others are counted back from there. `metric_data` comes from moto, with naive UTC timestamps.
     """
     samples = [item for item in metric_data if _matches_alarm(alarm, item) and item.timestamp <= now]
     count, period = evaluation_range(alarm.evaluation_periods), minute * alarm.period / 60

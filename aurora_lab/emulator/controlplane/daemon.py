@@ -186,7 +186,7 @@ def run_region(
         report_to_parent(ready=True)
         gc.enable()
         release_version()  # Cache the version now: no client is waiting, and the source may change later.
-        if short_lived:  # The caller is about to create a cluster.
+        if short_lived:  # Whoever starts a short-lived region is about to create a cluster.
             _preload_rds_api()
         while home_lock.refresh(info) and is_owner_alive() and not stopping.wait(HOME_CHECK_SECONDS):
             pass

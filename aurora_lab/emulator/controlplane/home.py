@@ -16,7 +16,9 @@ from pathlib import Path
 import platformdirs
 
 DEFAULT_REGION = "us-west-2"
-"""Not us-east-1, because for that Region an AWS CLI other than the lab's (see `aws_cli.py`) may call real AWS."""
+"""Not us-east-1: in that Region, an AWS CLI that isn't the lab's own (see `aws_cli.py`) may send requests to real
+AWS.
+"""
 
 ACCOUNT = "123456789012"
 DUMMY_KEY = "AURORALABDUMMYKEY"
@@ -67,7 +69,10 @@ def derive_fault_key(token: str) -> str:
 
 
 def default_home() -> Path:
-    """Return `$AURORA_LAB_HOME` or the user's data folder. For root, use a folder that the servers' user can reach."""
+    """Return `$AURORA_LAB_HOME`, or else the user's data folder.
+
+    When root runs the lab, the database servers run as another user, so return a folder that this user can reach.
+    """
     if configured := os.environ.get("AURORA_LAB_HOME"):
         return Path(configured).expanduser().absolute()
     if sys.platform != "win32" and os.geteuid() == 0:
@@ -154,7 +159,8 @@ class Home:
             _restrict_mode(self.folder, max_mode)
         shared = self._data_locations[1].parent
         if self.data.parent == shared:
-            # Any user can create folders there, so another user could have created this one and could alter it.
+            # Any user can create folders in the memory-backed file system. So another user may have created this
+            # folder first, and would then be able to alter the files in it.
             shared.mkdir(mode=0o755, exist_ok=True)
             if shared.lstat().st_uid != os.geteuid():
                 raise PermissionError(errno.EPERM, "it belongs to another user", str(shared))
@@ -183,7 +189,10 @@ class Home:
 
     @property
     def _data_locations(self) -> tuple[Path, Path, Path]:
-        """The possible folders for server files: in the home, in memory, and where root's servers can reach them."""
+        """The possible folders for server files: in the home, in memory, and in a system-wide folder.
+
+        The last is for a lab that root runs, whose servers run as another user and may be unable to reach the home.
+        """
         name = hashlib.sha256(str(self.folder.absolute()).encode()).hexdigest()[:12]
         memory = SHARED_MEMORY_DIR / f"aurora-lab-{getattr(os, 'getuid', int)()}" / name
         return self.folder / "data", memory, Path("/var/lib/aurora-lab/data") / name

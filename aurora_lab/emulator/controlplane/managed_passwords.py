@@ -196,7 +196,8 @@ class PasswordRotator(ReconcilingComponent):
         managed_secrets = list_managed_secrets(self.region)
         now = datetime.now(UTC)
         for secret in managed_secrets:
-            # A rotation time in the future was recorded while the system clock was ahead.
+            # Also rotate if the last rotation is dated in the future, which means that the system clock was ahead
+            # when it was recorded.
             if secret.rotation_enabled and (
                 next_rotation_time(self.region, secret) <= now or secret.rotated_at > now
             ):

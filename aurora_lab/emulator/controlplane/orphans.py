@@ -59,7 +59,8 @@ def _find_mysql_servers(folder: Path) -> list[Server]:
 def stop_orphaned_mysql_servers(home: Home, known_clusters: Collection[str] = ()) -> None:
     """Stop the MySQL servers under a home, except those of `known_clusters` (lower-case resource ids)."""
     clusters = home.data.resolve() / "clusters"
-    if any(clusters.glob("*/volume/seed/ibdata1")):  # Scanning all processes is slow.
+    # Look for a MySQL cluster's files first, because scanning all processes is slow.
+    if any(clusters.glob("*/volume/seed/ibdata1")):
         from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only needed for MySQL
 
         for server in find_mysql_servers(clusters):

@@ -98,8 +98,8 @@ class Region(ManagedRegion):
     ) -> None:
         """Create the Region. Call `open` to resume its resources.
 
-        - `templates`: a template folder shared with other regions. Nothing is prepared there in advance.
-        - `name`, `first`: for an additional Region of the same lab (see `RegionManager`).
+        - `templates`: a template folder shared with other regions. If given, no spare copies of the template are made.
+        - `name`, `first`: an additional Region's name, and the lab's first Region (see `RegionManager`).
         - `short_lived`: the region will never be restarted.
         - `long_running`: keep the process small, by creating certificates in a subprocess.
         - `published`: the only ports that other machines can reach.
@@ -175,7 +175,7 @@ class Region(ManagedRegion):
             self.wake_controller(cluster["DbClusterResourceId"])
 
     def wake_controller(self, resource_id: str) -> None:
-        # A new controller exits if it finds no document, because its cluster has been deleted.
+        # This is harmless for a deleted cluster: the newly started controller finds no document and exits.
         self.store.after_commit(lambda: self.controllers.get_or_start(resource_id).wake())
 
     def parameters_changed(self, _kind: str, _group: str) -> None:

@@ -156,7 +156,7 @@ def describe_snapshots(
 ) -> list[S]:
     """Return one snapshot, those of a cluster or an instance, or all.
 
-    A waiter's call is held while any of them is being created.
+    A call from an AWS waiter is long-polled: the response is delayed while any of them is being created or copied.
     """
     if owner is not None and identifier is not None:
         raise rules.invalid_parameter_combination(

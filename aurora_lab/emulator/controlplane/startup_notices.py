@@ -1,6 +1,7 @@
-"""Messages about stored data that a region produces when it opens. The next `aurora-lab start` prints them once.
+"""Notices for the user that come up while a region opens its stored data. The next `aurora-lab start` prints them.
 
-They are kept in a file until then, because a notebook may have started the region instead of the CLI.
+Each is printed once. They are kept in a file until then, because a notebook may have started the region instead of the
+CLI.
 """
 
 from __future__ import annotations

@@ -159,7 +159,7 @@ class Store:
     def view(self, kind: Kind[T]) -> Mapping[str, T]:
         """Return all documents of a kind by id, read-only. Changing one raises TypeError.
 
-        The mapping and each document keep their identity until they change, so `is` detects changes.
+        The same mapping and document objects are returned until they change, so comparing with `is` detects changes.
         """
         cached = self._cached_view(kind)
         return cached if cached is not None else self._load_view(kind)

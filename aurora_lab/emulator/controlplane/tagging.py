@@ -136,7 +136,7 @@ def _change_moto_tags(
 
 
 class TaggingProvider(Actions):
-    """One method per action. Missing actions get a "not implemented" error."""
+    """The Tagging API's actions, one method each. An action without a method returns a "not implemented" error."""
 
     def get_resources(
         self,

@@ -88,9 +88,10 @@ class ClusterServers(ABC):
         requested: Mapping[str, str],
         start_server: Callable[[Mapping[str, str]], Mapping[str, int]],
     ) -> EventMessages:
-        """Call `start_server`, which takes parameters and returns the server's limits. Raise ServerStartError.
+        """Start a server with `start_server`, which takes parameters and returns the server's limits.
 
-        If the requested parameters fail, fall back to the last working ones, and then to none.
+        If the requested parameters fail, fall back to the last working ones, and then to none. Return a message for
+        the event log if a fallback was used. Raises ServerStartError if the server doesn't start.
         """
         tried: list[Mapping[str, str]] = []
         failure: ServerStartError | None = None

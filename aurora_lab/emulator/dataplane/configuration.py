@@ -211,8 +211,9 @@ def build_restore_command(sources: tuple[Path, ...], requests_dir: Path) -> str:
     Each request first appends a byte to the file of the same name in `requests_dir`, so that the caller can follow
     the server's progress.
 
-    If a file exists but can't be copied (the disk is full), the exit status makes the server abort. PostgreSQL would
-    treat any status up to 125 as the end of the WAL, and open without some acknowledged commits.
+    If a file exists but can't be copied (the disk is full), the command exits with `EXIT_WAL_UNREADABLE`, which makes
+    the server abort. PostgreSQL would treat any status up to 125 as the end of the WAL, and open without some
+    acknowledged commits.
     """
     steps = [f"echo >> {shell_quote(requests_dir)}/%f"]
     for source in sources:

@@ -202,7 +202,8 @@ class PostgreSqlSessions(SessionCache[AdminConnection]):
         """Return whether a connection is open and goes to the instance's current server."""
         if connection.closed or connection.broken:
             return False
-        # On an idle connection, the server sends nothing until it ends the session.
+        # On an idle connection, the server sends nothing until it ends the session. So a readable socket means that
+        # the session has ended.
         with selectors.DefaultSelector() as selector:
             selector.register(connection.fileno(), selectors.EVENT_READ)
             is_silent = not selector.select(0)

@@ -7,7 +7,7 @@ stream from the storage server.
 
     replicate_from_primary   creates the storage server and starts streaming; needs no instances (FACTS 9.4)
     promote_storage_server   ends streaming, and makes its data the cluster volume for the next writer
-    delete                   inherited; a former primary removes all its data before it replicates
+    delete                   inherited; removes all data of a former primary before it becomes a secondary
 
 `writer.json` names the storage server as the writer, because the readers stream from it.
 """
@@ -43,7 +43,10 @@ SERVER_LOG_TAIL_BYTES = 1 << 16
 UNSATISFIABLE_STANDBY_NAMES = "ANY 1 (rds_global_db_rpo)"
 """No standby has this name, so every commit waits until `synchronous_standby_names` changes."""
 _NO_CLIENT_PREFIX = "::@:"
-"""Marks server log lines that aren't about a client, such as a reader: `%r:%u@%d` is empty in them."""
+"""Marks the server log lines that are about the server itself, not about a client (readers are clients, too).
+
+In these lines, the `%r:%u@%d` fields of `log_line_prefix` are empty.
+"""
 _RECEIVER_STATUS_SQL = """
     SELECT (greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0')::bigint,
            EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')

@@ -31,7 +31,8 @@ def link_or_copy(source: Path, target: Path) -> None:
     except (FileNotFoundError, FileExistsError):
         raise
     except OSError:
-        # The error code differs by file system. If something else is wrong, the copy fails, too.
+        # File systems refuse hard links with different error codes, so catch them all. If the error has another
+        # cause, the copy fails, too.
         copy_atomically(source, target)
 
 

@@ -42,7 +42,7 @@ class ImageManifest:
 
 
 def create_image(runtime: Runtime, base: Path, wal_dir: Path, manifest: ImageManifest, target: Path) -> None:
-    """Create an image at `target` from hard links to a base backup and to the WAL since."""
+    """Create an image at `target` from hard links to a base backup and to the WAL written since that backup."""
     temp_path = target.with_name(f"{target.name}.new-{token_hex(6)}")
     runtime.make_folder(temp_path)
     try:

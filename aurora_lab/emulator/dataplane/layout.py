@@ -9,7 +9,7 @@
     volume/upgraded            the next major version's data directory, until it is the volume (see `upgrading.py`)
     volume/birth.json          the bootstrap record: the volume's template, and the master user to create
     volume/writer.json         the writer, and the instance that is being promoted
-    volume/limits.json         the limits that a reader must not fall below
+    volume/limits.json         the writer's LIMIT_PARAMETERS ("limits"); a reader's must not be lower
     volume/fork.json           fingerprints of a clone's pages at its creation (see `volume_size.py`)
     volume/restarting.json     readers that are being restarted for higher limits
     volume/boot.json           the boot id at which the data directories were written (see `power_cut.py`)
@@ -52,7 +52,10 @@ def is_storage_server(name: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class WriterState:
-    """The writer's name. `successor` is set before a promotion's first step, and cleared after its last."""
+    """The writer's name, and the name of the instance that is being promoted to replace it, if any.
+
+    `successor` is set before a promotion's first step, and cleared after its last.
+    """
 
     writer: str | None = None
     successor: str | None = None

@@ -35,7 +35,9 @@ class NodeRecords:
         return str(node) if node else None
 
     def begin_epoch(self, available: list[str], longest: str | None, end_segment: str | None) -> None:
-        """Begin the next epoch for the `available` nodes. `end_segment` is the last WAL segment so far."""
+        """Begin the next epoch for the `available` nodes. `longest` is the node with the most WAL, and `end_segment` is
+        that node's last WAL segment.
+        """
         epoch = self.epoch() + 1
         ends = {**self._read("epochs").get("ends", {}), str(epoch): end_segment}
         # Only nodes that have missed an epoch need to know where the WAL ended.

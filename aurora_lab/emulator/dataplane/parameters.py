@@ -80,7 +80,7 @@ def _number_error(row: Mapping[str, Any], value: str) -> str | None:
     if match is None:
         return "it is not a number"
     if match[2] or match[1].lower().startswith("0x"):
-        return None  # The server converts other units, and checks the value.
+        return None  # The server checks values with a unit, and hexadecimal ones.
     if not float(row["min_val"]) <= float(match[1]) <= float(row["max_val"]):
         return f"it must be between {row['min_val']} and {row['max_val']}"
     return None

@@ -95,8 +95,8 @@ class ClusterPlane(ABC):
     call ends in the same good state. To that end, an incomplete data directory never has its final name (see
     `layout.py`), and `writer.json` names the writer.
 
-    Operations that change roles or files run one at a time, except that several readers may start at once. The others
-    may be called from any thread at any time. Instances are named by their resource ids.
+    Operations that change roles or files run one at a time, except that several readers may start at once. All other
+    methods may be called from any thread at any time. Instances are named by their resource ids.
     """
 
     max_replica_lag_ms: float

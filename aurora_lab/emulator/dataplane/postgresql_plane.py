@@ -39,7 +39,7 @@ class PostgreSqlPlane(ClusterPlane):
     """One Aurora cluster of real PostgreSQL servers.
 
     Throughout a promotion, `writer.json` names both the writer and its successor, so that no other instance can start
-    as the writer. `superuser_password` must be long and random, because it is hashed with the fewest rounds.
+    as the writer. `superuser_password` must be long and random, because it is hashed with only one SCRAM iteration.
     """
 
     nodes_class: type[StorageNodes] = StorageNodes
@@ -98,7 +98,8 @@ class PostgreSqlPlane(ClusterPlane):
 
         The first writer takes over the volume. A crashed writer recovers in place from its WAL (FACTS 4.14). If `spec`
         was being promoted, the promotion is completed. Readers stay open (FACTS 7.23). The exception is readers whose
-        limits are below the writer's new limits. PostgreSQL doesn't allow that, so those readers are restarted first.
+        limits, such as `max_connections`, are below the writer's new ones. PostgreSQL doesn't let such a standby replay
+        WAL, so those readers are restarted first.
 
         Raise NoReadQuorumError, NotTheWriterError, ServerStartError or ClusterError.
         """

@@ -5,7 +5,7 @@ system has what they wrote. After a power cut, a file may be intact, torn or out
 which. Only the storage nodes' WAL, the continuous backup and their state files are flushed. So after a reboot the first
 writer is rebuilt from those, and the readers are copied from that writer.
 
-    volume/boot.json    the boot id at which the instances' folders were written; `gone` means they date from
+    volume/boot.json    the id of the boot that wrote the instances' folders; its key `gone` means they date from
                         an earlier boot, and that no writer has opened the volume since
     NAME.old-…          the instances' earlier data; removed once the volume has been opened
 """
@@ -64,7 +64,8 @@ def invalidate_after_reboot(servers: PostgreSqlServers, nodes: StorageNodes, bac
     nodes.stop()
     backup.archive_commits(None)
     if backup.archive.has_gap() or not Path(backup.archive.manifest().bases[-1].data).is_dir():
-        # The volume was open for less than a second. Only the instance's files exist, and they may be intact.
+        # The volume was open for less than a second, so there is no backup to rebuild it from. Keep the instance's
+        # files, which may be intact.
         log.warning("The machine has restarted, and %s has no base backup yet.", layout.folder)
         record_boot_id(servers)
         return False

@@ -254,7 +254,7 @@ class RdsWalArchiver:
         return True
 
     def _restart_backup(self, server: str, should_abort: Callable[[], bool] = lambda: False) -> None:
-        """Replace all base backups with a new one, unless `should_abort` returns True once it is complete."""
+        """Replace all base backups with a new one, unless `should_abort` returns True after the copy is taken."""
         self._slot_lsns.pop(server, None)  # Its slot may have been dropped.
         self.retain_wal([server])
         if self._is_large_volume():

@@ -249,7 +249,8 @@ def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: st
     except ServerStartError as error:
         if servers.find(writer) is not None:
             raise
-        # Without the writer, a server may wait forever for the end of its base backup.
+        # A reader that starts from a base backup needs the WAL up to the end of that backup. Without the writer, it
+        # may wait for that WAL forever.
         message = f"The writer {writer} has died, so {spec.name} is waiting for the next one."
         raise _WriterGoneError(message) from error
     if not _wait_for_streaming(servers, spec.name, writer, server_log):
@@ -259,7 +260,10 @@ def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: st
 
 
 def _enable_replica_lag(servers: PostgreSqlServers, name: str, conninfo: str) -> None:
-    """Apply the replica lag to a reader that is already streaming. Any earlier, it would delay a timeline switch."""
+    """Apply the replica lag to a reader that is already streaming.
+
+    If the lag were applied before the reader streams, it would delay the reader's switch to the writer's timeline.
+    """
     if servers.write_postgresql_conf(
         servers.layout.data_dir(name), name, primary=conninfo, with_replica_lag=True
     ):

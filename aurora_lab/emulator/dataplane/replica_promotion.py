@@ -25,10 +25,10 @@ because pg_rewind compares only numbers.
 
 Four storage nodes attach to a writer before any of its commits is acknowledged, and fetch its history before its
 WAL. So at least one of the three or more that answer at the next promotion knows the timeline, *if any commit was
-acknowledged on that timeline*. Otherwise no node may know it. If the writer opened with only three storage nodes,
-or died before any node attached, other nodes may answer next time, and the target may not have streamed from any
-writer since. So a target that doesn't know the newest timeline of a dead writer or successor continues from the
-end of that timeline. By induction, every timeline is known to the next one. Two promotions never run at once,
+acknowledged on that timeline*. Otherwise it is possible that none of them does. If the writer opened with only three
+storage nodes, or died before any node attached, other nodes may answer next time, and the target may not have streamed
+from any writer since. So a target that doesn't know the newest timeline of a dead writer or successor continues from
+the end of that timeline. By induction, every timeline is known to the next one. Two promotions never run at once,
 because each needs the plane's lock. A later promotion finds an unfinished one's successor in `writer.json`, and
 kills it before it reads any WAL.
 """
@@ -279,7 +279,7 @@ def _find_newer_timeline_wal(
 
 
 def _restore_standby_signal(servers: PostgreSqlServers, name: str) -> None:
-    """Make a dead successor a standby again if it was killed between the last two steps of its promotion.
+    """Make a dead successor a standby again if it was killed before it wrote its new timeline's history.
 
     PostgreSQL removes `standby.signal` just before it writes the new timeline's history. A server that dies
     in between has written nothing, but would continue on the old timeline, as if it had been its writer.
@@ -353,8 +353,8 @@ def rebuild_standby_from_volume(servers: PostgreSqlServers, backup: WalArchiver,
 def start_detached_standby(servers: PostgreSqlServers, spec: InstanceSpec) -> None:
     """Start a standby without a writer, and wait until the administrator can log in.
 
-    A new standby has the template's password until it replays the change to the cluster's password. Raise
-    NotReachableError or ServerStartError.
+    On a new standby, the administrator has the template's password until the WAL that sets the cluster's password is
+    replayed. Raise NotReachableError or ServerStartError.
     """
     servers.start(spec, reader=True)
 

@@ -96,7 +96,10 @@ class _RelayedConnection:
 
 
 class ReplicationLink:
-    """Relays WAL in one direction, in a background thread. `writer_address` returns the source, if any."""
+    """Relays WAL in one direction, in a background thread.
+
+    `writer_address` returns the address of the primary's writer, or None if there is no writer.
+    """
 
     def __init__(self, host: str, writer_address: Callable[[], Address | None], lag: float) -> None:
         """Listen on a free port of `host`. Raise OSError."""

@@ -43,7 +43,7 @@ STARTUP_ERRORS = ("starting up", "not yet accepting connections", "not accepting
 _LIMITS_TOO_LOW_ERROR = "insufficient parameter settings"
 
 MIN_MAJOR_FOR_MESSAGE_FLUSH = 17
-"""The first major version that can flush a logical message without a commit. A commit might wait for a quorum."""
+"""The first major version that can flush a logical message without a commit, which might block on the quorum."""
 
 
 class PostgreSqlServers(ClusterServers):
@@ -65,7 +65,7 @@ class PostgreSqlServers(ClusterServers):
         self.synchronous_standby_names = ""
         """The storage nodes that a quorum commit waits for."""
         self.fsync = False
-        """Whether the servers flush their files, because no storage nodes have their WAL."""
+        """Whether the servers flush their files. RDS instances must, because they have no storage nodes."""
 
     # Finding.
 
@@ -174,7 +174,9 @@ class PostgreSqlServers(ClusterServers):
         return _max_limits(limits, self.layout.writer_limits().current) if reader else limits
 
     def primary_conninfo(self, reader: str, writer: str | Address) -> str:
-        """Return a reader's connection string to its writer. A password file hides the password from learners."""
+        """Return a reader's connection string to its writer. It names a password file instead of the password, so that
+        learners can't read the password from the setting.
+        """
         address = self.require_running(writer).peer_address if isinstance(writer, str) else writer
         return format_conninfo(
             host=address[0],
@@ -215,7 +217,7 @@ class PostgreSqlServers(ClusterServers):
     ) -> EventMessages:
         """Start an instance's server, and wait until it accepts connections. Raise ServerStartError.
 
-        If its parameters fail, fall back to the last working ones, and then to none.
+        If it doesn't start with its parameters, retry with the last ones that worked, and then without any.
         """
         require_matching_version(self.runtime, self.layout.data_dir(spec.name))
         self.install_secrets()

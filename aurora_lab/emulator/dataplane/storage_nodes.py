@@ -135,7 +135,8 @@ class StorageNodes(BaseStorageNodes):
             self.records.begin_epoch(available, longest, end.name if end else None)
 
     def export_durable_wal(self) -> Path | None:
-        """Return a new folder with links to the durable WAL, without `.partial`, or None if there is no WAL.
+        """Return a new folder with links to the durable WAL, or None if there is no WAL. The links' names have no
+        `.partial` suffix, so that PostgreSQL can replay them.
 
         Call it after `fence`. Call `remove_wal_exports` only once the writer has opened, because a target under
         promotion keeps reading the folder even if this process dies. Raise NoReadQuorumError or ToolError.
@@ -313,7 +314,8 @@ class StorageNodes(BaseStorageNodes):
                     process.thaw()
                 else:
                     process.kill()  # It streams from a writer of an earlier epoch.
-            # Do this last, because without the record a frozen process would stay frozen.
+            # Clear the record last. If it were cleared first and the steps above failed, the process would stay
+            # frozen.
             self.records.set_fault(node, None)
 
     def set_sql_injected_pause(self, node: str, paused: bool) -> bool:

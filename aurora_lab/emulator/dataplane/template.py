@@ -39,7 +39,7 @@ TEMPLATE_LIMITS = {
     "max_wal_senders": "10",
     "max_worker_processes": "4",
 }
-"""Low limits for the template's server, because a reader copied from the template can't start with lower ones."""
+"""Limits for the template's server. They are low, because a reader copied from the template needs at least these."""
 PRELOAD_CANDIDATES = (f"{rdsutils.NAME},pg_stat_statements", "pg_stat_statements", "")
 """Candidate lists of the libraries that Aurora preloads. The first list that these binaries support is used."""
 _SETTINGS_SQL = """
@@ -242,8 +242,9 @@ class PostgreSqlTemplate(BaseTemplate):
             if control:
                 break
         metadata["first_log"] = parse_controldata_field(control, "Latest checkpoint's REDO WAL file")
-        # Delete the other WAL segments, and the free space and visibility maps, so that a copy has a quarter fewer
-        # files. VACUUM recreates the maps. Also, a missing segment is detected, whereas a preallocated one isn't.
+        # Delete all WAL segments but the checkpoint's, and the free space and visibility maps, so that a copy has a
+        # quarter fewer files. VACUUM recreates the maps. Deleting preallocated segments also lets callers tell from a
+        # file's absence that a server lacks that WAL.
         trim_to_checkpoint(data / "pg_wal", metadata["first_log"])
         for kind in ("fsm", "vm"):
             for file in data.glob(f"base/*/*_{kind}"):

@@ -1,8 +1,8 @@
 """Spare copies of the template, so that creating a volume or a reader only takes a rename.
 
-A copy takes longer than starting a server. Spares are created in the background, shortly after the last one was
-taken, and only while the disk has room. A copy under a final name (`NAME.spare-1`) is complete; one with `.new-`
-in its name is left over from an interrupted attempt. Spares are optional: without one, the template is copied.
+Copying the template takes longer than starting a server. Spares are created in the background, shortly after the last
+one was taken, and only while the disk has room. A copy under a final name (`NAME.spare-1`) is complete; one with
+`.new-` in its name is left over from an interrupted attempt. Spares are optional: without one, the template is copied.
 They aren't flushed, so those from an earlier boot of the machine are removed.
 """
 

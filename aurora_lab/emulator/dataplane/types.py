@@ -93,7 +93,7 @@ class Measurement:
     log_bytes: int = 0
     """Bytes of WAL, including full-page images, or of MySQL's redo log.
 
-    This and the two previous counters are reset by a crash, but not by a clean restart.
+    `pages_read`, `log_writes` and `log_bytes` are reset by a crash, but not by a clean restart.
     """
     stuck: str = ""
     """The result of the health check: why a reader isn't replicating right now, or empty if it is."""

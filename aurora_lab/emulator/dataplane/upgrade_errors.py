@@ -18,7 +18,9 @@ _ERROR_LINE = re.compile(r"pg_(?:restore|dump): error: (?:could not execute quer
 _CONNECTION_LOST = re.compile(
     "server closed the connection|administrator command|is shutting down|connection to server .* failed"
 )
-"""Secondary errors. Databases are restored in parallel, and when one fails, the others lose their server."""
+"""Errors that only follow from another error. Databases are restored in parallel, and when one fails, the others lose
+their server.
+"""
 _FAILED_CHECK = re.compile(r"^\S.*\bfatal\s*$(.*)", re.MULTILINE | re.DOTALL)
 _OBJECT_LIST_PATH = re.compile(r"^\s*(/.*\.txt)\s*$", re.MULTILINE)
 _TRAILING_HINT = re.compile(r"\s*(A list of|Consult the last|You can find).*", re.DOTALL)

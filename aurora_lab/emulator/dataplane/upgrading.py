@@ -128,7 +128,8 @@ def _init_target(servers: PostgreSqlServers, runtime: Runtime, temp_dir: Path) -
     password_file.unlink()
     if not (old_data / ICU_MARKER_FILE).exists():
         (data / ICU_MARKER_FILE).unlink(missing_ok=True)
-    # New databases are copies of template0, and a learner's views and functions may use Aurora's functions.
+    # Install Aurora's functions in template0. `pg_upgrade` creates each database as a copy of template0, and a
+    # learner's views and functions may depend on them.
     runtime.write(data / "postgresql.conf", _UPGRADE_CONF)
     _run_on_temp_server(
         servers,

@@ -117,7 +117,7 @@ def bootstrap_volume(servers: PostgreSqlServers, writer: str) -> None:
 def reset_bootstrap_record(servers: PostgreSqlServers, master: MasterUser, database: str | None) -> None:
     """Make the next start of the first writer bootstrap a volume that was wrongly recorded as bootstrapped.
 
-    Release 0f9fba8 wrongly marked unused volumes of an earlier release as bootstrapped.
+    Release 0f9fba8 wrote such records for volumes that an earlier release had created and no writer had opened yet.
     """
     layout = servers.layout
     bootstrap = layout.bootstrap_record()

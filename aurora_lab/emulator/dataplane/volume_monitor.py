@@ -58,7 +58,8 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
     def measure_size(self) -> None:
         """Count the volume's bytes, unless nothing has been written since the last count.
 
-        A clone's writer first writes its dirty pages with a checkpoint. Raise ClusterError.
+        For a clone, run a checkpoint first, so that changed pages are on disk when they are compared with the source's.
+        Raise ClusterError.
         """
         layout, sessions = self._servers.layout, self._servers.sessions
         writer = self._servers.active_writer()

@@ -32,7 +32,11 @@ _MtimeAndSize = tuple[int, int]
 
 
 def fingerprint_volume(data: Path, lsn: int) -> dict[str, str]:
-    """Return a fingerprint per file: `lsn`, mtime and size for a table or an index, or else its page digests."""
+    """Return a fingerprint for each file of the volume.
+
+    For a table or an index, it consists of `lsn` and the file's mtime and size. For any other file, it consists of
+    the digests of its pages.
+    """
     fingerprints = {}
     for name in _list_volume_files(data):
         if _RELATION_FILE.fullmatch(name):

@@ -98,7 +98,7 @@ class BackupArchive:
         """Held while a base backup's files are linked or changed. Acquire it before any other lock."""
         self._manifest: BackupManifest | None = None
         self._persisted_latest = self._archived_latest = 0.0
-        """The latest restorable time that is stored on disk, and its value when WAL was last archived."""
+        """The latest restorable time as stored in `backup.json`, and as of the last call that archived WAL."""
         self._base_size_cache: tuple[BaseBackup | None, int] = (None, 0)
         """A base backup and its size in bytes."""
         self.has_pending_restore: Callable[[], bool] = lambda: False
@@ -315,10 +315,11 @@ class BackupArchive:
 
     @contextmanager
     def modifying_base(self, data: Path, at: float) -> Iterator[None]:
-        """Prepare a base backup for an in-place replay with no commit after `at`, and block exports meanwhile.
+        """Prepare a base backup for replaying WAL on it in place, and block exports meanwhile.
 
-        The base backup stays restorable if the replaying server or the machine dies: the server flushes its files
-        like a standby, the WAL since the old starting point is kept, and earlier times are no longer offered.
+        `at` is a time after which that WAL has no commits. The base backup stays restorable if the replaying server or
+        the machine dies: the server flushes its files like a standby, the WAL since the old starting point is kept, and
+        earlier times are no longer offered.
         """
         with self.base_files_lock:
             # Do this first. A restore that is accepted from now on waits until the replay ends.

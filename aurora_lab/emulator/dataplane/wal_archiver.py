@@ -19,9 +19,9 @@ nodes have completed. A base backup from an earlier release may go further, and 
 before its end.
 
 An instance's disk is read in two cases. The WAL that the first writer wrote before the storage nodes attached
-is copied from its folder, once. And WAL may be missing, because all storage nodes were lost or one statement
-outran them (`rdsutils.c` throttles it). Then the next base backup is taken from an instance, preferably a
-reader, and nothing earlier can be restored.
+is copied from its folder, once. And WAL may be missing, because all storage nodes were lost or one statement wrote WAL
+faster than they received it (`rdsutils.c` throttles such statements). Then the next base backup is taken from an
+instance, preferably a reader, and nothing earlier can be restored.
 """
 
 from __future__ import annotations
@@ -152,7 +152,8 @@ class WalArchiver:
         if until is None or until > self.archive.manifest().latest:
             self.archive_commits(writer)
         with self.archive.base_files_lock:
-            # A time before a gap is restored from the old base backup, which closing the gap would drop.
+            # Close a gap only if the requested time is after it. Closing it drops the old base backup, which an
+            # earlier time is restored from.
             if (until is None or until > self.archive.manifest().latest) and self._has_gap():
                 self._close_gap()
                 # A base backup is useless without the WAL that was written during it.
@@ -204,7 +205,7 @@ class WalArchiver:
             return None
         if self._should_copy_base(bases[-1]):
             return self.create_base_backup
-        # With that much WAL, `prune` removes all earlier base backups.
+        # Several base backups need no roll-forward: once the archive is full, `prune` removes all but the newest.
         return self._roll_base_forward if new_bytes > MAX_ARCHIVE_BYTES and len(bases) == 1 else None
 
     def _should_copy_base(self, base: BaseBackup) -> bool:
@@ -295,7 +296,7 @@ class WalArchiver:
         if last_number <= segment_number(base.end_log):
             raise BackupError(_TOO_FEW_NODES)
         segments = {name for name in archive.segment_names() if segment_number(name) <= last_number}
-        # A segment's file is newer than its commits, give or take a clock tick.
+        # No commit in a segment is later than its file's modification time, give or take a clock tick.
         at = max(
             base.at,
             *((archive.segment_dir / name).stat().st_mtime + _CLOCK_TICK_SECONDS for name in segments),

@@ -8,7 +8,8 @@ sixteen for the segment, so they sort in WAL order.
 After a writer has died, the copies may end at different points. A receiver may have been killed while it created
 a segment. The writer may have died inside a record whose first segment the storage nodes have completed; the next
 writer then opens before that record, and lacks the WAL after it. And a reader may have replayed WAL that no read
-quorum has. The functions for these cases decide what to truncate, and which server has more WAL.
+quorum has. The functions in this module handle these cases: they decide what to truncate, and which server has more
+WAL.
 """
 
 from __future__ import annotations
@@ -173,7 +174,8 @@ def rebuild_copy(runtime: Runtime, peer: Path, target: Path, segments: Collectio
     staging, temp_dir = target.with_name(f"staging-{suffix}"), target.with_name(f"{target.name}.new-{suffix}")
     try:
         link_for_replay(runtime, peer, staging, segments)
-        # The writer sends the peer's partial segment again, from its beginning.
+        # Mark the newest segment as partial, so that the receiver requests it from the writer again, from its
+        # beginning.
         if (end := newest_segment(staging)) is not None:
             end.file.rename(staging / (end.name + PARTIAL_SUFFIX))
         runtime.copy_tree(staging, temp_dir)
@@ -323,8 +325,9 @@ def copy_wal_for_lagging_nodes(
     node_ends = [end.name[8:] for copy in copies if (end := newest_segment(copy)) is not None]
     first = min((file.name[8:] for file in complete_segments(target)), default="")
     available = complete_segments(writer_wal)
-    # The writer may recycle its oldest segments at any time. Segments after the target's first are preallocated files
-    # without WAL, and after a long replay they are the majority.
+    # Skip the writer's oldest segments, which it may recycle at any time. Count their age back from the target's
+    # first segment, not from the writer's last file: the later files may be preallocated ones without WAL, and after
+    # a long replay most files are.
     to_copy = [
         file
         for file in available

@@ -263,7 +263,8 @@ def _configure_replay(
     """Configure a server to replay the WAL in its `pg_wal`."""
     for name in (STANDBY_SIGNAL, RECOVERY_SIGNAL, "postmaster.pid"):
         (data / name).unlink(missing_ok=True)
-    # Only a standby may run without a restore_command.
+    # PostgreSQL requires a restore_command unless the server is a standby. The WAL is already in `pg_wal`, so use a
+    # command that finds nothing.
     servers.write_postgresql_conf(data, restore_command="exit 1" if signal_file == RECOVERY_SIGNAL else "")
     servers.runtime.write(data / signal_file, "")
     # The segments are hard links into the archive, so the server must never recycle them.

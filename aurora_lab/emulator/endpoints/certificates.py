@@ -165,9 +165,10 @@ class CertificateAuthority:
             return created
 
     def ensure_in_subprocess(self) -> None:
-        """Run `ensure_certificates` in a subprocess, because it uses 15 MB and is needed only every three years.
+        """Run `ensure_certificates` in a subprocess. Raise OSError if the subprocess fails.
 
-        Raise OSError if the subprocess fails.
+        Creating certificates takes 15 MB of memory, which the region would otherwise hold for a task that is needed
+        only every three years.
         """
         if self._is_verified():
             return

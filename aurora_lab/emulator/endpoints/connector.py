@@ -13,8 +13,8 @@ In MySQL's protocol the server speaks first, so the client can't name its endpoi
 connects to must identify the endpoint, so `addresses.py` gives each a dedicated one. On the router's main address, a
 port identifies an endpoint only if exactly one cluster uses that port.
 
-If a PostgreSQL client sends no server name, its endpoint is recorded here, so that a listener in this process can
-look it up (see `pop_requested_host`).
+A backend may be a listener in this process instead of a database server. If a PostgreSQL client sends no server name,
+its endpoint is recorded here, so that such a listener can look it up (see `pop_requested_host`).
 """
 
 from __future__ import annotations
@@ -68,7 +68,9 @@ _ER_HOST_NOT_PRIVILEGED = 1130
 _requested_hosts: OrderedDict[Any, str] = OrderedDict()
 """The endpoint that each client requested, keyed by the router-side address of its backend connection."""
 MAX_REQUESTED_HOSTS = 1024
-"""The size limit of `_requested_hosts`. Only listeners pop their entries, so all others would pile up."""
+"""The size limit of `_requested_hosts`. Entries are only popped if the backend is a listener in this process, so
+without a limit those for database servers would pile up.
+"""
 
 
 class _RefusedError(Exception):
@@ -203,8 +205,9 @@ class Connector:
         disconnects.
         """
         port, requested_port = self.resolver.endpoint_port(name), client.getsockname()[1]
-        # If another program holds the endpoint's port, the router's other ports reach the endpoint, too. A port that
-        # isn't one of the router's is dedicated to this endpoint.
+        # Refuse a client that uses the wrong port, but only if both ports are the router's. If the endpoint's port
+        # isn't, another program holds it, so any of the router's ports may reach the endpoint. If the requested port
+        # isn't, it is a port dedicated to this endpoint.
         if (
             port is not None
             and port != requested_port

@@ -165,8 +165,8 @@ class Forwarder:
                 try:
                     if events != READ and not self._flush_and_check_readable(flow, events):
                         continue
-                    # This is the hot path. A method call between the two system calls would cost a client 2 to 3% of
-                    # its throughput.
+                    # This is the hot path, so it is inlined. A method call between the two system calls would cost a
+                    # client 2 to 3% of its throughput.
                     count = sent = 0
                     try:
                         count = flow.receive_into(buffer)
@@ -249,7 +249,8 @@ class Forwarder:
     def _handle_eof(self, flow: Flow) -> None:
         """Forward the source's EOF. No bytes are buffered at this point, because the source was being read."""
         flow.at_eof = True
-        if flow.is_counted:  # a lingering client must not keep an instance awake
+        # the server has ended the session; a client that stays connected must not keep the instance from pausing
+        if flow.is_counted:
             self._stop_counting(flow)
         if flow.back.at_eof:
             self._close(flow)

@@ -53,7 +53,9 @@ ACCEPT_RETRY_SECONDS = 0.1
 OPEN_FILES_LIMIT = 65536
 """The RLIMIT_NOFILE that the process requests. Each open connection takes at least two descriptors."""
 MACOS_MAX_OPEN_FILES = 10240
-"""The highest limit that macOS grants, even if it reports more. Its default of 256 allows about 100 connections."""
+"""The highest limit that macOS grants, even if it reports more. The default limit there, 256, allows about 100
+connections.
+"""
 
 log = logging.getLogger(__name__)
 

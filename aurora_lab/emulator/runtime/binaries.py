@@ -229,8 +229,9 @@ def parse_version_output(output: str) -> str | None:
 def _ensure_accessible(binaries: Binaries, candidate: BinariesCandidate) -> Binaries:
     """Return the binaries at a path that the server user can access. Raises RuntimeUnavailableError.
 
-    Downloaded binaries are always copied. Otherwise, recreating an environment could remove the files of a running
-    server. An environment is also often inside root's home folder, which the server user can't enter.
+    Downloaded binaries are always copied. Otherwise, recreating the virtual environment that holds them could remove
+    the files of a running server. A virtual environment is also often inside root's home folder, which the server user
+    can't enter.
     """
     tree = binaries.folder.parent
     if not candidate.is_downloaded:

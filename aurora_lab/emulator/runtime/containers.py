@@ -143,7 +143,10 @@ class ContainerRuntime(files.ServerFiles):
         processes.stop_servers_on(spec.data, seconds=0.0)
 
     def find_orphans(self, below: Path, known_names: Collection[str]) -> list[Server]:
-        """Also remove containers that a dead region created but never started."""
+        """Return the servers under `below` whose names aren't in `known_names`.
+
+        Also remove containers that a dead region created but never started.
+        """
         below = below.resolve()
         servers: list[Server] = []
         for container in self._list_containers(f"{LABEL_PREFIX}role=server"):

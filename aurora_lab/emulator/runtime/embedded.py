@@ -241,7 +241,10 @@ class EmbeddedRuntime(files.ServerFiles):
         processes.stop_servers_on(spec.data, seconds=0.0)
 
     def find_orphans(self, below: Path, known_names: Collection[str]) -> list[Server]:
-        """Also kill a dead region's tools, because they would write to files that the new region uses."""
+        """Return the servers under `below` whose names aren't in `known_names`.
+
+        Also kill a dead region's tools, because they would write to files that the new region uses.
+        """
         below = below.resolve()
         servers: list[Server] = []
         for main, data in processes.find_postmasters(below):
@@ -339,7 +342,7 @@ def _remove_stale_pid_file(data: Path) -> None:
             pid_file.rename(stale_file)
             if stale_file.read_bytes() == content:
                 stale_file.unlink()
-            else:  # a dead region's server has started in the meantime
+            else:  # a server that a dead region was starting has just written its own pid file, so put it back
                 stale_file.rename(pid_file)
 
 

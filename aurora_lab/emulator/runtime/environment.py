@@ -74,7 +74,7 @@ DATABASE_REDIRECT_VARIABLES = (
 )
 """Variables that name another server or user, or require what the region doesn't offer. Always dropped."""
 SESSION_OPTIONS = ("PGOPTIONS", "PGTARGETSESSIONATTRS", "PGLOADBALANCEHOSTS")
-"""Variables that are dropped because they were meant for another database. Only a program under test keeps them."""
+"""Variables that the user set for some other database. They are dropped for every audience but PROGRAM."""
 PREFERENCE_VARIABLES = (
     # libpq and psql
     "PGAPPNAME",
@@ -148,7 +148,7 @@ LOOPBACK_HOSTS = ("127.0.0.1", "localhost")
 MISSING_FILE = f"{os.devnull}/none"
 """A path that can't exist. With the null device itself, libpq would warn that it isn't a plain file."""
 NO_DOTFILES_VARIABLE = "AURORA_LAB_NO_DOTFILES"
-"""Set in kernels to make the lab's launcher skip MySQL's option files. The clients have no such variable."""
+"""Makes the lab's launcher skip MySQL's option files in kernels. MySQL's clients have no variable for that."""
 PYTHON_COMMAND = (sys.executable, "-P")
 """Runs the lab's Python code. With `-P`, no file in the working folder can shadow a module."""
 

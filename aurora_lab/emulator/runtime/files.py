@@ -104,9 +104,10 @@ class ServerFiles:
         self.user = user
 
     def make_folder(self, folder: Path) -> None:
-        """Create the folder. A missing parent belongs to the server user only if the folder above it does.
+        """Create the folder and any missing parents.
 
-        Otherwise it belongs to the current user, with mode 0755, so that no other user can put files next to root's.
+        A new parent belongs to the server user only if the folder above it does. Otherwise it belongs to the current
+        user, with mode 0755, so that no other user can put files next to root's.
         """
         missing = []
         parent = folder.parent
@@ -194,7 +195,10 @@ class ServerFiles:
 
 @contextlib.contextmanager
 def _hold_large_files(folder: Path) -> Iterator[None]:
-    """Keep the large files below a folder open while they are unlinked, to free them in the background."""
+    """Keep the large files below a folder open while they are unlinked.
+
+    Their disk space is then freed when they are closed, which happens in a background thread.
+    """
     with contextlib.ExitStack() as stack:
         with contextlib.suppress(OSError):  # another process is removing them too
             for name, parent in islice(_find_large_files(folder), _MAX_OPEN_FILES):

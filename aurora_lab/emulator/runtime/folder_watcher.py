@@ -24,7 +24,10 @@ class FolderWatcher:
         self._must_poll = sys.platform != "linux"
 
     def add_folder(self, folder: Path) -> None:
-        """Watch `folder`, and wake the waiting thread, since the file may exist already. Not thread-safe."""
+        """Watch `folder`, and wake the waiting thread, because the folder may already contain the awaited file.
+
+        Callers must not run this method concurrently.
+        """
         if self._must_poll:
             return
         libc = ctypes.CDLL(None, use_errno=True)

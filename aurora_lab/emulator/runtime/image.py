@@ -103,7 +103,7 @@ def _read_postgres_version(client: Any, image: Any) -> str:
 
 
 def ensure_image(client: Any, binaries: Binaries | None = None) -> NodeImage:
-    """Return the node image, and build it (2 to 4 s) if it is missing or has other binaries.
+    """Return the node image, and build it (2 to 4 s) if it is missing or was built from other binaries.
 
     An image that was built with the Dockerfile is used as it is. Raises RuntimeUnavailableError with advice if the
     image is missing and can't be built here.

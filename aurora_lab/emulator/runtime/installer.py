@@ -24,7 +24,8 @@ _INSTALLER_ENVIRONMENT = {
     "UV_NO_CACHE": "1",  # a cache wouldn't help, because nothing is downloaded twice
     "UV_HTTP_RETRIES": "1",  # without a network, three retries take ten seconds per package
     "PIP_RETRIES": "1",
-    # Override settings that are meant for environments. With either of the first two on, pip refuses `--target`.
+    # Override settings that are meant for installing into an environment. pip refuses `--target` if PIP_USER or
+    # PIP_REQUIRE_VIRTUALENV is on.
     "PIP_USER": "0",
     "PIP_REQUIRE_VIRTUALENV": "0",
     "PIP_IGNORE_REQUIRES_PYTHON": "1",  # before 23.3, pip checks against its own Python version

@@ -2,7 +2,7 @@
 
     from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
-Use them inside functions only. A test lists what a region has imported when it is ready.
+Use them inside functions only. A test checks which modules a region has imported by the time it is ready.
 """
 
 from __future__ import annotations

@@ -143,7 +143,7 @@ def _have_exited(targets: Iterable[psutil.Process]) -> bool:
 
 
 def _count_with_descendants(targets: Iterable[psutil.Process]) -> int:
-    """Count descendants too, because a region stops its servers before it exits."""
+    """Count the processes and their descendants. The count falls as an exiting region stops its servers."""
     return sum(len(processes.process_tree(process)) for process in targets)
 
 

@@ -5,9 +5,9 @@
 - The region sees the file, downloads PostGIS, writes its response into the file, and removes it.
 - The session continues, or fails with the error in the response.
 
-The server can't do the download, because root's servers run as `nobody`. Since any session can send a request,
-nothing tracks which clusters use PostGIS. A reader, a clone, or a cluster on a machine with an empty cache requests
-it on demand.
+The server can't do the download, because it runs as `nobody` when the region runs as root. Since any session can send a
+request, nothing tracks which clusters use PostGIS. A reader, a clone, or a cluster on a machine with an empty cache
+requests it on demand.
 """
 
 from __future__ import annotations
@@ -97,7 +97,10 @@ def server_environment() -> dict[str, str]:
 
 
 def _path_prefix(folder: Path) -> str:
-    """Return a path that depends on `folder`, because PROJ finds its data only where it was installed."""
+    """Return the path of PostGIS in the cache `folder`, without the suffix for the major version.
+
+    The name includes a hash of `folder`, because the library PROJ finds its data only where it was installed.
+    """
     digest = hashlib.sha256(
         os.fsencode(f"{folder} {POSTGIS_VERSIONS} {_REQUIRED_FILES} {_GRANTS}")
     ).hexdigest()

@@ -1,8 +1,8 @@
 """Finds, waits for, signals and kills server processes, and identifies processes and boots.
 
 A server is identified by its data directory. Its main process has `-D DATA` on the command line, and its id in
-`DATA/postmaster.pid`. Both outlive the region that started the server, and a later process that reuses the id can't
-be mistaken for it.
+`DATA/postmaster.pid`. Both outlive the region that started the server, and together they keep a later process that
+reuses the id from being mistaken for the server.
 """
 
 from __future__ import annotations

@@ -64,7 +64,7 @@ def ensure_binaries(version: str) -> Binaries:
 
 
 def main() -> int:
-    """Download all offered versions, to prepare an image or offline use."""
+    """Download all offered versions ahead of time, for a container image or for offline use."""
     status = 0
     for version in OFFERED_VERSIONS:
         try:

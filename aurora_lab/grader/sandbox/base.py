@@ -84,7 +84,11 @@ class SandboxJob:
     private: Path
     """A folder for the sandbox's own files, hidden from the command."""
     doors: Sequence[tuple[str, int]] = ()
-    """The region's addresses. In a private network, init listens on them and passes the sockets to `bridge`."""
+    """The region's addresses.
+
+    If the sandbox has a private network, its init process listens on them and passes the listening sockets to the
+    grader through the Unix socket `bridge`.
+    """
     bridge: Path | None = None
     limits: ResourceLimits = DEFAULT_LIMITS
     visible: Sequence[Path] = ()

@@ -31,7 +31,11 @@ OWNER_LABEL = "aurora-lab.grading"
 
 
 class ContainerSandbox:
-    """Runs kernels in containers without a network. The grader serves the listeners that they open inside."""
+    """Runs kernels in containers without a network.
+
+    To let a kernel reach its region, the container's init process opens listeners and passes them to the grader,
+    which forwards their connections.
+    """
 
     level = "container"
     has_private_network = True

@@ -259,7 +259,8 @@ def _build_root_filesystem(spec: Spec) -> None:
     for path, size in (("/tmp", spec["limits"]["temporary"]), ("/dev", 1 << 20)):
         os.makedirs(root + path)
         _mount("tmpfs", root + path, "tmpfs", MS_NOSUID, f"mode=1777,size={size}")
-    # Mount this first: visible paths may be inside it, since some systems keep their temporary folder there.
+    # Mount /dev/shm before the visible paths. They may be inside it, since some systems keep their temporary folder
+    # there.
     os.makedirs(f"{root}/dev/shm")
     _mount("tmpfs", f"{root}/dev/shm", "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777,size=64m")
     for path in spec["visible"]:

@@ -9,7 +9,7 @@
     a workshop    learners/ann/aurora-lab/05_hands_on_psql.ipynb
     others        ann/05_hands_on_psql.ipynb; Gradescope's export has submission_4711/…
 
-The outermost matching name counts, because the platform didn't choose the names inside it.
+If several parts of a path match, the outermost one counts, because the platform didn't choose the names below it.
 """
 
 from __future__ import annotations

@@ -76,7 +76,8 @@ class CsvTable:
 def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]]], int]) -> CsvTable | None:
     """Read a CSV file, detecting its dialect and header. Return None if it has no header. Raise TableError.
 
-    `count_known_columns` gets the rows from a candidate header on, and returns how many header cells it recognizes.
+    `count_known_columns` is called with a candidate header row followed by the rows below it. It returns how many of
+    the header's cells it recognizes.
     """
     (text, dialect), separators, line_offset = _read_and_decode(path), SEPARATORS, 0
     if separator_line := SEPARATOR_LINE_PATTERN.match(text):
@@ -115,7 +116,7 @@ def _candidate_texts(text: str, separators: str) -> list[str]:
             continue
         if not any(any(row[1:]) for row in rows):
             unquoted = "\n".join("".join(row[:1]) for row in rows)
-            # With semicolons as separators, Excel quotes only the lines that contain one, and not the header.
+            # With semicolons as separators, Excel quotes only the lines that contain a semicolon, and not the header.
             return [unquoted, text] if '""' in text else [text, unquoted]
     return [text]
 

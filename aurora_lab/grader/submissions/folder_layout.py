@@ -1,5 +1,7 @@
 """Distinguishes a learner's folder from one that holds several learners, when the folders differ in depth.
 
+Some examples of paths, and whom they are attributed to:
+
 ann/00.ipynb                            ann
 ann/old/00.ipynb                        ann, a second attempt
 late/kim/00.ipynb, late/lee/00.ipynb    kim and lee

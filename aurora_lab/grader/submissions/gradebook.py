@@ -30,7 +30,10 @@ EMPTY_CELL_VALUES = ("", "-", "–")
 FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
 """Characters that start a spreadsheet formula. The last four are the full-width forms of Asian keyboards."""
 ENTERED_POINTS_FILE = "entered.json"
-"""Records the points written to gradebooks, by lesson and learner, to recognize them in the platform's next export."""
+"""Records the points that the grader has written to gradebooks, by lesson and learner.
+
+In the platform's next export, this distinguishes the grader's own points from those that someone else entered.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -101,7 +101,10 @@ def _submitter_name(submission: Submission) -> str:
 
 
 def _find_ambiguous_names(submissions: Sequence[Submission]) -> set[str]:
-    """Return the names that have several ids within one lesson. Across lessons, Moodle gives one person new ids."""
+    """Return the names that belong to several people, because they have several ids within one lesson.
+
+    Ids aren't compared across lessons, because Moodle gives the same person a new id for each one.
+    """
     ids: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
     for submission in submissions:
         if submission.lesson:

@@ -103,7 +103,8 @@ class Roster:
         """Return the first row of everyone who matches `submitter`. Several rows mean that the match is ambiguous."""
         by_id = {row for key in _id_variants(submitter.id) for row in self._by_id.get(key, ())}
         by_name = {row for key in name_variants(submitter.name) for row in self._by_name.get(key, ())}
-        # An id may come from a different numbering, so a unique name takes priority.
+        # The submitter's id may come from another numbering than the roster's ids and match by accident. So a name
+        # that matches exactly one person takes priority.
         if by_id and len(by_name) != 1:
             return by_id & by_name or by_id
         return by_name or {row for key in _id_variants(submitter.name) for row in self._by_id.get(key, ())}

@@ -210,7 +210,7 @@ def _prepare_submission(
     if read_error:
         return False, replace(submission, trouble=read_error), None
     max_points_by_exercise(lesson_number)  # report broken checks now, not after other files have been graded
-    # The name tells the grader which lesson it is.
+    # The copy's file name tells the grader which lesson and which personalized variant it is.
     copy_folder.mkdir()
     copy = copy_folder / submission_file_name(lesson_number, key)
     copy.write_bytes(notebooks.dumps(notebook).encode() if _is_text_lesson(file.path) else content)

@@ -56,7 +56,7 @@ def find_similar_submissions(
 ) -> list[str]:
     """Return a warning for each group of similar submissions.
 
-    `submissions` pairs each with its owner's name. `fingerprints` is keyed by the files' content hashes.
+    `submissions` pairs each submission with its owner's name. `fingerprints` is keyed by the files' content hashes.
     """
     course_trigrams, course_fingerprints = _course_features(lesson)
     features: defaultdict[str, _Features] = defaultdict(_Features)

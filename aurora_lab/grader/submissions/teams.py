@@ -78,7 +78,7 @@ class Teams:
         (self._folder / TEAMS_FILE).write_text(json.dumps(self._members, indent=1) + "\n", encoding="utf-8")
 
     def find_team(self, submission: Submission) -> str:
-        """Return the team that a submission belongs to, by its learner or the team's name, or "" if none."""
+        """Return a submission's team, or "" if none. It may be submitted under a member's name or the team's."""
         if (row := self._find_row(submission.student, submission.student_id)) is not None:
             return self._by_row.get((submission.lesson, row), "")
         return self._by_name.get((submission.lesson, normalize_text(submission.student)), "")

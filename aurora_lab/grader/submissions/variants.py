@@ -68,7 +68,7 @@ class ClassVariants:
 
     @cached_property
     def keys_by_row(self) -> dict[int, str]:
-        """Each learner's key. Adding learners rarely changes the keys of others."""
+        """Each learner's variant key, by roster row. Adding learners rarely changes the keys of the others."""
         name_count = len(load_word_table(self._course.checks / WORD_TABLE_FILE).names)
         taken: set[int] = set()
         keys = {}
@@ -116,7 +116,9 @@ class ClassVariants:
             raise NotebookError(OTHER_SHIFT_MESSAGE)
 
     def flag_classmate_names(self, submitter: Any, results: Sequence[Result]) -> list[Result]:
-        """Return the results, noting in each failed one if the answer uses a name from a classmate's variant."""
+        """Return the results, with a note added to each failed one whose answer uses a classmate's personalized
+        name.
+        """
         row = self._roster.find_row(submitter)
         return [
             replace(result, explanation=f"{note} {result.explanation}".rstrip())

@@ -232,7 +232,7 @@ class BinlogRecorder(Recorder):
         return Counter(int((at - begin) / width) for at in commit_times.values())
 
     def steadily_written_tables(self, begin: float, end: float) -> set[str]:
-        """Apply the same rule as `triggers.STEADY_TABLES_SQL`."""
+        """Return the tables that were written continuously, by the same rule as `triggers.STEADY_TABLES_SQL`."""
         commit_times: dict[str, set[float]] = {}
         for event in self._events_between(begin, end):
             commit_times.setdefault(event.table, set()).add(event.committed_at)

@@ -19,11 +19,11 @@ A few may be retries that the drill didn't see. More suggest that transactions a
 def count_duplicate_transactions(recorder: Recorder, unacknowledged: set[str], since: float) -> int | None:
     """Return how many of the `unacknowledged` transactions the program stored a second time.
 
-    Two transactions are equal if their rows are, apart from keys, computed defaults and times. Return None if other
-    transactions are equal by chance, because then equality proves nothing.
+        Two transactions are equal if their rows are, apart from keys, computed defaults and times. Return None if the
+    program's transactions are often equal by chance, because then equality doesn't prove a retry.
 
-    Content that the program also stored before `since`, such as a heartbeat, isn't a duplicate. Neither is a row that
-    it replaced, which shows as a reused key.
+        Content that the program also stored before `since`, such as a heartbeat, isn't a duplicate. Neither is a row
+    that the program replaced, which can be recognized because both inserts have the same unique key.
     """
     if not unacknowledged:
         return 0

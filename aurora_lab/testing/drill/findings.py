@@ -222,8 +222,8 @@ def has_recurring_errors(lines: Sequence[tuple[float, str]], baseline: Sequence[
     """Return whether new connection errors keep coming. The lines of a single error all arrive at once."""
     is_new = _new_error_filter(baseline)
     timestamps = [at for at, line in lines if is_new(line) and last_error_line([line])]
-    # If a program retries without any pause, the output buffer spans less than a second. So very recent errors count,
-    # too.
+    # A program that retries without any pause prints so fast that the lines we keep span less than a second. So the
+    # errors also count as recurring if the last one is very recent.
     return len(timestamps) > 1 and (
         timestamps[-1] - timestamps[0] > 1 or now - timestamps[-1] < NOTICEABLE_SECONDS
     )
@@ -237,7 +237,7 @@ def _new_error_filter(baseline: Sequence[str]) -> Callable[[str], bool]:
 
 
 def output_excerpt(lines: Sequence[str]) -> list[str]:
-    """Return the last few lines, preceded by the last error if its stack trace has pushed it out."""
+    """Return the last few lines, preceded by the last error if that is further up, above a long stack trace."""
     last, error = list(dict.fromkeys(lines))[-MAX_QUOTED_LINES:], last_error_line(lines)
     return last if not error or error in map(str.strip, last) else [error, "…", *last]
 
@@ -483,8 +483,8 @@ MISTAKES = {
         _describe_stopped_reads,
         lambda outcome: examples.NO_TIMEOUT if outcome.mute else examples.KEEPS_BAD_CONNECTION,
     ),
-    # Both symptoms are required, because each alone may be harmless: a connection may be slow to close, or an idle
-    # connection may report the error.
+    # A waiting connection (`waiting`) and a late error (`woke`) are both required, because each alone may be
+    # harmless: a connection may just be slow to close, or the error may come from an idle connection.
     "waits in part": MistakeRule(
         lambda outcome, limits: (
             outcome.waiting > 0 and outcome.woke and _has_recovered_in_time(outcome, limits)

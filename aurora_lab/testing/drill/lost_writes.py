@@ -77,7 +77,8 @@ class LostWriteDetector:
         sample = keys[:KEY_SAMPLE_SIZE]
         if not best or 2 * sum(key in stored_by_column[best] for key in sample) < len(sample):
             raise LookupError(table)
-        # Don't cache a tie: an order's line numbers may equal the keys of the first orders.
+        # Don't remember the column if another one matches as many keys. That can happen by chance: an order's line
+        # numbers (1, 2, 3 …) may equal the keys of the first orders.
         if not other_columns or len(stored_by_column[best]) > len(stored_by_column[other_columns[0]]):
             self._key_columns[table] = best
         return best, stored_by_column[best]

@@ -83,8 +83,8 @@ def _find_python_error(lines: Sequence[str]) -> str:
     for start in reversed(starts):
         first_frame = lines[start + 1]
         exception, *later = _message_lines(lines[start + 1 :]) or [""]
-        # A traceback starts at the frame that caught the exception. If two tracebacks start at the same frame, that
-        # frame has an error handler.
+        # A traceback starts at the frame that caught the exception. If another traceback starts at the same frame,
+        # the program survived an exception there, so that frame has an error handler.
         was_caught = any(lines[other + 1] == first_frame for other in starts if other != start)
         if not later or (OUTERMOST_FRAME.search(first_frame) and not was_caught):
             return exception

@@ -1,8 +1,8 @@
 """Detects a program that still writes after an incident but has stopped reading.
 
 Such a service shows only errors or stale pages, so it hasn't recovered. Each server counts its successful statements.
-A table is being read while the count of a SELECT that names it grows on any instance, because a program may switch
-from a reader to the writer.
+A table counts as being read as long as the call count of some SELECT on it keeps rising. All instances are checked,
+because a program may move its reads from a reader to the writer.
 """
 
 from __future__ import annotations

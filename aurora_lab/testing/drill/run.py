@@ -68,9 +68,9 @@ class DrillError(Exception):
 def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
     """Return whether to inject an incident again, given the outcomes so far.
 
-    An incident is repeated until the first mistake, or until `repeats` injections in a row have cost no session. The
-    surviving workers can mask a worker's exit, so the count restarts whenever the number of writing sessions reaches a
-    new low.
+        An incident is repeated until the program makes a mistake, or has survived `repeats` injections in a row without
+    losing a session. When one worker exits, the others keep writing and hide the problem. So the count of injections
+    restarts whenever the number of writing sessions reaches a new low.
     """
     if not outcomes:
         return True
@@ -88,7 +88,8 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
         key=lambda outcome: (bool(outcome.mistakes), outcome.has_fewer_sessions, outcome.recovery_delay),
     )
     worst.strikes = len(outcomes)
-    # Compare the first count with the last. A pool may shrink briefly, but workers that have exited stay missing.
+    # Compare the session count before the first injection with the count after the last. A pool may shrink briefly,
+    # but workers that have exited stay missing.
     worst.sessions_before, worst.sessions_after = outcomes[0].sessions_before, outcomes[-1].sessions_after
     worst.alike = any(outcome.alike for outcome in outcomes)
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
@@ -250,7 +251,7 @@ class Drill:
         self._contexts.append(context)
         self._progress(incident.description)
         with incident.inject(context):
-            # A server that has vanished can't be queried.
+            # A server that has vanished can't be queried, so in that case reuse the counter from before the fault.
             count_later_refusals = (
                 count_refusals if incident.hangs_connections else recorder.start_refusal_counter()
             )
@@ -336,7 +337,8 @@ class Drill:
         outcome.confirmed, outcome.unanswered = len(confirmed_writes), len(context.unacknowledged)
         outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
         outcome.lost += context.lost_rows
-        # A job queue retries seconds later, so check the previous injection again, too.
+        # A job queue may retry a transaction seconds later, so also look for duplicates of the previous injection's
+        # unacknowledged commits.
         duplicate_counts = [
             duplicates.count_duplicate_transactions(
                 recorder, item.unacknowledged, item.started_at - STEADY_SECONDS
@@ -450,8 +452,8 @@ class Drill:
     def _find_tables_read_without_faults(self, tables: list[str], probe: DrillProbe) -> list[str]:
         """Restart the program, and return the `tables` that it still reads when no fault is injected.
 
-        This control run lasts as long as the previous run, up to a limit. The program may only have been filling a
-        cache, and have finished just as the incident began.
+                This control run lasts as long as the previous run, up to a limit. It rules out a harmless cause: the
+        program may have been reading only to fill a cache, and have finished just as the incident began.
         """
         assert self._read_monitor is not None
         age = min(time.time() - self._started_at, MAX_CONTROL_RUN_SECONDS)

@@ -85,7 +85,7 @@ UNION SELECT place FROM aurora_lab_drill.writes JOIN pg_stat_activity ON pid = s
 WHERE at > to_timestamp(%s)"""
 """Selects the tables written after the first timestamp, or after the second by a session that is still open.
 
-Such a session may simply have finished its work.
+A session that is still open has survived the incident, and may simply have nothing more to write.
 """
 BUCKET_COUNTS_SQL = """
 SELECT floor((extract(epoch FROM at) - %s) / %s)::int, count(DISTINCT transaction) FROM aurora_lab_drill.writes

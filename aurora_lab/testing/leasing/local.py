@@ -33,7 +33,9 @@ from aurora_lab.testing.temporary_region import require_region_info, temporary_r
 CLUSTER_NAME = "aurora"
 READER_COUNT = 1
 CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.force_ssl": "0"}, MYSQL: {"performance_schema": "1"}}
-"""Some drivers use TLS only when configured to. MySQL counts refused writes only in its performance schema."""
+"""PostgreSQL doesn't require TLS, because some drivers use it only when configured to. MySQL has its performance
+schema enabled, because it counts refused writes only there.
+"""
 ADMIN_DATABASES = {POSTGRESQL: "postgres", MYSQL: "office"}
 """The database from which the tests' databases are created."""
 CREATE_DATABASE_SQL = {

@@ -60,7 +60,8 @@ class LeaseServer:
         wait_for_region = self._stack.enter_context(
             start_region_in_background("aurora", lambda step: setattr(self, "_step", step))
         )
-        # This import takes half as long as the region's start, so the two overlap.
+        # Import this only now, while the region starts in the background: the import takes half as long as that
+        # start.
         from aurora_lab.testing.leasing.local import LocalLeaseProvider  # noqa: PLC0415
 
         home, self._step = wait_for_region(), "making a cluster"
@@ -142,7 +143,7 @@ def main() -> None:
         def log_message(self, *_: Any) -> None:
             """Log nothing: standard error is reserved for the reason why the server exited."""
 
-    # HTTPServer would look up this machine's name in DNS, which takes seconds on some machines.
+    # Use a plain TCP server, because HTTPServer looks up this machine's name in DNS, which can take seconds.
     with ExitStack() as stack, ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
         server.daemon_threads = True
         lease_server = LeaseServer(stack)

@@ -182,7 +182,8 @@ def test_reset_stops_orphaned_servers_of_killed_region() -> None:
         result = bash("aurora-lab reset --yes", region.home)
         (backup,) = region.home.folder.parent.glob("home.20*")
         assert str(backup) in result.stdout
-        # They are orphans, which stay zombies in a container whose first process doesn't reap them.
+        # The servers are orphans now. In a container whose first process doesn't reap orphans, they remain as
+        # zombies, which `is_alive` counts as dead.
         eventually(lambda: not any(map(is_alive, servers)), "its servers have ended")
         region.start()
         assert client.region_status(region.home)["clusters"] == []
@@ -217,7 +218,9 @@ def test_start_with_corrupt_state_file_suggests_reset_and_keeps_file(tmp_path: P
     assert result.returncode == 1
     assert len(result.stderr.splitlines()) == 1
     assert "Run `aurora-lab reset` to start afresh" in result.stderr
-    assert home.state.read_bytes() == b"half of a state file", "it may be of use to somebody yet"
+    assert home.state.read_bytes() == b"half of a state file", (
+        "the corrupt state file is kept, in case someone wants to recover it"
+    )
 
 
 def test_containers_runtime_without_engine_prints_one_line_error(tmp_path: Path) -> None:

@@ -20,22 +20,22 @@ pytestmark = marks.isolated_cli
 
 def test_serve_prints_url_between_instruction_and_ctrl_c_hint(
     run_cli: RunCli,
-    region: StubLabApi,  # noqa: ARG001 - it runs
+    region: StubLabApi,  # noqa: ARG001 - runs the stub region
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def serve(*args: Any, ip: str) -> None:  # noqa: ARG001 - as it is called
+    def serve(*args: Any, ip: str) -> None:  # noqa: ARG001 - the real signature
         on_ready = args[-1]
         on_ready("http://127.0.0.1:8888/lab")
 
     monkeypatch.setattr(jupyter, "serve_jupyterlab", serve)
-    monkeypatch.setattr(client, "stop_region", lambda home: None)  # noqa: ARG005 - as it is called
+    monkeypatch.setattr(client, "stop_region", lambda home: None)  # noqa: ARG005 - the real signature
     lines = run_cli("serve", "--port", "8899").stdout.splitlines()
     assert lines[-3].endswith("Open this address in your browser:")
     assert lines[-2].startswith("http://")
     assert "Ctrl-C" in lines[-1]
 
 
-def test_doctor_recognizes_port_5432_held_by_region(home: Home, region: StubLabApi) -> None:  # noqa: ARG001 - it runs
+def test_doctor_recognizes_port_5432_held_by_region(home: Home, region: StubLabApi) -> None:  # noqa: ARG001 - runs the stub region
     info = home.info()
     assert info is not None
     home.write_info(replace(info, address="127.0.0.1", port=5432))

@@ -62,7 +62,7 @@ def test_uv_run_in_checkout_is_detected_unless_environment_is_active(installed: 
     child = {"UV": str(uv), "PATH": f"{installed}:{uv.parent}:/bin"}
     assert invocation.is_source_checkout()
     assert invocation.detect_invocation(child, argv0) == "uv run aurora-lab"
-    # uv itself may be called by pipx, or by its path.
+    # If uv isn't on the PATH, the user ran it by its full path or through pipx.
     assert (
         invocation.detect_invocation({**child, "PATH": f"{installed}:/bin"}, argv0) == f"{uv} run aurora-lab"
     )
@@ -110,7 +110,11 @@ def test_shell_completion_uses_plain_program_name(
     monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(
-        invocation, "detect_invocation", lambda *_: pytest.fail("a shell completes a program, not a sentence")
+        invocation,
+        "detect_invocation",
+        lambda *_: pytest.fail(
+            "shell completion needs the plain program name, not a command such as `uv run aurora-lab`"
+        ),
     )
     os.environ["_AURORA_LAB_COMPLETE"] = "bash_source"
     with pytest.raises(SystemExit):

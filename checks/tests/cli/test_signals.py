@@ -109,7 +109,7 @@ def test_sighup_is_ignored_under_nohup(tmp_path: Path) -> None:
 
 
 def test_cleanup_finishes_after_terminal_is_closed(tmp_path: Path) -> None:
-    """Writing to a closed terminal raises an error."""
+    """Writing to a closed terminal raises an error, which must not cut the cleanup short."""
     marker = tmp_path / "note"
     (tmp_path / "psutil.py").write_text(
         f"""

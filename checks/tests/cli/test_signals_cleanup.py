@@ -55,7 +55,10 @@ import os, time
 
 os.register_at_fork(after_in_parent=lambda: time.sleep(1))
 """
-"""Makes the signal arrive during Python's fork handlers, which ignore exceptions, as on a busy machine."""
+"""Code that slows down a fork, so that the signal arrives during Python's fork handlers, as it can on a busy machine.
+
+Python ignores exceptions in fork handlers, including one that a signal handler raises.
+"""
 STARTUP_SECONDS = {"drill": 24.0, "shift": 20.0, "grade": 24.0, "open": 8.0}
 """The startup time of each command on an idle machine. The signal comes within this time."""
 READY_MESSAGES = {
@@ -201,14 +204,14 @@ def test_sigterm_during_postgresql_download_stops_region_and_installer(tmp_path:
     ]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as region:
         installer = psutil.Process(
-            int(eventually(lambda: pid_file.exists() and pid_file.read_text(), "it is fetched"))
+            int(eventually(lambda: pid_file.exists() and pid_file.read_text(), "the installer has started"))
         )
         region.terminate()
         try:
             assert region.wait(30) == 1
         finally:
             region.kill()
-    eventually(lambda: not is_alive(installer), "nobody fetches it any more")
+    eventually(lambda: not is_alive(installer), "the installer has exited")
     assert not list((tmp_path / "packages").glob(".*.new-*"))
 
 

@@ -28,7 +28,7 @@ WSL2_MESSAGE = "aurora-lab needs Linux, so on Windows it runs in WSL2. Type `wsl
 
 @pytest.mark.parametrize("module", ["aurora_lab.cli.main", "aurora_lab.cli"])
 def test_command_on_windows_exits_with_wsl2_hint(module: str) -> None:
-    """`aurora-lab` imports the first, `python -m aurora_lab.cli` the second."""
+    """The `aurora-lab` script imports `aurora_lab.cli.main`, and `python -m aurora_lab.cli` imports the package."""
     result = run_command([sys.executable, "-c", f"{WINDOWS}\nimport {module}"])
     assert (result.returncode, result.stdout) == (1, "")
     (line,) = result.stderr.splitlines()

@@ -65,7 +65,7 @@ def test_pytest_reexecutes_through_uv_when_dev_packages_are_missing(clone: Path)
         ({}, "and uv was not found"),
         ({"UV": "/bin/false", "AURORA_LAB_DEV_GROUP_TRIED": "1"}, "and uv did not install them here"),
     ],
-    ids=["no uv", "no second time"],
+    ids=["no uv", "uv was already tried"],
 )
 def test_uninstallable_dev_packages_print_one_line_error(
     clone: Path, environment: dict[str, str], reason: str
@@ -84,7 +84,7 @@ def test_system_python_is_preferred_to_unoptimized_python(
     system = clone / "python3"
     monkeypatch.delenv("UV_PYTHON", raising=False)
     monkeypatch.setattr("sysconfig.get_config_var", lambda _name: "'--enable-shared'")
-    assert optimized_python(system) is None, "the system has none of this version"
+    assert optimized_python(system) is None, "the system has no Python of this version"
     system.touch()
     assert optimized_python(system) == system
     assert optimized_python(Path(sys.executable)) is None

@@ -1,4 +1,4 @@
-"""References in strings, as `"module:name"`, which neither mypy nor import-linter can see."""
+"""Tests the `"module:name"` references in strings, which neither mypy nor import-linter can see."""
 
 from __future__ import annotations
 

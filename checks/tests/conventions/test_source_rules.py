@@ -73,7 +73,7 @@ def test_test_modules_do_not_import_each_other() -> None:
 
 
 def test_no_test_reads_a_folder_above_the_repository() -> None:
-    """Such a folder doesn't exist around other clones."""
+    """A folder that exists next to this checkout may be missing next to another clone."""
     above_root = re.compile(r"\b(?:ROOT|TOP)(?:\.parents?\b| / [\"']\.\.)")
     ancestor = re.compile(r"Path\(__file__\)(?:\.resolve\(\))?\.parents\[(\d+)\]")
     escaping = []

@@ -1,4 +1,6 @@
-"""Tests can be found from their module, and the paths and names that select tests exist."""
+"""Tests that each long module's tests can be found from its path, and that the paths and names that select tests
+exist.
+"""
 
 from __future__ import annotations
 

@@ -146,7 +146,7 @@ def blocks_by_exercise(submission: Any, original: Any) -> dict[str, ExerciseBloc
 
 
 def test_cell_between_exercises_runs_before_next_experiment() -> None:
-    """If it ran afterwards, it would replace the incident that 16.2 is about."""
+    """If the added cell ran after the given one, its incident would replace the one that 16.2 is about."""
     blocks = blocks_by_exercise(
         *lesson_with_added_cells("16", {"# before and after": ["pizza.incident(1, seed=3)"]})
     )

@@ -157,7 +157,7 @@ def test_class_command_rejects_invalid_arguments(learners: Path, arguments: list
 
 
 def test_class_checkpoint_runs_in_each_learners_home(learners: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A terminal in the teacher's JupyterLab has the teacher's folder of notebooks in its environment."""
+    """The teacher's terminal sets AURORA_LAB_WORKSPACE to the teacher's notebooks. Learners must not inherit it."""
     environments: list[dict[str, str]] = []
 
     def run(

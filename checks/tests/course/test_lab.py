@@ -279,7 +279,7 @@ InteractiveShell.instance().run_cell({cell!r})
 def test_minute_and_dns_ttl_scale_with_lab_clock(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert notebook.lab.minute() == 60.0, "no region runs"
+    assert notebook.lab.minute() == 60.0, "without a region, a lab minute is a real minute"
     monkeypatch.setattr(client, "region_status", lambda _home: {"scale": 50.0})
     assert (notebook.lab.minute(), notebook.lab.dns_ttl()) == (1.2, 0.1)
 

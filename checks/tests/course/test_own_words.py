@@ -133,7 +133,8 @@ def test_own_answers_pass_and_copied_ones_earn_under_half(lesson: str, tmp_path:
         copies.append(write_solved_variant(lesson, key, tmp_path).rename(copy))
     genuine, copied = grade_batch(copies, GradeOptions(runtime="embedded", timeout_seconds=600)).results
     assert [(item.item, item.seen) for item in genuine if not item.passed] == []
-    # An answer without any of the words is the same for everybody, and a mistake before it costs it nothing.
+    # Count only the answers that differ between the two variants. An answer without personalized names is the same
+    # for everybody, and earns its points even if an earlier answer failed.
     foreign = [theirs for ours, theirs in zip(genuine, copied, strict=True) if ours.answer != theirs.answer]
     assert sum(item.points for item in foreign) < sum(item.of for item in foreign) / 2, json.dumps(
         foreign, default=str

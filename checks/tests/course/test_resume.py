@@ -40,7 +40,7 @@ def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
     # Some cells call the lab, which would start the developer's own region.
     monkeypatch.setattr("aurora_lab.emulator.client.client.start_region", start)
     monkeypatch.setattr("os.environ", {"AURORA_LAB_HOME": str(tmp_path)})
-    # Lesson 08 replaces this function. Patching it restores it for later tests.
+    # Lesson 08 replaces this function. Patching it with itself makes monkeypatch restore it after the test.
     monkeypatch.setattr("socket.gethostbyname", socket.gethostbyname)
     return SimpleNamespace(user_ns={}, transform_cell=TRANSFORM)
 
@@ -76,13 +76,13 @@ def test_resume_restores_evidence_and_definitions_up_to_last_exercise(shell: Any
     card = resume.resume_lesson(home, "", shell)
     assert card.title.startswith("Lesson 08")
     assert shell.user_ns["stored"] == {601: True}
-    assert "`planned`" not in str(card), "the learner's own"
+    assert "`planned`" not in str(card), "variables from the learner's answers are not listed as missing"
     assert "Missing" in str(card)
     assert shell.user_ns["longest"] == 1.5
     assert "never" not in shell.user_ns
     assert shell.user_ns["WRITER"] == "writer.example"
     assert callable(shell.user_ns["watch"])
-    assert "strike" not in shell.user_ns, "that comes later"
+    assert "keep_only" not in shell.user_ns, "a later exercise defines it"
 
 
 def test_resume_recomputes_value_from_read_only_function(shell: Any, tmp_path: Path) -> None:

@@ -229,7 +229,7 @@ def test_existing_home_page_is_updated_after_solved_exercise(
 ) -> None:
     monkeypatch.setenv(WORKSPACE_ENV_VAR, str(tmp_path))
     home_page.record_solved(home, "05.1")
-    assert not (tmp_path / HOME_PAGE).exists(), "nobody has opened the lab there"
+    assert not (tmp_path / HOME_PAGE).exists(), "solving an exercise doesn't create the home page"
     home_page.write_home_page(home, PLACES, tmp_path)
     home_page.record_solved(home, "05.2")
     assert "[05.3 " in (tmp_path / HOME_PAGE).read_text()

@@ -21,7 +21,7 @@ from support.live.region import LocalRegion, start_local_region
 PLACES = find_places()
 EXERCISES = [exercise for lesson in read_catalog(PLACES.lessons) for exercise in lesson.exercises]
 QUICK_EXERCISES = ("00.3", "17.1")
-"""These are solved in a default run, too. CI solves the others, a share of the lessons in each run."""
+"""The exercises that a default test run covers. Only CI tests the others, some of the lessons in each run."""
 
 pytestmark = marks.slow("aurora_lab/course/standalone_exercise.py", "aurora_lab/course/checkpoint.py")
 
@@ -85,7 +85,7 @@ def test_standalone_exercise_passes_with_its_solution(exercise: str, region: Loc
 def test_setup_keeps_definitions_and_omits_earlier_experiments() -> None:
     setup = "\n".join(build_standalone_exercise(PLACES, "08.6", to_python).setup)
     assert "toll.create()" in setup
-    assert "def watch(" in setup, "earlier exercises have introduced it"
+    assert "def watch(" in setup, "functions defined by earlier exercises are kept"
     for experiment in ("lab.map(", "hung =", "before =", "lab.predict("):
         assert experiment not in setup
 

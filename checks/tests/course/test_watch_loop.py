@@ -271,7 +271,9 @@ def test_saving_text_file_runs_and_checks_changed_answer(text_watch: Harness) ->
         return text_watch.take_output()
 
     assert "99.2 Title 2: not yet" in save("99.2", "%%bash\necho 2")
-    assert text_watch.executed == ["import os", "%%bash\necho 2"], "given cells first, other answers not"
+    assert text_watch.executed == ["import os", "%%bash\necho 2"], (
+        "the given cell runs first, and the other answers don't run"
+    )
     save("99.2", "%%bash\necho 3")
     assert text_watch.executed[2:] == ["%%bash\necho 3"]
     text_watch.loop.handle_key("x")

@@ -72,7 +72,7 @@ def test_vanished_notebook_does_not_stop_grading_of_others(
 
 @pytest.mark.ci("long scenes")
 def test_incomplete_report_counts_as_not_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The report is written after each exercise, so a process that dies early leaves part of one."""
+    """The report is written after each exercise, so a process that dies early leaves an incomplete report."""
     paths = [tmp_path / "05_whole.ipynb", tmp_path / "05_lost.ipynb"]
     for path in paths:
         path.write_text("{")

@@ -188,9 +188,9 @@ def answer_with_time(seconds: int) -> Callable[[str], str]:
     ("exercise", "answer", "mistake"),
     [
         pytest.param("05.3", answer_with_host, "", id="a host name"),
-        pytest.param("12.1", answer_with_time(0), "", id="the time", marks=CI_ONLY),
+        pytest.param("12.1", answer_with_time(0), "", id="the correct time", marks=CI_ONLY),
         pytest.param("12.1", answer_with_time(2), "too-late", id="a later time", marks=CI_ONLY),
-        pytest.param("16.2", answer_with_pid("stocktake"), "", id="the pid", marks=CI_ONLY),
+        pytest.param("16.2", answer_with_pid("stocktake"), "", id="the correct pid", marks=CI_ONLY),
         pytest.param(
             "16.2",
             answer_with_pid("stocktake", pid_as_cause=True),

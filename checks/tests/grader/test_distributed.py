@@ -33,7 +33,9 @@ def scheduler(tmp_path: Path, worker_count: int) -> Iterator[str]:
         processes = [subprocess.Popen([*command, *options], stdout=log_file, stderr=log_file, cwd=tmp_path)]
         try:
             match = eventually(
-                lambda: re.search(r"Scheduler at: +(tcp://[\d.:]+)", log.read_text()), "a scheduler", 60.0
+                lambda: re.search(r"Scheduler at: +(tcp://[\d.:]+)", log.read_text()),
+                "the scheduler has logged its address",
+                60.0,
             )
             worker_command = [
                 sys.executable,
@@ -56,7 +58,7 @@ def scheduler(tmp_path: Path, worker_count: int) -> Iterator[str]:
 
 
 def test_dask_workers_grade_class_and_command_prints_all_points(tmp_path: Path, scheduler: str) -> None:
-    for number in range(11):  # more than one worker takes at a time
+    for number in range(11):  # more submissions than fit into one worker's batch
         folder = tmp_path / "class" / f"learner{number:02}"
         folder.mkdir(parents=True)
         lesson = (

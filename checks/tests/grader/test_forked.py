@@ -116,7 +116,8 @@ def test_kernel_memory_and_environment_contain_no_grader_secret(
         print(*counts)
         """
     secret_count, control_count = run_cell(scan_memory).split()
-    assert secret_count == control_count  # the needles themselves are in memory
+    # both search strings are in memory anyway, so a leaked secret would show as a higher count
+    assert secret_count == control_count
     assert grader_secret[0] not in run_cell("import os; print(os.environ, open('/proc/self/environ').read())")
 
 
@@ -161,7 +162,7 @@ print("main")"""
             (log.fileno(),) * 2,
         )
         assert child.wait(30) == 0
-        eventually(lambda: not psutil.pid_exists(child.pid), "it has gone")
+        eventually(lambda: not psutil.pid_exists(child.pid), "the child process has exited")
     lines = (tmp_path / "output").read_text().splitlines()
     assert [line for line in lines if "loop" not in line] == ["main", "thread", "registered"]
 
@@ -220,7 +221,7 @@ def test_forked_aws_matches_real_cli_output_and_exit_code(
 def test_kernel_uses_aws_cli_v2_if_installed(
     environment: SubmissionEnvironment, aws_cli_v2: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # As if it were in one of the system's folders.
+    # Make the AWS CLI visible in the sandbox, as if it were installed in a system folder.
     monkeypatch.setattr(launchers, "find_aws_cli", lambda _: aws_cli_v2)
     monkeypatch.setattr(
         process_sandbox, "visible_paths", lambda: [*visible_paths(), Path(aws_cli_v2).parents[1]]
@@ -283,7 +284,7 @@ def test_sandbox_without_fork_server_starts_ordinary_process(tmp_path: Path) -> 
     job = SandboxJob([sys.executable, "-c", "raise SystemExit(7)"], {}, tmp_path, (tmp_path,), tmp_path)
     kernel = sandbox.start(job)
     try:
-        eventually(lambda: not kernel.is_alive(), "it has ended")
+        eventually(lambda: not kernel.is_alive(), "the sandboxed process has exited")
         assert "exit code 7" in kernel.exit_reason()
     finally:
         kernel.terminate()

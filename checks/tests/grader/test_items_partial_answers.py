@@ -71,7 +71,7 @@ def test_answer_filled_in_by_checkpoint_earns_no_points_until_edited(tmp_path: P
 
 
 def test_failing_cell_before_correct_answer_costs_no_points(tmp_path: Path) -> None:
-    """The check decides, as in the learner's own notebook."""
+    """Only the check decides whether an exercise passes, as it does in the learner's own notebook."""
     notebook = write_submission(tmp_path / "ann", "05", ["05.1"], type_answer)
     document = notebooks.read(notebook)
     index = next(number for number, cell in enumerate(document.cells) if cell.id == "answer-05-1")

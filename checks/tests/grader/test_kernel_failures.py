@@ -27,7 +27,7 @@ pytestmark = pytest.mark.user
 
 @pytest.fixture
 def kernel() -> Iterator[GradingKernel]:
-    # Not pytest's own folder: the paths of Unix sockets must be short.
+    # Don't use `tmp_path`, because the paths of Unix sockets must be short.
     with tempfile.TemporaryDirectory(prefix="al-kernel-") as name:
         folder = Path(name).resolve()
         connection = write_connection_file(folder)

@@ -46,7 +46,7 @@ def test_nbval_fails_only_check_cells_of_wrong_answers(tmp_path: Path) -> None:
     notebook = notebooks.read(SOLVED)
     wrong = {"answer-00-1": 'version = "9.6"', "answer-00-5": 'who = "nobody"', "answer-00-6": ""}
     for cell in notebook.cells:
-        # 00.3 is right without its waiter, too.
+        # Also remove the boto3 waiters: the answer to 00.3 must pass without its waiter.
         cell.source = re.sub(r"rds\.get_waiter.*", "", wrong.get(cell.id, cell.source))
     (tmp_path / "Home.md").write_text("mine")
     outcomes, output = run_pytest(tmp_path, "--nbval-lax", save(notebook, tmp_path / "ann.ipynb"))

@@ -29,7 +29,10 @@ CREATE_INSTANCE = """rds.create_db_instance(DBInstanceIdentifier="first-1", DBCl
 
 @dataclass
 class FakeRegion:
-    """Its second Region has a cluster in `state` until the time `until`. Only `sleep` advances time."""
+    """A fake emulator whose second AWS Region has a cluster in `state` until the time `until`.
+
+    Only `sleep` advances time.
+    """
 
     state: str
     until: float
@@ -114,7 +117,10 @@ rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
 
 @marks.grading
 def test_answers_without_boto3_waiters_pass_and_others_say_not_answered(tmp_path: Path) -> None:
-    """There are no solutions, as in `points`. The cluster can be deleted only after its instance."""
+    """The grader doesn't fall back to solutions here, as in `aurora-lab points`.
+
+    The cluster can be deleted only after its instance is gone, so the grader must wait between the two cells.
+    """
     answers = {
         "00.2": CREATE_CLUSTER,
         "00.3": CREATE_INSTANCE,

@@ -1,6 +1,6 @@
 """Tests that each lesson's honesty table names a test for every claim about what is real or simulated.
 
-The third column, what happens only on AWS, can't be tested here.
+An honesty table has the columns "real here", "simulated here" and "only on AWS". The third can't be tested here.
 """
 
 from __future__ import annotations

@@ -83,7 +83,10 @@ def test_script_check_reports_mistake_of_last_run(
 
 
 def region_after_crash(started: float, logged: float) -> Any:
-    """Return a fake region with one order per second. The arguments are the seconds of the restart and its event."""
+    """Return a fake region with one order per second.
+
+    The server restarted at second `started`, and the event for that restart was logged at second `logged`.
+    """
     cluster = {
         "Status": "available",
         "DBClusterMembers": [{"DBInstanceIdentifier": "bakery-1", "IsClusterWriter": True}],

@@ -46,7 +46,14 @@ def fake_region(*, connections: int = 20, members: int = 2, replica: bool = True
         (fake_region(members=3), 1, False),
         (fake_region(), 3, False),
     ],
-    ids=["few connections", "none", "before aurora-3", "with aurora-3", "the writer alone", "one too many"],
+    ids=[
+        "few connections",
+        "no connections",
+        "before aurora-3",
+        "with aurora-3",
+        "the writer alone",
+        "one too many",
+    ],
 )
 def test_machine_count_passes_only_if_plausible_and_reader_was_queried(
     view: Any, counted: int, passes: bool

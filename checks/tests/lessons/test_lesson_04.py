@@ -20,7 +20,11 @@ def at(seconds: float) -> datetime:
 
 
 def fake_region(messages: dict[float, str], answers: dict[str, list[Any]], read_at: float = 0.0) -> Any:
-    """Return a fake region. `messages` has its events by second, and `answers` a query's rows by a word in it."""
+    """Return a fake region.
+
+    `messages` maps a time in seconds to an event message. `answers` maps a fragment of a query to the rows that the
+    query returns.
+    """
     members = [{"DBInstanceIdentifier": "weather-1", "IsClusterWriter": True}]
     cluster = {
         "Status": "available",
@@ -90,7 +94,7 @@ def test_quorum_check_judges_by_number_of_restored_nodes(zones: str, mistake: st
     messages |= {5.0 + number: f"AZ us-west-2{zone} is back." for number, zone in enumerate(zones)}
     card = verdict("04.2", fake_region(messages, {"from measurements": [(at(3).timestamp(),)]}, read_at=4))
     assert card.startswith(mistake)
-    assert "us-west-2a" not in card, "it was never out"
+    assert "us-west-2a" not in card, "the card must not name an AZ that had no outage"
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,10 @@ ANSWER = {"refusal": ["library-2", "ERROR:  25006: cannot execute INSERT in a re
 
 
 def fake_region(*answers: bool) -> Any:
-    """Return a fake region that answers in turn whether the reader refused a write. The last answer repeats."""
+    """Return a fake region whose successive queries return `answers`, and then repeat the last one.
+
+    Each answer says whether the reader's statistics show a refused write yet.
+    """
     remaining = list(answers)
     members = [
         {"DBInstanceIdentifier": name, "IsClusterWriter": name == "library-1"}
@@ -53,7 +56,7 @@ def test_refusal_unknown_to_reader_fails_as_not_asked() -> None:
 def test_insert_before_readers_are_gone_gets_advice_to_insert_again(
     status: str, books: list[Any], mistake: str, advice: str
 ) -> None:
-    """The readers refused the book while they were being deleted, and checking again doesn't bring it back."""
+    """The INSERT was refused by a reader that was still being deleted, so rerunning the check alone won't help."""
     region = fake_region()
     readers = {"library-3": {"DBInstanceStatus": status}} if status else {}
     region.instances = lambda _name: {"library-1": {"DBInstanceStatus": "available"}, **readers}

@@ -18,7 +18,7 @@ START = datetime(2026, 12, 1, 12, tzinfo=UTC)
 FLEET = ("ferry-1", "ferry-2", "ferry-3")
 ENDPOINT = "ferry.cluster-abc"
 RUSH = 100
-"""Seconds after the start."""
+"""When the burst of load begins, in seconds after `START`."""
 PAUSE = ("Initiated pause for the DB instance.", "Successfully paused the DB instance.")
 RESUME = ("Initiated resume for the DB instance.", "Successfully resumed the DB instance.")
 

@@ -23,7 +23,7 @@ def activity(side: str, code: str = "", status: str = "Successful") -> dict[str,
 @pytest.mark.parametrize(
     "earlier",
     [activity("High", "AlreadyAtDesiredCapacity"), activity("High", "AlreadyAtMaxCapacity"), activity("Low")],
-    ids=["enough for the rush", "at the maximum", "a removal"],
+    ids=["already at desired capacity", "already at maximum capacity", "earlier scale-in"],
 )
 def test_scale_in_wait_ignores_earlier_scaling_activities(earlier: dict[str, Any]) -> None:
     cells = build_standalone_exercise(PLACES, "07.7", str).notebook.cells

@@ -85,7 +85,7 @@ def test_tier_check_rejects_wrong_new_writer(region: Any) -> None:
 
 
 def region_with_payments(*seconds: float) -> Any:
-    """A region in which cars paid at both gates, the last three times at another instance."""
+    """A region with a payment at each of these `seconds`. The last three were stored by the new writer."""
     region = region_after_failovers("toll-2")
     taken_by = ["toll-1"] * (len(seconds) - 3) + ["toll-2"] * 3
     payments = [(START.timestamp() + at, by) for at, by in zip(seconds, taken_by, strict=True)]
@@ -93,7 +93,7 @@ def region_with_payments(*seconds: float) -> Any:
     return region
 
 
-@pytest.mark.parametrize("reported", [3.0, 4.1, 5.2], ids=["as stored", "told late", "an answer was lost"])
+@pytest.mark.parametrize("reported", [3.0, 4.1, 5.2], ids=["as stored", "delayed response", "lost response"])
 def test_downtime_check_allows_bounded_client_delay(reported: float) -> None:
     region = region_with_payments(0.0, 0.1, 1.2, 4.2, 5.3, 5.4)
     assert GAP.check(region, {"longest": {"planned": reported, "killed": reported}}).seen
@@ -108,7 +108,7 @@ def test_downtime_check_allows_bounded_client_delay(reported: float) -> None:
         {"planned": "fault: instance toll-1\n  1 × unexpected eof"},
         {"killed": "1 × terminating connection due to administrator command"},
     ],
-    ids=["killed twice", "told to stop twice"],
+    ids=["killed twice", "planned failover twice"],
 )
 def test_downtime_check_rejects_same_incident_measured_twice(stories: dict[str, str]) -> None:
     longest = {"planned": 3.0, "killed": 3.0}
@@ -119,7 +119,7 @@ def test_downtime_check_rejects_same_incident_measured_twice(stories: dict[str, 
     assert raised.value.name == "same-incident"
 
 
-@pytest.mark.parametrize(("present", "absent"), [(True, False), (1, 0)], ids=["a yes or no", "a count"])
+@pytest.mark.parametrize(("present", "absent"), [(True, False), (1, 0)], ids=["a boolean", "a count"])
 def test_stored_payments_are_accepted_as_booleans_counts_or_list(present: Any, absent: Any) -> None:
     region = region_after_failovers("toll-2")
     region.sql = lambda *_args, **_kwargs: [
@@ -130,7 +130,7 @@ def test_stored_payments_are_accepted_as_booleans_counts_or_list(present: Any, a
     assert "601 had been committed" in DOUBT.check(region, {"stored": stored}).seen
     assert (
         "601 had been committed" in DOUBT.check(region, {"stored": [601]}).seen
-    )  # only those that were there
+    )  # a list of only the payments that were stored
 
 
 def region_with_ledger(ledger: list[str], trials: list[tuple[int, bool, int]]) -> Any:
@@ -164,7 +164,7 @@ def test_idempotency_key_made_of_purchase_gets_specific_mistake() -> None:
         ),
         ([(0, True, 1), (1, False, 1)], "Seed 1 never ended"),
     ],
-    ids=["one is missing", "one was stuck"],
+    ids=["a trial lost its row", "a trial hung"],
 )
 def test_retry_check_fails_if_trial_lost_row_or_hung(trials: list[tuple[int, bool, int]], seen: str) -> None:
     with pytest.raises(Mistake, match=seen) as raised:

@@ -71,7 +71,7 @@ def stub_region(
         ),  # a duplicate that was deleted
         sorted([*inserts(*range(1, 60)), (2.5, "UPDATE", "7")]),  # an upsert
     ],
-    ids=["one by one", "side by side", "tidied up", "upserted"],
+    ids=["sequential", "concurrent workers", "duplicate deleted", "upserted"],
 )
 def test_check_passes_any_program_that_stores_each_number_once(writes: list[Write]) -> None:
     assert "Each number is there once" in EXERCISE.check(stub_region(writes), {}).seen
@@ -88,7 +88,15 @@ def test_check_passes_any_program_that_stores_each_number_once(writes: list[Writ
         (SqlError("42P01", "no such table"), "no-drill"),
         (SqlError("3D000", "no such database"), "no-drill"),
     ],
-    ids=["it ended", "one twice", "one left out", "nothing", "another table", "another drill", "no drill"],
+    ids=[
+        "program stopped",
+        "duplicate number",
+        "missing number",
+        "no writes",
+        "write without a number",
+        "missing table",
+        "missing database",
+    ],
 )
 def test_check_names_mistake_for_duplicate_missing_or_no_writes(
     writes: list[Write] | SqlError, mistake: str

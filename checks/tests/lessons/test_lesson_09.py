@@ -27,7 +27,7 @@ LARGE, SMALL = 23_000_000, 2_600_000
 INDEXES = [("parcel_pkey", "… USING btree (id)"), ("parcel_address", "… USING btree (address)")]
 
 USED = {"db.r6g.large": 40, "db.r6g.xlarge": 1 / 6, "volume": 0.0006, "page reads": 9000, "log writes": 7000}
-"""Two hours at the lesson: the short test of 09.1 is less than a hundredth of the bill."""
+"""The usage after two real hours in the lesson. The short test of 09.1 is less than a hundredth of the bill."""
 COMPUTE = 40 * 0.26 + 0.519 / 6
 
 
@@ -76,7 +76,7 @@ def test_check_cells_are_in_exercise_order() -> None:
 def test_batching_check_judges_newest_scans_and_rounded_costs(
     single: list[int], batch: list[int], changed: dict[str, Any], mistake: str
 ) -> None:
-    """The lists have the sizes of the transactions, the newest first."""
+    """`single` and `batch` list the number of rows in each transaction, newest first."""
     scans = {"'single'": list(enumerate(single)), "'batch'": list(enumerate(batch))}
     assert run_exercise_check("09.2", scans, WRITES | changed).name == mistake
 

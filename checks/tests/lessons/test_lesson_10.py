@@ -38,7 +38,11 @@ def fake_regions(
     oregon_is_down: bool = False,
     answers: dict[str, list[Any]] | None = None,
 ) -> Any:
-    """Return two fake Regions. `messages` are events a minute apart; `answers` has a query's rows by a word in it."""
+    """Return two fake Regions.
+
+    `messages` are their events, a minute apart. `answers` maps a fragment of a query to the rows that the query
+    returns.
+    """
 
     def cluster(name: str) -> dict[str, Any]:
         if oregon_is_down and name == "oregon":
@@ -95,7 +99,10 @@ def test_page_check_identifies_missing_seat_page_or_visits(visits: Any, expected
 
 
 def slow_page_visits(*crossings: float) -> tuple[Any, dict[str, Any]]:
-    """Each page reads the secondary twice and takes 2 s. The last sale is at 1 s. `crossings` are calls to Oregon."""
+    """Return a fake region and five page visits, each of which reads the secondary twice and takes 2 s.
+
+    The last sale is at 1 s. `crossings` are the times, in seconds, of connections to the writer in Oregon.
+    """
     region = fake_regions(answers={"max(at)": [(NOON.timestamp() + 1,)], "sales": [(9,)]})
     seconds_by_host = {"ireland-ro": 10 * [0.0], "world": crossings}
     region.connections = lambda host: [
@@ -221,7 +228,11 @@ def test_lost_sales_check_passes_even_if_seats_were_resold(lost: Any) -> None:
 
 
 def region_after_merge(sales: list[Any], letters: list[Any], sunday: list[Any] | None) -> Any:
-    """Return a region after 10.6. `sunday` has the sales before it, or is None for an earlier release's notebook."""
+    """Return a region after exercise 10.6.
+
+    `sunday` has the sales from before the merge. It is None for an earlier release's notebook, which has no such
+    table.
+    """
     sunday_answers = {"to_regclass": [(sunday and "sunday",)], "sunday": sunday or []}
     answers = {"saturday": OLD, "sorry": letters, "sales": sales, **sunday_answers}
     return fake_regions(OUT, FAILOVER, BACK, writer="ireland", answers=answers)

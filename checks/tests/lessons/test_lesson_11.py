@@ -54,7 +54,7 @@ FIRST_PAUSE = TRY.replace("        try:\n", "        time.sleep(random.random() 
 
 
 class FakeSession:
-    """A connection that knows no table `seet`."""
+    """A connection on which every query fails, because it misspells a table's name as `seet`."""
 
     def __enter__(self) -> FakeSession:
         return self
@@ -91,7 +91,7 @@ def trial_evidence(answer: str) -> dict[str, Any]:
 
 
 def sold_out_region() -> Any:
-    """A region in which two offices at once have sold a ticket to each of the 24."""
+    """A region in which two ticket offices, working concurrently, have sold a ticket to each of 24 customers."""
     began = datetime(2026, 12, 1, 20, tzinfo=UTC)
     sales = [
         {
@@ -135,7 +135,7 @@ def sold_out_region() -> Any:
         "by class",
         "sqlstate",
         "diag",
-        "words",
+        "message text",
         "pause first",
         "doubling",
         "decorator",

@@ -51,7 +51,7 @@ BEGAN = datetime(2026, 12, 1, 12, 0, 0, 500_000, tzinfo=UTC)
 STORM = ("AZ us-west-2a is out.",)
 RATIO = 2.6
 COST = 425.64
-"""Dollars a month of FOLLOWS."""
+"""The monthly cost of the plan `FOLLOWS`, in dollars."""
 MEASURED = COST + 105 * 0.2 * (RATIO - 1)
 
 LATER = BEGAN.timestamp() + 60
@@ -142,7 +142,7 @@ def test_wrong_decision_caused_by_wrong_table_blames_table() -> None:
 
 
 def region_with_cluster(sizes: str, most_acus: float = 0, **fields: Any) -> Any:
-    """A region with such a cluster, its instances in one AZ after the other."""
+    """A region whose cluster has one instance for each instance class in `sizes`, each in a different AZ."""
     names = sizes.split()
     instances = {
         f"bikes-{number}": {
@@ -175,7 +175,7 @@ def region_with_cluster(sizes: str, most_acus: float = 0, **fields: Any) -> Any:
             region_with_cluster("db.serverless db.serverless", most_acus=4, BackupRetentionPeriod=35),
         ),
     ],
-    ids=["curve", "average", "rounded", "mixed", "longer"],
+    ids=["curve", "average", "rounded", "mixed", "longer retention"],
 )
 def test_designs_that_meet_requirements_pass(plan: str, view: Any) -> None:
     assert "under the budget" in LESSON["13.3"].check(None, {"plan": plan}).seen
@@ -262,7 +262,10 @@ def test_card_names_difference_between_plan_and_cluster(plan: Any, view: Any, ca
 
 
 def report_rows(*numbers: int, pause: float = 0, by: str = "bikes-b") -> list[tuple[int, int, float, str]]:
-    """Rows of these reports, 20 a second; from number 50 on after a pause, and recorded by another instance."""
+    """Return the rows of the reports with these numbers, which arrive at 20 per second.
+
+    Reports from number 50 on arrive `pause` seconds later, and are recorded by the instance `by`.
+    """
     began = BEGAN.timestamp()
     return [
         (number, number % 8, began + number / 20 + pause * (number >= 50), by if number >= 50 else "bikes-a")
@@ -276,7 +279,7 @@ def region_after_ride(
     reports: Any = None,
     extra_tables: dict[str, Any] | None = None,
 ) -> Any:
-    """A region in which the bikes sent 100 reports within 5 seconds, and CloudWatch has got so many values since."""
+    """A region in which the bikes sent 100 reports within 5 seconds, and CloudWatch has `values` data points."""
     cluster = {
         "DBClusterIdentifier": "bikes",
         "Status": "available",
@@ -309,7 +312,7 @@ def region_after_ride(
         report_rows(*range(1, 101), pause=58),
         report_rows(*range(1, 101), by="bikes-c"),
     ],
-    ids=["quick", "patient", "a third instance"],
+    ids=["no pause", "58 s pause", "a third instance"],
 )
 def test_outage_check_passes_if_no_report_is_lost(reports: Any) -> None:
     assert "None is missing" in LESSON["13.5"].check(region_after_ride(STORM, reports=reports), {}).seen
@@ -344,7 +347,7 @@ def test_outage_check_identifies_lost_or_delayed_reports(
         (3, COST + 105 * 0.2 * (3 - 1)),
         (3, MEASURED),
     ],
-    ids=["exact", "another portion", "rounded", "a whole number", "only shown as a whole number"],
+    ids=["exact", "slightly different ratio", "rounded", "a whole number", "only shown as a whole number"],
 )
 def test_measured_log_writes_pass_within_rounding(each: Any, month: float) -> None:
     evidence = {"each": each, "month": month, "plan": FOLLOWS}

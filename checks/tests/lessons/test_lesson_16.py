@@ -32,7 +32,7 @@ def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
 def run_exercise_check(
     exercise: str, cause: object, *, ended_by: str | None = None, instances_before: int = 1, **rows: Any
 ) -> Verdict:
-    """Return the verdict after the incident has ended. `rows` has a query's result by a word in it."""
+    """Return the verdict after the incident has ended. `rows` maps a fragment of a query to the query's result."""
     number = 2 if exercise == "16.6" else int(exercise[-1])
     sizes = {f"pizza-{each + 1}": SIZE for each in range(instances_before)}
     answers = {

@@ -128,7 +128,7 @@ def test_idle_transaction_on_reader_keeps_vacuum_from_removing_rows(
         auction.update_and_vacuum()
         return " 0 are dead" in capsys.readouterr().out
 
-    eventually(removed, "vacuum removes them")
+    eventually(removed, "vacuum removes the dead rows")
 
 
 @marks.experiments
@@ -165,7 +165,7 @@ def test_non_letter_answer_fails_as_no_letters(value: Any) -> None:
 
 
 def fake_region(answers: dict[str, list[Any]], *custom: str) -> Any:
-    """Return a fake region with `custom` endpoints. `answers` has a query's rows by a word in it."""
+    """Return a fake region with `custom` endpoints. `answers` maps a fragment of a query to the query's rows."""
     members = [{"DBInstanceIdentifier": "hammer-1", "IsClusterWriter": True}]
     cluster = {
         "DBClusterIdentifier": "hammer",

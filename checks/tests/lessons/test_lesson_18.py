@@ -104,14 +104,14 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
         if notebooks.cell_mark(cell).get("role") == "answer":
             exercise = notebooks.cell_mark(cell)["exercise"]
             solutions[exercise], cell.source = cell.source, ALTERNATIVE_ANSWERS[exercise]
-    # An answer that fails on its second run loses its first line, and then its point.
+    # Run some solutions again. One that fails on its second run would cost its exercise the point.
     repeated_cells = [
         solutions["18.3"],
         solutions["18.4"],
         solutions["18.4"],
         'school.logged("update grades set id = id")',
     ]
-    # After a good load, a filter that gets nowhere is tried in the cell as learners get it.
+    # After the dump has been loaded, rerun the original answer cell with a filter that makes the load fail.
     untouched = next(
         cell.source
         for cell in nbformat.read(PLACES.notebook_path("18"), 4).cells

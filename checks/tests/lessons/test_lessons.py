@@ -35,7 +35,7 @@ LAST_CORE = "09"
 """Every CI run grades the solutions up to this lesson, and a third of the later lessons."""
 LONGEST = "05"
 
-# The first test of a kind waits for the whole notebook.
+# The first test that needs a grading run waits until the whole notebook has been graded.
 pytestmark = pytest.mark.timeout(900)
 
 GradeLesson = Callable[[str], dict[str, Result]]

@@ -22,7 +22,9 @@ from support.course.lesson_sources import copy_course
 PLACES = find_places()
 LESSON_NUMBERS = PLACES.lesson_numbers()
 VALIDATED_LESSONS = LESSON_NUMBERS[:1]
-"""`validate` executes a notebook. Other tests execute all of them, and the same code marks their cells."""
+"""`validate` executes a notebook, so try only one lesson. Other tests execute all lessons, and the same code writes
+the nbgrader metadata for each.
+"""
 TIMEOUT_SECONDS = 240.0
 
 pytestmark = [pytest.mark.ci("nbgrader's own view of the lessons"), pytest.mark.timeout(600)]
@@ -118,6 +120,6 @@ def test_validate_fails_every_check_of_unsolved_notebook(tmp_path: Path, number:
     output = validate_notebook(tmp_path, PLACES.notebook_path(number))
     exercises = load_lesson(PLACES.checks_path(number)).exercises
     assert f"VALIDATION FAILED ON {len(exercises)} CELL(S)" in output
-    assert "CHANGED" not in output, "a check cell would count as tampered with"
+    assert "CHANGED" not in output, "nbgrader must not report a check cell as tampered with"
     for exercise in exercises.values():
         assert f"{exercise.id} {exercise.title}: not yet" in output

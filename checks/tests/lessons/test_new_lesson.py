@@ -161,7 +161,7 @@ def test_grader_passes_solutions_and_proves_wrong_answers(course: CoursePaths) -
 @pytest.mark.parametrize(
     "checks_source",
     [f"{CHECKS}\nCELL_SECONDS = 60\n", CHECKS.replace('hints=["a"', 'cell_seconds=60, hints=["a"')],
-    ids=["the lesson's", "the exercise's"],
+    ids=["set for the lesson", "set for the exercise"],
 )
 def test_cell_seconds_of_lesson_or_exercise_extends_cell_timeout(
     course: CoursePaths, tmp_path: Path, checks_source: str

@@ -30,7 +30,7 @@ EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exerci
 
 
 FORMAT_MISTAKES = {"not-a-number", "not-numbers", "not-text", "not-names", "not-a-dictionary"}
-"""Mistakes of the shared readers, whose cards show the value and the form that is expected."""
+"""Mistakes that the shared `read_*` functions raise. Their cards show the value and the expected format."""
 EXERCISE_FORMAT_MISTAKES = {
     "00.1": {"a-list"},
     "00.5": {"something-else"},
@@ -39,12 +39,12 @@ EXERCISE_FORMAT_MISTAKES = {
     "05.6": {"lists-in-a-list"},
     "14.5": {"other-shape"},
 }
-"""Mistakes of single exercises that are about a value's form, too."""
+"""Mistakes that are specific to one exercise, and are also about a value's format."""
 SECOND_RUN_MISTAKES = {
     "01.8": {"too-cheap"},
     "08.6": {"other-answer"},
 }
-"""Known wrong answers whose explanation is true, too, after the right answer has run twice."""
+"""Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
 
 SlipVerdicts = Callable[[str], list[dict[str, Any]]]
 

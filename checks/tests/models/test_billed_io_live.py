@@ -59,9 +59,11 @@ def test_volume_shrinks_after_drop_but_not_after_delete(fast_clock_region: Local
     """FACTS 8.35."""
     name = fast_clock_region.create_cluster(instances=1)
     endpoint = fast_clock_region.describe_cluster(name)["Endpoint"]
-    empty = eventually(lambda: volume_bytes(fast_clock_region, name), "it has been counted")
+    empty = eventually(lambda: volume_bytes(fast_clock_region, name), "the empty volume has been measured")
     fast_clock_region.query(endpoint, LOAD_SQL)
-    eventually(lambda: volume_bytes(fast_clock_region, name) > empty + 20 * MB, "the table is counted")
+    eventually(
+        lambda: volume_bytes(fast_clock_region, name) > empty + 20 * MB, "the volume size includes the table"
+    )
     fast_clock_region.query(endpoint, "DELETE FROM parcel WHERE id % 10 > 0")
     fast_clock_region.query(endpoint, "VACUUM parcel")
     # A measurement that includes this table was also taken after the DELETE.
@@ -70,10 +72,14 @@ def test_volume_shrinks_after_drop_but_not_after_delete(fast_clock_region: Local
         endpoint, "INSERT INTO later SELECT n, repeat(md5(n::text), 12) FROM generate_series(1, 10000) AS n"
     )
     eventually(
-        lambda: volume_bytes(fast_clock_region, name) > empty + 25 * MB, "what was deleted still counts"
+        lambda: volume_bytes(fast_clock_region, name) > empty + 25 * MB,
+        "the volume size still includes the deleted rows",
     )
     fast_clock_region.query(endpoint, "DROP TABLE parcel")
-    eventually(lambda: volume_bytes(fast_clock_region, name) < empty + 15 * MB, "what was dropped does not")
+    eventually(
+        lambda: volume_bytes(fast_clock_region, name) < empty + 15 * MB,
+        "the volume has shrunk after DROP TABLE",
+    )
 
 
 def test_unused_index_adds_page_reads_and_wal_writes_to_inserts(fast_clock_region: LocalRegion) -> None:

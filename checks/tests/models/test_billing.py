@@ -100,7 +100,11 @@ def test_eight_acus_cost_3_7_times_provisioned_instance_with_same_memory() -> No
 
 
 def test_io_optimized_break_even_share_matches_fact_table() -> None:
-    """FACTS 8.37: provisioned without storage, with a little, storage alone, Serverless at 0.16."""
+    """FACTS 8.37.
+
+    The cases are provisioned compute without storage and with a little, storage alone, and Serverless at $0.16 per
+    ACU-hour.
+    """
     assert round(float(break_even_io_share(1, 0)), 3) == 0.231
     assert float(break_even_io_share(1, Fraction("0.03636"))) == pytest.approx(0.25, abs=1e-5)
     assert round(float(break_even_io_share(0, 1)), 3) == 0.556
@@ -142,7 +146,7 @@ def test_constant_half_acu_costs_43_80_per_month() -> None:
 
 
 def test_io_optimized_has_higher_instance_rate_and_no_io_charge() -> None:
-    """FACTS 8.61: cost tools have used the I/O-Optimized rate for Standard, and billed I/O on I/O-Optimized."""
+    """FACTS 8.61: cost tools have wrongly used the I/O-Optimized rate for Standard, and billed I/O on I/O-Optimized."""
     usage = ClusterUsage("shop", instances("db.r6g.large"))
     assert monthly_bill(usage).rounded_total == Decimal("189.80")
     assert monthly_bill(replace(usage, io_optimized=OPTIMIZED)).rounded_total == Decimal("246.74")

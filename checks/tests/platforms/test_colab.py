@@ -77,7 +77,7 @@ def test_every_lesson_cell_parses_in_old_ipython_after_patch(old_ipython: FakeSh
             if cell.cell_type == "code":
                 parse(old_ipython.transform_cell(cell.source))
                 captures += len(re.findall(r"^\w+ = !", cell.source, re.MULTILINE))
-    assert captures, "the lessons capture the output of commands"
+    assert captures, "at least one lesson cell uses `name = !command`"
 
 
 def test_enable_system_assign_leaves_current_ipython_unchanged() -> None:
@@ -143,7 +143,7 @@ def test_rebuild_for_new_repository_url_keeps_outputs(tmp_path: Path) -> None:
     assert build_lesson_files(places, "05", check=True) == []
     changed = notebooks.read(solved)
     next(cell for cell in changed.cells if cell.id == "answer-05-1").source += "\n1"
-    assert not reuse_outputs(changed, solved), "code that has changed is executed"
+    assert not reuse_outputs(changed, solved), "outputs are not reused once a cell's code has changed"
 
 
 def test_live_map_passes_on_widget_metadata_for_colab() -> None:

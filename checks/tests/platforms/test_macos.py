@@ -27,7 +27,7 @@ LESSONS = [path.name[:2] for path in sorted((ROOT / "solutions").glob("[0-9][0-9
 pytestmark = [
     pytest.mark.ci("lessons on a Mac"),
     pytest.mark.timeout(1500),
-    pytest.mark.skipif(sys.platform != "linux", reason="a Mac need not pretend to be one"),
+    pytest.mark.skipif(sys.platform != "linux", reason="macOS can only be simulated on Linux"),
 ]
 
 
@@ -56,7 +56,7 @@ def mac_environment(folder: Path) -> Iterator[dict[str, str]]:
     (site,) = venv.glob("lib/python*/site-packages")
     shutil.copy(FAKE_MACOS_SCRIPT, site)
     (site / "fake_macos.pth").write_text(f"import {FAKE_MACOS_SCRIPT.stem}\n")
-    # As on macOS, the path of the user's data has a space, and that of temporary files is long.
+    # As on macOS, the path of the user's data folder contains a space, and the path of the temporary folder is long.
     data = folder / "Library" / "Application Support" / "aurora-lab"
     temporary = folder / "folders" / "k5" / "bxy40w394cz_z73k7f69bc2h0000gn" / "T"
     temporary.mkdir(parents=True)

@@ -91,7 +91,8 @@ class Machine:
 
     def run_pytest(self, name: str, *options: str, cache: str = "cache", **variables: str) -> str:
         project_folder = self.folder / name
-        # Only the region's environment is new: uv keeps its own cache.
+        # Point XDG_CACHE_HOME at a test folder, so that the region is installed afresh. Let uv keep using its usual
+        # cache.
         caches = {
             "UV_CACHE_DIR": self._run(self._uv, "cache", "dir").strip(),
             "XDG_CACHE_HOME": str(self.folder / cache),
@@ -107,7 +108,7 @@ class Machine:
 def machine() -> Iterator[Machine]:
     uv = os.environ.get("UV") or shutil.which("uv")
     if uv is None:
-        pytest.skip("uv, which installs it, was not found")
+        pytest.skip("uv, which installs pytest-aurora, was not found")
     with tempfile.TemporaryDirectory(prefix="plugin-", ignore_cleanup_errors=True) as name:
         Path(name).chmod(0o755)  # the servers' user needs access
         yield Machine(uv, Path(name))

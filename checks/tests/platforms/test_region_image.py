@@ -26,7 +26,7 @@ READER = "aurora.cluster-ro-clocalregion.us-west-2.rds.amazonaws.com"
 CA_FILE = "/data/certificates/global-bundle.pem"
 TIMEOUT_SECONDS = 300.0
 TESTCONTAINERS_ENVIRONMENT = {**os.environ, "TC_MAX_TRIES": "600", "TESTCONTAINERS_RYUK_DISABLED": "true"}
-"""Allows for a busy machine, and disables Ryuk, whose image would have to be pulled."""
+"""Lets Testcontainers wait longer on a busy machine. Disables Ryuk, its cleanup container, to avoid an image pull."""
 
 pytestmark = [
     pytest.mark.containers,
@@ -39,7 +39,7 @@ def image(container_skip_reason: str | None) -> None:
     if container_skip_reason:
         pytest.skip(f"containers cannot run here: {container_skip_reason}")
     if shutil.which("dpkg-query") is None:
-        pytest.skip("the base image is made of Debian's packages, and this is another system")
+        pytest.skip("dpkg is not installed, and the base image is made of Debian's packages")
     options = [
         "--build-arg",
         f"BASE={ensure_base_image()}",

@@ -60,7 +60,7 @@ def test_each_project_has_wheel_sdist_and_no_relative_links_in_description(built
             (name,) = (each for each in file.namelist() if each.endswith(".dist-info/METADATA"))
             metadata = file.read(name).decode()
         assert f"\nName: {project}\n" in metadata
-        # PyPI would look for the repository's files on its own server.
+        # Relative links would be broken on PyPI, which resolves them against its own site.
         assert not re.search(r"\]\((?!https://)", metadata)
 
 
@@ -72,7 +72,7 @@ def test_each_project_has_wheel_sdist_and_no_relative_links_in_description(built
 def test_each_wheel_and_sdist_installs_into_empty_environment(
     built: tuple[Path, Path], tmp_path: Path, project: str, module: str, kind: str
 ) -> None:
-    """Other tests install the dependencies."""
+    """Dependencies are left out here, because other tests cover installing them."""
     uv, python = os.environ.get("UV") or "uv", tmp_path / "bin" / "python"
     run_command([uv, "venv", "--python", sys.executable, tmp_path], check=True)
     (file,) = (built[0] / project).glob(kind)

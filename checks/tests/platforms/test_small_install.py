@@ -80,7 +80,7 @@ class SmallInstall:
 def small_install() -> Iterator[SmallInstall]:
     uv = os.environ.get("UV") or shutil.which("uv")
     if uv is None:
-        pytest.skip("uv, which installs it, was not found")
+        pytest.skip("uv, which installs aurora-lab-region, was not found")
     with tempfile.TemporaryDirectory(prefix="small-", ignore_cleanup_errors=True) as name:
         Path(name).chmod(0o755)  # the servers' user needs access
         install = SmallInstall(uv, Path(name))
@@ -127,7 +127,7 @@ def test_failover_drill_passes_in_small_install(small_install: SmallInstall) -> 
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("options", [(), ("--editable",)], ids=["installed", "a clone"])
+@pytest.mark.parametrize("options", [(), ("--editable",)], ids=["installed", "editable install"])
 def test_full_lab_takes_precedence_when_both_distributions_are_installed(
     small_install: SmallInstall, options: tuple[str, ...]
 ) -> None:

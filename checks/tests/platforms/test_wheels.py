@@ -12,7 +12,7 @@ from aurora_lab.emulator.runtime import package_cache
 from support.commands import run_command
 
 PROJECT = Path(__file__).resolve().parents[3] / "pyproject.toml"
-"""Its dependencies include those of the small install."""
+"""The full package's dependencies include those of `aurora-lab-region`, so this one file covers both."""
 SYSTEMS = ("x86_64-apple-darwin", "aarch64-apple-darwin", "x86_64-manylinux_2_28", "aarch64-manylinux_2_28")
 
 pytestmark = pytest.mark.ci("wheels for other systems", unless="pyproject.toml")
@@ -22,8 +22,8 @@ pytestmark = pytest.mark.ci("wheels for other systems", unless="pyproject.toml")
 def test_every_dependency_has_wheel_for_each_supported_system(system: str) -> None:
     uv = os.environ.get("UV") or shutil.which("uv")
     if uv is None:
-        pytest.skip("uv, which knows what would be installed, was not found")
-    # Without the pins of pyproject.toml, which neither pip nor `uv tool install` reads.
+        pytest.skip("uv, which resolves the dependencies, was not found")
+    # `--no-config` ignores uv's pins in pyproject.toml, because neither pip nor `uv tool install` reads them.
     command = [uv, "pip", "compile", "--quiet", "--no-config", "--no-header", "--no-annotate"]
     command += ["--python-platform", system]
     environment = {**os.environ, "MACOSX_DEPLOYMENT_TARGET": "15.0"}

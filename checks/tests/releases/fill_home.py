@@ -1,4 +1,4 @@
-"""Stores what a user of a release may have stored. `release_homes.py` runs it with that release's Python and region.
+"""Fills an earlier release's home with sample data. `release_homes.py` runs it with that release's Python and region.
 
     python fill_home.py [services] [mysql] [progress]
 

@@ -1,4 +1,4 @@
-"""Tests that updates keep the engine defaults that affect data, and report the one exception.
+"""Tests that updates keep the engine defaults that affect data, and report the one that changed: strict SQL mode.
 
 If a pinned value fails, don't change it here. Give the new default only to a new engine version.
 """
@@ -43,7 +43,7 @@ PINNED = {
         {**LENIENT, "require_secure_transport": "ON", "authentication_policy": "*:caching_sha2_password"},
     ),
 }
-"""For each engine version: its MySQL version, which has defaults too, and the options that affect data."""
+"""For each engine version: the MySQL version, whose built-in defaults also apply, and the options that affect data."""
 HARMLESS_MYSQL_OPTIONS = """binlog_expire_logs_seconds binlog_format binlog_row_image gtid_mode host_cache_size
     innodb_buffer_pool_dump_pct innodb_buffer_pool_size innodb_log_buffer_size innodb_redo_log_capacity log_bin
     log_bin_trust_function_creators log_error_verbosity log_timestamps loose_aurora_server_id loose_aurora_version

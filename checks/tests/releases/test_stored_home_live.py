@@ -38,7 +38,9 @@ def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
             patch.setenv(BIN_VARIABLE, str(_standalone_bin_folder(default)))
         with open_release_home(release) as opened:
             endpoint = opened.describe_cluster("full")["Endpoint"]
-            eventually(lambda: not opened.connection_error(endpoint), "its cluster has started, too", 60.0)
+            eventually(
+                lambda: not opened.connection_error(endpoint), "the cluster `full` accepts connections", 60.0
+            )
             yield opened
 
 
@@ -78,7 +80,7 @@ def test_old_cluster_gets_aurora_functions_added_since_its_release(region: Local
     function_exists = "SELECT 1 FROM pg_proc WHERE proname = 'aurora_show_volume_status'"
     eventually(
         lambda: region.query(endpoint, function_exists, dbname="shop"),
-        "its writer has been brought up to date",
+        "the writer has the new Aurora function",
     )
     sql = "SELECT nodes FROM aurora_show_volume_status(), aurora_stat_database() WHERE datname = 'shop'"
     assert region.query(endpoint, sql, dbname="shop") == [(6,)]

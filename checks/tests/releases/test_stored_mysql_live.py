@@ -67,7 +67,7 @@ def assert_current_schema_and_old_defaults(
 ) -> None:
     """Assert that the cluster has today's privileges and procedures, and its original defaults."""
     eventually(
-        lambda: query(region, name, "CALL mysql.rds_show_configuration", endpoint), "it has procedures"
+        lambda: query(region, name, "CALL mysql.rds_show_configuration", endpoint), "the RDS procedures exist"
     )
     assert "SET_ANY_DEFINER" in str(query(region, name, "SHOW GRANTS", endpoint))
     sql = "SELECT @@aurora_version, @@require_secure_transport, @@sql_mode LIKE '%STRICT_TRANS_TABLES%'"
@@ -91,7 +91,7 @@ def test_old_mysql_snapshot_is_restored_with_all_rows(region: LocalRegion, relea
     region.rds.restore_db_cluster_from_snapshot(
         DBClusterIdentifier=name, SnapshotIdentifier="menu-before", Engine="aurora-mysql"
     )
-    eventually(lambda: region.describe_cluster(name)["Status"] == "available", "its volume is restored")
+    eventually(lambda: region.describe_cluster(name)["Status"] == "available", "the cluster is restored")
     region.rds.create_db_instance(
         DBInstanceIdentifier=f"{name}-1",
         DBClusterIdentifier=name,
@@ -114,10 +114,10 @@ def test_old_mysql_cluster_can_be_backtracked(region: LocalRegion, release: str)
     )
     eventually(
         lambda: any(Path(base["data"]).is_dir() for base in json.loads(index.read_bytes())["bases"]),
-        "the backup has a base",
+        "a new base backup exists",
     )
     moment = datetime.now(UTC)
-    eventually(lambda: datetime.now(UTC) > moment + timedelta(milliseconds=5), "a moment has passed")
+    eventually(lambda: datetime.now(UTC) > moment + timedelta(milliseconds=5), "5 ms have passed")
     query(region, "menu", "DELETE FROM item")
     region.rds.backtrack_db_cluster(DBClusterIdentifier="menu", BacktrackTo=moment)
     region.wait_available("menu", 120)

@@ -64,14 +64,14 @@ def test_old_event_subscription_delivers_failover_event_to_queue(region: LocalRe
     recovering = "SELECT pg_is_in_recovery()"
     eventually(
         lambda: not region.connection_error(reader) and region.query(reader, recovering) == [(True,)],
-        "it reads",
+        "the reader endpoint reaches a reader",
     )
     region.rds.failover_db_cluster(DBClusterIdentifier="full")
     sqs = region.boto_client("sqs")
     queue = sqs.get_queue_url(QueueName="news")["QueueUrl"]
     params = {"QueueUrl": queue, "WaitTimeSeconds": 5}
     eventually(
-        lambda: "failover" in str(sqs.receive_message(**params).get("Messages")), "the queue hears of it"
+        lambda: "failover" in str(sqs.receive_message(**params).get("Messages")), "the failover event arrives"
     )
 
 

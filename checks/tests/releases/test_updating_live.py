@@ -42,7 +42,7 @@ def test_outdated_region_is_restarted_once_idle_and_keeps_data_and_settings(
     before = region.info
     with region.connect(cluster["Endpoint"]) as connection:
         connection.execute("CREATE TABLE IF NOT EXISTS item AS SELECT 7 AS i")
-        # The open connection could belong to a cell of another notebook.
+        # A region with an open connection is not restarted, because a cell of another notebook could be using it.
         connect_to_region(region.home, {})
         assert OUTDATED_REGION_WARNING in capsys.readouterr().err
         assert region.info == before
@@ -103,7 +103,7 @@ def test_region_code_digest_ignores_copying_and_changes_only_with_region_code(tm
     (copy / "course" / "views" / "words.py").write_text("")
     version, code = version_and_digest_of_copy()
     assert (version == original[0], code == original[1]) == (False, True), (
-        "a region need not be replaced for that"
+        "a change to course code changes the version, but not the digest of the region's code"
     )
     (copy / "emulator" / "dataplane" / "sql" / "functions.sql").write_text("")
     assert version_and_digest_of_copy()[1] != original[1]

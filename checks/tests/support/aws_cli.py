@@ -30,7 +30,11 @@ def find_or_install_aws_cli_v2(folder: Path) -> str:
 
 
 def write_fake_aws_cli(folder: Path, version: str, interpreter: str = sys.executable) -> Path:
-    """Write an `aws` program that prints `version`. A Python one also prints its arguments and counts its calls."""
+    """Write an `aws` program that prints `version`.
+
+    If `interpreter` is Python, the program also prints its arguments, and appends a dot to the file `asked` on each
+    call.
+    """
     folder.mkdir(exist_ok=True)
     program = folder / "aws"
     if "python" in interpreter:

@@ -35,7 +35,7 @@ def openssl_client_hello(name: str | None = HOST, protocols: tuple[str, ...] = (
         client.do_handshake()
     except ssl.SSLWantReadError:
         return outgoing.read()
-    raise AssertionError("a handshake without a server")
+    raise AssertionError("the TLS handshake unexpectedly completed without a server")
 
 
 def tls_record(message: bytes, kind: int = 22) -> bytes:

@@ -1,7 +1,7 @@
 """Marks for secondary tests on real servers. `uv run pytest` runs them only if their component has changed.
 
-Don't put such a mark on a component's main test, or on the only fast test of a guarantee, such as that no commit is
-lost, that stored data can be opened, that users' programs keep working, or that a safety check works.
+Don't put such a mark on a component's main test, or on the only fast test of a guarantee. Examples of guarantees: no
+commit is lost, stored data can be opened, users' programs keep working, and safety checks work.
 """
 
 from __future__ import annotations

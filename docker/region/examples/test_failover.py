@@ -52,7 +52,7 @@ def test_orders_survive_a_failover_and_a_crash(aurora: PostgresContainer) -> Non
     store(aurora, 1)
     rds.failover_db_cluster(DBClusterIdentifier="aurora")
     store(aurora, 2)
-    # What AWS's API can't do, the command in the container does.
+    # AWS's API can't crash an instance, so use the `aurora-lab` command in the container.
     aurora.exec(["aurora-lab", "fault", "instance", "aurora-2", "kill"])
     store(aurora, 3)
     assert stored(aurora) == [1, 2, 3]

@@ -4,7 +4,7 @@ A web page can make the learner's browser send requests to this port in three wa
 
     cross-origin request    the browser sends the page's origin, in Origin, Sec-Fetch-Site or Referer
     DNS rebinding           the page's DNS server points its name here, and the Host header has that name
-    link or redirect        the request names no page, so browsers are only allowed to read
+    link or redirect        no header reveals the page, so a browser may only make read-only requests
 
 Programs send none of these headers. The accepted host names are this machine's, those that containers use for it, and
 AWS's, which no third party can repoint.
@@ -31,7 +31,7 @@ ALLOWED_DOMAINS = (
     *("localhost", "amazonaws.com", "on.aws"),
     *("host.docker.internal", "host.containers.internal", "host.lima.internal"),
 )
-"""Subdomains are accepted, too, because S3 puts the bucket's name there."""
+"""The domains accepted in the Host header. Subdomains count too, because S3 prepends the bucket's name."""
 HOSTS_FILE = Path("/etc/hosts")
 _HOST_HEADER_PATTERN = re.compile(r"(\[[0-9a-f:.]+\]|[^:\s]+)(:\d*)?")
 LAB_API_PREFIX = "/_lab/"
@@ -101,7 +101,10 @@ class AccessControl:
 
 
 def _is_read_only(request: HttpRequest) -> bool:
-    """Only the lab API and S3 qualify. With other AWS services, even a GET can change something."""
+    """Return whether this is a GET or HEAD request to the lab API or S3.
+
+    Other AWS services don't qualify, because there even a GET can change something.
+    """
     if request.method not in ("GET", "HEAD"):
         return False
     if request.path.startswith(LAB_API_PREFIX):

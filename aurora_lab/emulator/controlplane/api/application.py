@@ -59,7 +59,7 @@ BOTOCORE_NAMES = {"monitoring": "cloudwatch", "tagging": "resourcegroupstagginga
 """Services whose signing name differs from botocore's name."""
 
 GLOBAL_SERVICES = {"iam": "us-east-1", "sts": "us-east-1", "s3": "us-east-1"}
-"""Global services, each with the Region that clients may sign requests for, whichever Region they use otherwise."""
+"""Global services, each with a Region that a request may be signed for even if the client uses another one."""
 
 
 class FallbackServices(Protocol):
@@ -146,7 +146,7 @@ class ApiApplication:
         return send_response(self._respond(environ, request_id), start_response, is_head=is_head)
 
     def close(self) -> None:
-        """Release the responses held for waiters, because the region is stopping."""
+        """End the long polls of SDK waiters, because the region is stopping."""
         self._long_poll_slots.close()
 
     def _respond(self, environ: WSGIEnvironment, request_id: str) -> HttpResponse:

@@ -65,7 +65,10 @@ def dispatch_request(
 def _refuse_newer_params(
     codec: Codec, operation: OperationModel, request: HttpRequest, params: Mapping[str, Any]
 ) -> None:
-    """Refuse parameters that are newer than the actions, because our botocore or the client's SDK was updated."""
+    """Refuse parameters that AWS added after the actions were written.
+
+    Such a parameter can arrive once the installed botocore or the client's SDK has been updated.
+    """
     service = operation.service_model.service_name
     newer = _find_newer_params(service, operation.name, operation.input_shape, params)
     # AWS ignores unknown fields. But an SDK sends only real ones, so one that our model lacks is a new feature.

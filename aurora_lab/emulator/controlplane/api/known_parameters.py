@@ -1,7 +1,7 @@
 """Writes `known_parameters.txt`, the request parameters of the pinned botocore. `dispatch.py` refuses all others.
 
-An action that takes `**parameters`, or a structure, would ignore whatever a newer botocore adds to its operation.
-After updating the pinned version, regenerate the file with
+Without this list, an action that takes `**parameters` or a nested structure would silently ignore any parameter that a
+newer botocore adds to its operation. After updating the pinned version, regenerate the file with
 
     python -m aurora_lab.emulator.controlplane.api.known_parameters
 

@@ -81,7 +81,7 @@ def long_poll(is_done: Callable[[], bool], changed: threading.Condition, seconds
     Return `is_done()`. Other clients aren't held. If all slots are taken, a waiter isn't held either, and polls again
     as it would on AWS.
 
-    Code that changes what `is_done` reads must notify `changed`. Neither the caller nor `is_done` may hold `changed`.
+    Code that changes what `is_done` reads must notify `changed`. Neither the caller nor `is_done` may hold its lock.
     The default timeout is below the clients' read timeout of 60 s.
     """
     done, slots = is_done(), WAITER_SLOTS.get()

@@ -59,7 +59,7 @@ class _InsufficientStorageError(InternalServerError):  # type: ignore[misc]
 
 
 class _Parser(HTTPRequestParser):  # type: ignore[misc]
-    """A parser that also refuses requests that Python's own libraries can't handle."""
+    """A parser that turns Python's own errors (a malformed header, a full disk) into HTTP error responses."""
 
     def received(self, data: bytes) -> int:
         try:
@@ -120,8 +120,8 @@ class _Channel(HTTPChannel):  # type: ignore[misc]
     def check_client_disconnected(self) -> bool:
         """Return whether the client disconnected during its request. `waitress.client_disconnected` calls this.
 
-        waitress's implementation has to keep reading, and would then drop the responses to clients that have
-        half-closed their connection.
+        waitress's own version only works if the server keeps reading from the socket during a request. With that
+        setting, waitress would drop the responses to clients that have half-closed their connection.
         """
         try:
             return not self.socket.recv(1, socket.MSG_PEEK)

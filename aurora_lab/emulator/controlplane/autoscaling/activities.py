@@ -112,7 +112,7 @@ def start_activity(
 def apply_scaling_decision(
     region: RegionState, cluster: Cluster, policies: list[Policy], decision: ScalingDecision
 ) -> None:
-    """Start the activity that the model decided on, or record why an alarm did not cause scaling."""
+    """Start the activity that `decide_scaling` chose, or record why an alarm did not cause scaling."""
     if decision.policy_index is None:
         return
     policy = policies[decision.policy_index]
@@ -238,7 +238,7 @@ def _finish_activity(region: RegionState, activity: Activity, failure: str | Non
         if target is None or failure is not None:
             return
         if private["direction"] == "out":
-            # A scale-out ends the cooldown of a scale-in (model, rule 10).
+            # A scale-out ends the cooldown of a scale-in (rule 10 in `models/target_tracking.py`).
             target["_lab"]["past"] = {"out_to": private["to"], "out_at": now}
         elif private["direction"] == "in":
             target["_lab"]["past"]["in_at"] = now

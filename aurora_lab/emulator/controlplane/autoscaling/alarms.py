@@ -1,8 +1,8 @@
 """The two CloudWatch alarms of each scaling policy: their evaluation and their CloudWatch definitions.
 
 A datapoint is the metric of all readers in one lab minute. The region samples at most once per real second
-(`SAMPLE_INTERVAL_LAB_SECONDS`), so when the lab clock's scale exceeds 60, a datapoint is one such sample. CloudWatch
-shows a period of 60 seconds, as on AWS. These are lab seconds, whereas the metrics have real timestamps.
+(`MIN_SAMPLE_INTERVAL_SECONDS`), so when the lab clock's scale exceeds 60, a datapoint covers one real second instead.
+CloudWatch shows a period of 60 seconds, as on AWS. These are lab seconds, whereas the metrics have real timestamps.
 
 Application Auto Scaling owns the alarms. If a user deletes or changes one in CloudWatch, it is restored at the next
 check. On AWS that would break the policy, and AWS warns against it (FACTS 6.10).

@@ -3,7 +3,7 @@
     condition                        action
     an unfinished activity           run its next step
     a target's cluster is deleted    remove the target, with its policies and alarms
-    a metric has a new datapoint     evaluate the alarms, and start the activity that the model decides on
+    a metric has a new datapoint     evaluate the alarms, and start the activity that `decide_scaling` chooses
 
 All state is in the documents, so a killed region resumes where it stopped.
 """

@@ -200,7 +200,8 @@ def _stop_writes_and_catch_up(
     region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster, deadline: float
 ) -> None:
     """Disconnect all clients and wait for the green cluster. Raises SwitchoverCanceledError, ClusterError."""
-    # The endpoints stop resolving here. Connection limits keep out clients that know the ports.
+    # Publishing stops the endpoints from resolving. The connection limits below also keep out clients that connect
+    # directly to a server's port.
     region.publish_changes()
     source = writer_server(region, blue)
     limits = deployment["_lab"]["switchover"]["limits"]
@@ -249,7 +250,7 @@ def _swap_names(region: RegionState, deployment: Deployment, blue: Cluster, gree
             _rename_instance(region, identifier, f"{identifier}-{suffix}")
             _rename_instance(region, instances[green_id]["DBInstanceIdentifier"], identifier)
             copy_tags(region, region.arn("db", f"{identifier}-{suffix}"), region.arn("db", identifier))
-    for endpoint in endpoints:  # Custom endpoints stay with the name, which is now the green cluster's.
+    for endpoint in endpoints:  # custom endpoints keep the cluster's name, so they now belong to green
         store.put(CUSTOM_ENDPOINT, endpoint["DBClusterEndpointIdentifier"], endpoint)
     for proxy in store.all(PROXY):
         if proxy["_lab"].get("target") == blue["DbClusterResourceId"]:

@@ -245,7 +245,7 @@ class ClusterActions(Actions):
             cluster = get_cluster(region, DBClusterIdentifier)
             require_cluster_available(cluster)
             resume_for_admin_action(region, cluster)
-        # Outside the transaction: this probes the servers, which would block all other requests meanwhile.
+        # Choose outside the transaction, because probing the servers inside it would block all other requests.
         best_reader = (
             choose_failover_target(get_cluster_controller(region, cluster), cluster)
             if TargetDBInstanceIdentifier is None
@@ -277,8 +277,8 @@ def store_new_cluster(
 ) -> Cluster:
     """Store a new cluster from validated parameters, and wake its controller to create it.
 
-    `restore` describes the source of the volume. Raise DBClusterAlreadyExistsFault, DBClusterQuotaExceededFault, or
-    an error for invalid groups, port or tags.
+    For a restore or a clone, `restore` says where the data comes from. Raise DBClusterAlreadyExistsFault,
+    DBClusterQuotaExceededFault, or an error for invalid groups, port or tags.
     """
     version = params["EngineVersion"]
     engine = get_engine(version)

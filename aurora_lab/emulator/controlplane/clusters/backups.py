@@ -58,9 +58,9 @@ def is_automated_snapshot_due(
 ) -> bool:
     """Return whether a cluster or RDS instance needs another automated snapshot.
 
-    The first is due soon after creation. Another is due whenever the backup window opens on the real clock, and after
-    each day on the lab clock, which also measures the retention period. Snapshot times in the future were recorded
-    while the clock was ahead, and are ignored.
+    The first is due soon after creation. Another is due whenever the backup window opens on the real clock. One is also
+    due after each lab day, because the retention period is measured in lab days. Snapshot times in the future were
+    recorded while the clock was ahead, and are ignored.
     """
     now = datetime.now(UTC)
     newest = max((at for at in snapshot_times if at <= now.timestamp()), default=None)

@@ -95,7 +95,8 @@ class ClusterController(Controller[Cluster]):
     def run(self) -> None:
         """Resume fault injections, then run the reconcile loop.
 
-        Otherwise an injection left over from the region's previous run might never end, and block a step.
+        Injections are resumed first, because a fault left over from the region's previous run could otherwise last
+        forever and block a reconcile step.
         """
         self.injections.start_if_needed()
         super().run()
@@ -218,7 +219,8 @@ class ClusterController(Controller[Cluster]):
     def can_idle(self, target: Cluster) -> bool:
         """Return whether the cluster may be polled less often while it is idle.
 
-        Global databases and serverless instances may not, since their lag and capacity are updated every second.
+        This is never true for a member of a global database or a cluster with serverless instances, since their lag and
+        capacity are updated every second.
         """
         instances = self.instances(target)
         has_pending_changes = any(item["PendingModifiedValues"] for item in self.target_documents(target))

@@ -110,7 +110,7 @@ def build_cluster_document(region: RegionState, identifier: str, params: dict[st
 
 
 def set_storage_type(region: RegionState, document: Cluster, storage_type: str) -> None:
-    """Set the storage type. Responses omit `aurora` (FACTS 8.40).
+    """Set the storage type. The default, `aurora`, isn't stored, because responses omit it (FACTS 8.40).
 
     Raise StorageTypeNotAvailableFault for a second switch to `aurora-iopt1` within 30 days (FACTS 8.39).
     """

@@ -122,7 +122,8 @@ def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
                 controller.instance_spec(cluster, target),
                 controller.instance_spec(cluster, old_writer) if old_writer else None,
                 planned=record["planned"],
-                # The target's own data may be too old to start from.
+                # If the old writer's AZ is down and this target has already failed once, reinitialize the target,
+                # because its data may be too old to start from.
                 reinitialize=old_writer is not None
                 and is_in_failed_zone(region, old_writer)
                 and record["target"] in record["failed"],

@@ -300,7 +300,7 @@ def apply_pending_values(region: RegionState, instance: Instance) -> Instance:
     instance["DBInstanceIdentifier"] = new_name
     instance["DBInstanceArn"] = region.arn("db", new_name)
     instance["Endpoint"]["Address"] = names.instance_endpoint(new_name, region.dns_id, region.name)
-    # Store the new name before deleting the old one, so that the ledger sees one continuous instance.
+    # Store the new name before deleting the old one, so that the billing ledger sees one continuous instance.
     region.store.put(INSTANCE, new_name, instance)
     region.store.delete(INSTANCE, old_name)
     cluster = get_cluster(region, instance["DBClusterIdentifier"])
@@ -326,7 +326,10 @@ def _set_parameter_group(region: RegionState, instance: Instance, group: str) ->
 def _merge_pending_values(
     region: RegionState, instance: Instance, params: dict[str, Any]
 ) -> PendingModifiedValues:
-    """Return the existing and the requested changes for the maintenance window. Raise DBInstanceAlreadyExistsFault."""
+    """Return the already pending changes merged with the requested ones.
+
+    Raise DBInstanceAlreadyExistsFault if the new identifier is taken.
+    """
     pending: dict[str, Any] = {
         **instance["PendingModifiedValues"],
         **pick_fields(params, ("DBInstanceClass", "CACertificateIdentifier")),

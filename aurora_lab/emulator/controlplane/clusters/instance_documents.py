@@ -127,8 +127,8 @@ def format_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
     elif "Endpoint" in response:
         response["Endpoint"] = {**response["Endpoint"], "HostedZoneId": hosted_zone_id(region)}
     if "Endpoint" in response and (authority := instance.get("CACertificateIdentifier")):
-        # ValidTill isn't stored, since the region renews its certificate. It is omitted if the certificate can't be
-        # read.
+        # ValidTill is read from the region's certificate each time, because the region renews that certificate. It is
+        # omitted if the certificate can't be read.
         with suppress(OSError, ValueError):
             response["CertificateDetails"] = {
                 "CAIdentifier": authority,

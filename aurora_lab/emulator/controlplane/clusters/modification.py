@@ -61,7 +61,7 @@ INSIGHTS_PARAMS = (
     "PerformanceInsightsRetentionPeriod",
 )
 MONITORING_PARAMS = ("MonitoringInterval", "MonitoringRoleArn")
-"""Parameters that are copied from the cluster to its instances, like `INSIGHTS_PARAMS`."""
+"""These parameters and those in `INSIGHTS_PARAMS` are copied from the cluster to its instances."""
 
 
 def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
@@ -190,7 +190,7 @@ def rename_cluster(region: RegionState, cluster: Cluster, new_identifier: str) -
             "ReaderEndpoint": names.reader_endpoint(identifier, *dns_suffix),
         }
     )
-    # Store the new name before deleting the old one, so that the ledger sees one continuous cluster.
+    # Store the new name before deleting the old one, so that the billing ledger sees one continuous cluster.
     region.store.put(CLUSTER, identifier, cluster)
     region.store.delete(CLUSTER, old_identifier)
     for instance in instances:

@@ -109,7 +109,8 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         target, source_arn = self.image_folder(snapshot), parse_arn(snapshot["SourceDBClusterSnapshotArn"])
         source_region = self.region.regions.get(source_arn.region) if source_arn is not None else None
         if source_arn is None or source_region is None or is_region_down(source_region):
-            # When the lab starts, its first Region opens before the others.
+            # The source Region may not be open yet, because at startup the lab opens its first Region before the
+            # others.
             raise ClusterError("The Region of the source snapshot is not responding.")
         source = source_region.store.get(CLUSTER_SNAPSHOT, source_arn.name)
         if source is not None:
@@ -146,7 +147,7 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         if region.store.get(CLUSTER_SNAPSHOT, identifier) is not None:
             return  # The name is taken: on a very fast clock, a lab day passes within one real minute.
         snapshot = build_cluster_snapshot(region, identifier, cluster, "automated")
-        # The name contains the minute, so use the same timestamp for both.
+        # The snapshot's name contains the time to the minute, so use the same timestamp as its creation time.
         snapshot["SnapshotCreateTime"] = iso_timestamp(now)
         snapshot["_lab"]["at"] = now.timestamp()
         region.store.put(CLUSTER_SNAPSHOT, identifier, snapshot)

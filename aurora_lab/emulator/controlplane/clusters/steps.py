@@ -180,7 +180,8 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
     zone_down = is_in_failed_zone(controller.region, writer)
     if zone_down and writer["DBInstanceStatus"] == "creating":
         return _reassign_writer(controller, cluster, writer)
-    # While the AZ is down, the writer's own step can't run, so transitional statuses are checked too.
+    # While the AZ is down, the step that would end a transitional status such as `rebooting` can't run, so a writer
+    # with such a status is also considered for failover.
     checked_statuses = PROMOTABLE_STATUSES if zone_down else {"available"}
     resource_id = writer["DbiResourceId"]
     running = controller.plane.is_running(resource_id)

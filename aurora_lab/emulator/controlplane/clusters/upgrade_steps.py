@@ -5,7 +5,7 @@
     major version               run the precheck, take a snapshot, stop the writer, and convert the volume
     after either                start the writer, then restart each reader
     the upgrade isn't possible  restart the writer on the old version, and emit an event with the reason
-    the writer is deleted       the same, unless the new volume already exists
+    the writer is deleted       cancel the upgrade, unless the new volume already exists
 
 Until it is restarted, each PostgreSQL reader keeps serving the data that the writer had when it stopped.
 """
@@ -79,7 +79,8 @@ def run_upgrade_step(controller: ClusterController, cluster: Cluster) -> bool:
     has_new_volume = controller.plane.layout.upgraded.is_dir()
     if "failed" not in record and (has_new_volume or cluster["EngineVersion"] != record["to"]):
         if writer is not None and writer["DBInstanceStatus"] == "upgrading" and not has_new_volume:
-            # The region was killed. The running server was started by `pg_upgrade`, and clients can't reach it.
+            # The region was killed in the middle of the upgrade. If a server is still running, `pg_upgrade` started
+            # it, and clients can't reach it.
             controller.plane.kill(writer["DbiResourceId"])
         try:
             if writer_deleted and not has_new_volume:
@@ -170,7 +171,7 @@ class EngineUpgrade:
         blockers = find_upgrade_blockers(servers, resource_id)
         if slots := list_logical_slots(servers, resource_id):
             groups: list[DBParameterGroupStatus] = [{"DBParameterGroupName": record["groups"]["instance"]}]
-            # Parameters that wait for a reboot take effect, too.
+            # The upgrade restarts the writer, so include the parameters that are pending a reboot.
             private_after_boot: InstancePrivate = {**writer["_lab"], "booted_at": controller.region.now()}
             parameters = effective_parameters(
                 controller.region.store,
@@ -241,7 +242,8 @@ class EngineUpgrade:
         upgrading.switch_to_upgraded_volume(plane.servers, plane.nodes, plane.backup)
 
     def stop_writer(self, cluster: Cluster, resource_id: str) -> None:
-        # Forget the prepared directory: if the region is killed from here on, it is left half written.
+        # Remove the prepared directory from the upgrade record, so that it is never reused: if the region is killed
+        # after this point, the directory may be left half written.
         self.controller.update_cluster(lambda item: item["_lab"]["upgrade"].pop("prepared"))
         _stop_writer(self.controller, cluster, resource_id)
 

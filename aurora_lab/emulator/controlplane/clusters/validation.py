@@ -219,7 +219,8 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
         raise rules.invalid_parameter_combination(
             "MonitoringInterval conflicts with cluster level parameter."
         )
-    # Infrastructure templates repeat the cluster's setting on its instances, because their linters require it.
+    # Accept StorageEncrypted if it matches the cluster. Infrastructure-as-code templates repeat the cluster's setting
+    # on its instances, because their linters require it.
     if params.get("StorageEncrypted") not in (None, cluster["StorageEncrypted"]):
         raise rules.invalid_parameter_combination(
             "The requested DB Instance will be a member of a DB Cluster. Set storage encryption for the DB Cluster."
@@ -293,7 +294,9 @@ def _validate_instance_values(params: dict[str, Any]) -> None:
 
 
 def can_delete_instance(region: RegionState, instance: Instance) -> bool:
-    """Return whether an instance can be deleted now. A brief transition prevents that, unless its step keeps failing.
+    """Return whether an instance can be deleted now.
+
+    A brief transitional status such as `rebooting` blocks deletion, unless the step for that status keeps failing.
 
     Deleting the writer during an upgrade cancels the upgrade, if that is still possible.
     """

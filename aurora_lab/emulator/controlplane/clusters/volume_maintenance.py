@@ -73,7 +73,8 @@ class VolumeMaintenance:
         ):
             self.start()
             return
-        # The backup has every acknowledged commit. Don't wait for the lock, which may be held for a long time.
+        # There is no new WAL, so the backup already has every acknowledged commit, and its restore window can be
+        # extended. Don't wait for the lock, which may be held for a long time.
         if archive.lock.acquire(blocking=False):
             try:
                 archive.extend_restore_window(wal_sample.measured_at)
@@ -140,7 +141,8 @@ class VolumeMaintenance:
         self._next_size_at = monotonic() + SIZE_INTERVAL_SECONDS
         started_at = datetime.now(UTC)
         controller.plane.volume_monitor.measure_size()
-        # The size may not include data that was written during the measurement.
+        # Timestamp the metric with the start of the measurement, because the size may not include data that was
+        # written after that.
         self._record_size_metric(started_at)
         return done
 

@@ -21,7 +21,7 @@ MAX_DOCUMENTS_PER_INSTANCE = 100
 REWRITE_INTERVAL_SECONDS = 10.0
 """Real seconds after which an unchanged capacity is written again."""
 MAX_GAP_SECONDS = 60.0
-"""A gap of more real seconds than this means that the region was stopped, and isn't counted."""
+"""A gap between records of more real seconds than this means that the region was stopped. The gap isn't billed."""
 
 
 @dataclass(frozen=True, slots=True)

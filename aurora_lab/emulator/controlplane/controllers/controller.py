@@ -99,7 +99,9 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         self._watched: set[str] = set()
         self.idle_detector = IdleDetector()
         self._slept_idle = False
-        """Whether the controller has taken an idle sleep since the last measurement."""
+        """Whether the controller has slept longer than usual since the last measurement, because the servers were
+        idle.
+        """
         self.failures = FailureTracker(self)
         self.background = BackgroundSteps(self._on_background_step_done, self.failures)
 
@@ -303,7 +305,10 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
             self.region.publish_changes()
 
     def watch_server(self, resource_id: str) -> None:
-        """Wake the controller when this newly started server exits, and forget its predecessor's missed responses."""
+        """Wake the controller when this newly started server exits.
+
+        Also forget any missed measurements of the instance's previous server process.
+        """
         self.started_servers.add(resource_id)
         self._unreachable_since.pop(resource_id, None)
         server = self.plane.find_server(resource_id)
@@ -363,7 +368,8 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
                     self.handle_measurement(
                         server, measurement, self.metrics_collector.record_measurement(resource, measurement)
                     )
-                # Clear the values that aren't measured every time, so that they don't flicker in the status.
+                # Zero the values that only a full measurement has. Otherwise the status output would alternate
+                # between their real values and zero.
                 self.measurements[resource] = replace(measurement, connections=0, memory=0)
             except NotReachableError:
                 self._unreachable_since.setdefault(resource, monotonic())

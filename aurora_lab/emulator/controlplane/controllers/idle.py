@@ -12,7 +12,7 @@ from time import monotonic
 from aurora_lab.emulator.dataplane.health_check import WalSample
 
 IDLE_AFTER_SECONDS = 10.0
-"""How long a cluster must be inactive to count as idle. Longer than the pauses of an interactive user."""
+"""How long a cluster must be inactive to count as idle. This exceeds the usual gap between a user's commands."""
 MIN_IDLE_SLEEP_SECONDS, MAX_IDLE_SLEEP_SECONDS = 3.0, 6.0
 """Bounds of an idle controller's sleep. Below the minimum, reopening the sessions costs more than the sleep saves."""
 IDLE_VOLUME_CHECK_SECONDS = 300.0

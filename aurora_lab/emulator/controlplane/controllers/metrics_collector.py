@@ -122,7 +122,8 @@ class MetricsCollector:
         servers: Document = dict(total["servers"])
         for resource_id, (_, measurement) in self._latest.items():
             counters = [measurement.pages_read, measurement.log_writes, measurement.log_bytes]
-            # Start a new server at its current counters, because other servers did the earlier I/O on its volume.
+            # A server that is seen for the first time adds nothing yet: its counters may include earlier I/O that
+            # other servers did on the same volume.
             pages, writes, wal_bytes = _counter_deltas(servers.get(resource_id, counters), counters)
             total["reads"] += pages
             if not measurement.in_recovery:

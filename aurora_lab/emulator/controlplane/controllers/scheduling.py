@@ -5,7 +5,7 @@ Unless a change to its documents wakes it earlier, a controller reconciles again
     cluster or instance      next reconcile
     in transition            every second; likewise after a failed step, and in a global database
     with a running server    every second, to measure it; less often while it is idle (`idle.py`)
-    paused                   every lab minute, because its metrics continue at 0
+    paused                   every lab minute, to keep reporting its metrics as 0
     stopped                  at its automatic restart
     without its KMS key      when it becomes unrecoverable
     with pending changes     when its maintenance window opens

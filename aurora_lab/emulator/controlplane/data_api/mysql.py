@@ -238,7 +238,10 @@ class MySqlSession(DataApiSession):
         return [_describe_column(column) for column in result.columns or ()]
 
     def begin(self) -> None:
-        """Turn autocommit off. With BEGIN, DDL would end the transaction, and later statements would autocommit."""
+        """Start a transaction by turning autocommit off.
+
+        BEGIN isn't used, because DDL would end that transaction, and later statements would then autocommit.
+        """
         self.execute("SET autocommit = 0", ())
         self._in_transaction = True
 

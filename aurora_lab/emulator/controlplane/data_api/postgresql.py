@@ -188,8 +188,8 @@ def _stream_results(
         param_formats=[value.libpq_format for value in values],
     )
     pgconn.set_single_row_mode()
-    # libpq's blocking calls would hold the GIL, which other threads on the path to the server may need (see
-    # `iam_authentication`).
+    # Avoid libpq's blocking calls, because they hold the GIL. The connection to the server may pass through other
+    # threads of this process, which need the GIL to forward it (see `iam_authentication`).
     connection.wait(generators.send(pgconn))
     while (result := connection.wait(generators.fetch(pgconn))) is not None:
         if result.status == pq.ExecStatus.FATAL_ERROR:

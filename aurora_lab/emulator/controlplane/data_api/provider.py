@@ -116,7 +116,8 @@ class DataApiProvider(Actions):
         bound = [statement.bind_parameters(parameters) for parameters in parameterSets]
         with (
             self._acquire_session((resourceArn, secretArn), database, transactionId) as session,
-            # Run a single statement without a transaction, because some, such as VACUUM, can't run in one.
+            # If there is only one parameter set, don't open a transaction, because some statements, such as VACUUM,
+            # can't run in one.
             session.transaction() if len(bound) > 1 and not transactionId else nullcontext(),
         ):
             generated = [session.execute(text, values).generated_fields for text, values in bound]

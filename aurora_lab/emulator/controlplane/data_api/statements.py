@@ -15,7 +15,10 @@ READ_ONLY_KEYWORDS = frozenset({"select", "values", "table", "show", "explain"})
 """The first words of read-only statements, which may return any number of rows."""
 BOOL, BYTEA, INT8, TEXT, FLOAT8, UNKNOWN = 16, 17, 20, 25, 701, 0
 TYPE_HINT_OIDS = {"DATE": 1082, "DECIMAL": 1700, "JSON": 3802, "TIME": 1083, "TIMESTAMP": 1114, "UUID": 2950}
-"""The PostgreSQL type for each typeHint. A string without a hint is text, which other column types reject."""
+"""The PostgreSQL type for each typeHint.
+
+A string without a hint is sent as `text`, which PostgreSQL doesn't implicitly cast to types such as `date` or `uuid`.
+"""
 DATE_REGEX, TIME_REGEX = r"\d{4}-\d\d-\d\d", r"\d\d:\d\d:\d\d(\.\d{1,9})?"
 TYPE_HINT_FORMATS = {
     "DATE": ("YYYY-MM-DD", re.compile(DATE_REGEX)),

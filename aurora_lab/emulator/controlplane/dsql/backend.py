@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.pgwire.messages import (
 from aurora_lab.emulator.dataplane.connections import Address
 
 ISOLATION_OPTION = "-c default_transaction_isolation=repeatable\\ read"
-"""DSQL's only isolation level (FACTS 10.7). It goes last, because the last setting wins."""
+"""Sets DSQL's only isolation level (FACTS 10.7). It is appended after the client's options, to override them."""
 IDLE, IN_TRANSACTION, FAILED = b"I", b"T", b"E"
 
 

@@ -1,6 +1,7 @@
 """The DSQL component of a Region, and the controller that runs the clusters' servers.
 
-Each cluster has a document, a PostgreSQL server, and an endpoint that resolves to the relay.
+Each cluster has a document, a PostgreSQL server, and an endpoint that resolves to the relay. The relay (`relay.py`) is
+a proxy that applies DSQL's rules between clients and the server.
 
     status      step
     CREATING    create the server, install the relay's functions   → ACTIVE
@@ -327,7 +328,9 @@ class _DsqlController(Reconciler):
                 peer_region.component(DsqlComponent).wake()
 
     def _update_backup(self, cluster: DsqlCluster) -> None:
-        """Update a cluster's backup. Errors are only collected, because the cluster works without one."""
+        """Update a cluster's backup. Record an error instead of raising it, because the cluster works without a
+        backup.
+        """
         try:
             self._backups.reconcile(cluster)
         except Exception as error:

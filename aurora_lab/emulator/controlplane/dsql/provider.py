@@ -177,7 +177,7 @@ class DsqlProvider:
                 if cluster["status"] == "ACTIVE":
                     cluster["status"] = "UPDATING"
                 self.region.store.put(DSQL_CLUSTER, identifier, cluster)
-            # AWS also responds with UPDATING if the cluster keeps waiting for its peers.
+            # AWS responds with UPDATING even for a cluster that stays PENDING_SETUP while it waits for its peers.
             cluster["status"] = "UPDATING"
             self._cache_response("update", cluster, clientToken)
         component.advance_linked_clusters(identifier)

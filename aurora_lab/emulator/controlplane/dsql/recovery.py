@@ -171,7 +171,10 @@ class DsqlBackups:
             region.runtime.remove_tree(image)
 
     def finalize_backup(self, cluster: DsqlCluster) -> None:
-        """Seal the backup before a cluster's server is removed, or delete it if the recovery period is 0."""
+        """Archive a cluster's last commits before its server is removed.
+
+        If the recovery period is 0, delete the backup instead.
+        """
         cluster_id = cluster["identifier"]
         backup = self._get_backup(cluster)
         if not recovery_period_days(cluster):

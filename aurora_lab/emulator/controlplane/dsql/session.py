@@ -59,7 +59,8 @@ class DsqlSession:
         """After an error, messages are skipped until the client's Sync."""
         self._busy_lock = threading.Lock()
         self._pending_tag = b""
-        """A write's command tag, withheld from the client until the implicit block around the write commits."""
+        """A write's command tag, withheld from the client until the transaction that the relay opened for it commits.
+        """
 
     def serve(self, deadline: Callable[[], float]) -> None:
         """Serve the client until it disconnects, or the monotonic clock reaches `deadline()`."""
@@ -179,7 +180,7 @@ class DsqlSession:
         self._client.queue_message(b"1")
 
     def _prepare_on_server(self, name: str, statement: Statement, parameter_types: bytes) -> None:
-        """Prepare a statement on the server, rewritten for the current private copies."""
+        """Prepare a statement on the server, rewritten to use the transaction's private copies of tables."""
         if not name or name in self._prepared:
             self._send_internal(b"C", b"S" + encode_cstring(name or UNNAMED_STATEMENT_ALIAS))
         server_sql = self._rewrite_sql(statement)
@@ -307,7 +308,7 @@ class DsqlSession:
                 return
 
     def _report_error(self, error: RefusedError) -> None:
-        """Send an error to the client, and abort its block or the implicit one."""
+        """Send an error to the client, and abort the open transaction, whether the client or the relay began it."""
         translated = self._transaction.translate_error(error)
         self._client.queue_message(
             b"E", translated.content if isinstance(translated, _ServerError) else translated.encode()

@@ -1,5 +1,7 @@
 """Emulates DSQL's optimistic concurrency control for one client, on a PostgreSQL server that uses locks.
 
+A *block* is a transaction block, from BEGIN to COMMIT or ROLLBACK.
+
 a statement outside a block    runs on the real tables. The relay wraps a write in an *implicit* block, so that
                                it can be rolled back if it is too large
 a write or lock in a block     runs on private copies of its tables (see `sys.sql`), and never waits

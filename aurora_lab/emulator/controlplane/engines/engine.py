@@ -125,7 +125,10 @@ class Engine(ABC):
 
     @abstractmethod
     def effective_version(self, version_manager: VersionManager, version: str) -> str:
-        """Return the minor version that now runs data of `version`. An update of the lab may bring a later one."""
+        """Return the version that will run data that was written by `version`.
+
+        This can be a later minor version, if an update of the lab has replaced the binaries.
+        """
 
     @abstractmethod
     def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 # The first versions that scale to 256 ACUs, and that pause at 0 (FACTS 5.2). No version here supports 384.
 _MIN_VERSION_FOR_256_ACUS, _MIN_VERSION_FOR_AUTO_PAUSE = (3, 6), (3, 8)
-# The reserved words of MySQL 8.0 and 8.4 (`information_schema.KEYWORDS`): each would always need backquotes.
+# The reserved words of MySQL 8.0 and 8.4 (`information_schema.KEYWORDS`): as names, they would need backquotes.
 _WORDS = """accessible add all alter analyze and as asc asensitive before between bigint binary blob both by call
     cascade case change char character check collate column condition constraint continue convert create cross
     cube cume_dist current_date current_time current_timestamp current_user cursor database databases day_hour

@@ -117,8 +117,9 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
     ) -> PostgreSqlTemplate:
         """Return the template for `version`, or for the data directory's major version if that differs.
 
-        They differ while an upgrade hasn't been recorded yet. They also differ for resources without a version in
-        their document, if the home was created when another version was the default.
+        They differ after an upgrade has converted the volume, until the new version is stored in the document. They
+        also differ for resources without a version in their document, if the home was created when another version was
+        the default.
         """
         data_major = volume_major_version(folder)
         if data_major is not None and data_major != self.major_version(version):

@@ -22,7 +22,10 @@ AURORA_ENGINE_NAMES: Final = tuple(name for name, engine in ENGINES.items() if e
 
 
 def get_engine(document_or_version: str | Mapping[str, Any]) -> Engine:
-    """Return a document's engine, or the Aurora engine with this version. Their version numbers don't overlap."""
+    """Return the engine of a document, or the Aurora engine that has the given version.
+
+    A version alone is enough, because the version numbers of Aurora PostgreSQL and Aurora MySQL don't overlap.
+    """
     if isinstance(document_or_version, str):
         return next(engine for engine in ENGINES.values() if engine.owns_version(document_or_version))
     return ENGINES[document_or_version["Engine"]]

@@ -76,7 +76,7 @@ class VersionManager:
         )
 
     def get_or_install(self, version: str) -> InstalledVersion:
-        """Return the installation that runs `version`, which may be a later minor version.
+        """Return the installation that runs `version`. Its binaries may be of a later minor version.
 
         Install it if necessary. Raise RuntimeUnavailableError if that fails.
         """

@@ -7,7 +7,7 @@ killed resumes the change.
     current role   desired state                   step
     secondary      removed                         promote its storage server to an independent volume (FACTS 9.9)
     secondary      target, in phase `opening`      the same, then make it the primary
-    secondary      another cluster is primary      its storage server replicates the primary, and feeds its instances
+    secondary      another cluster is primary      stream WAL from the primary via its storage server to its instances
     primary        switchover to another cluster   stop writes, and verify that the target has all WAL (FACTS 9.6)
     primary        another cluster is primary      discard the data and replicate; after a failover, first take a
                                                    snapshot of the volume (FACTS 9.10)
@@ -220,7 +220,7 @@ def _reconcile_primary(
         return None
     if change["phase"] == "waiting":
         return _drain_primary(controller, cluster, global_database)
-    # No cluster accepts writes until the target does.
+    # A switchover or failover is promoting its target, and no cluster may accept writes until it has finished.
     writer = controller.writer(cluster)
     if change["loss"] and writer is not None and controller.plane.is_running(writer["DbiResourceId"]):
         controller.set_serving(writer["DbiResourceId"], False)

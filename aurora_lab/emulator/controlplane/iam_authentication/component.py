@@ -155,7 +155,10 @@ class IamAuthentication(Component):
         return cluster is not None and bool(cluster["IAMDatabaseAuthenticationEnabled"])
 
     def _ensure_listener(self, instance: Instance) -> IamAuthListener:
-        """Return the instance's listener. Disabling IAM authentication keeps it, so open connections survive."""
+        """Return the instance's listener, and start it if necessary.
+
+        The listener keeps running when IAM authentication is disabled, so that its open connections survive.
+        """
         # Imported late, because most regions don't need it.
         from aurora_lab.emulator.controlplane.iam_authentication.listener import (  # noqa: PLC0415
             IamAuthListener,

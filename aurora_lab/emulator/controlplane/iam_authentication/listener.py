@@ -1,4 +1,8 @@
-"""The listener in front of a DB instance. Members of `rds_iam` need a token, and others log in to the server."""
+"""The listener in front of a DB instance that uses IAM authentication.
+
+Members of `rds_iam` must present a token. Other users' logins are forwarded to the server, which checks their
+password.
+"""
 
 from __future__ import annotations
 

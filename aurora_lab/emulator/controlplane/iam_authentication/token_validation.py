@@ -17,7 +17,10 @@ EARLIEST_TIME = datetime.min.replace(tzinfo=UTC)
 MAX_TOKEN_LIFETIME = timedelta(minutes=15)
 """Measured on the lab clock. AWS rejects older tokens, even if they specify a longer lifetime."""
 MIN_TOKEN_LIFETIME = timedelta(seconds=10)
-"""A minimum in real time, for fast lab clocks: programs need time to connect, and token times are whole seconds."""
+"""The shortest lifetime of a token in real time, however fast the lab clock runs.
+
+Programs need time to connect, and a token's timestamp has only whole seconds.
+"""
 NEW_TOKEN_HINT = (
     "Generate a new token with boto3's generate_db_auth_token or `aws rds generate-db-auth-token`."
 )

@@ -285,7 +285,8 @@ class LabApi:
     def _inject_fault(self, body: dict[str, Any]) -> dict[str, Any]:
         """Inject a fault into a server, a storage node, an AZ or a network.
 
-        With "standby", the fault affects the standby of a Multi-AZ instance.
+        A body with "kind" goes to `apply_fault`. Any other body kills, freezes or thaws the server of one instance, or
+        the standby of a Multi-AZ instance if "standby" is true.
         """
         if "kind" in body:
             try:

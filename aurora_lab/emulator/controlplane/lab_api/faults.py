@@ -108,7 +108,8 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) 
     if action == UNDO:
         for zone in zones:
             _apply_zone_fault(target, zone, action)
-    # Mark the Region as down first and as up last, so that nothing starts or arrives there in between.
+    # Mark the Region as down before its AZs fail, and as up only after they are back. That way, no server starts
+    # there and no WAL arrives there while only some of its AZs are down.
     store.put(REGION, key, {"regions": sorted(affected_after)})
     get_replication_links(region).apply_lag_and_faults()
     for other_region in region.regions.all():

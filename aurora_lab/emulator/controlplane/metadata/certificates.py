@@ -26,7 +26,8 @@ from aurora_lab.emulator.controlplane.store import Document
 
 DEFAULT_AUTHORITY = "rds-ca-rsa2048-g1"
 """AWS's default CA since 2024-01-26 (FACTS 3.23)."""
-# FACTS 3.23; validity: the AWS CLI's documented output of describe-certificates.
+# Each CA's name (FACTS 3.23), and the start and end of its validity. The dates are from the output of
+# describe-certificates in the AWS CLI's documentation.
 AUTHORITIES: Final = (
     ("rds-ca-ecc384-g1", "2021-05-24T22:06:59Z", "2121-05-24T23:06:59Z"),
     ("rds-ca-rsa2048-g1", "2021-05-24T21:59:00Z", "2061-05-24T22:59:00Z"),

@@ -23,8 +23,9 @@ from aurora_lab.emulator.controlplane.store import Document
 GIB = 1 << 30
 SERVERLESS_CLASS = "db.serverless"
 
-# Sizes: UG Concepts.DBInstanceClass.Summary (copy of 2026-04-13); RUG has the same for RDS for PostgreSQL.
-# Which families run Aurora PostgreSQL 17: UG Concepts.DBInstanceClass.SupportAurora (same copy).
+# The sizes are from the Aurora User Guide, Concepts.DBInstanceClass.Summary (copy of 2026-04-13). The RDS User Guide
+# lists the same sizes for RDS for PostgreSQL. The families that run Aurora PostgreSQL 17 are from
+# Concepts.DBInstanceClass.SupportAurora, in the same copy of the Aurora User Guide.
 VCPUS_BY_SIZE = {
     "large": 2,
     "xlarge": 4,

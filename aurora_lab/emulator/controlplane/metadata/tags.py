@@ -173,7 +173,10 @@ def _validate_tags(tags: Sequence[Tag]) -> dict[str, str]:
 
 
 def _store_tags(region: RegionState, arn: str, tags: Mapping[str, str]) -> None:
-    """Store a resource's tags. Even an empty list is stored, so that the Resource Groups Tagging API lists it."""
+    """Store a resource's tags.
+
+    An empty list is stored, too, so that the Resource Groups Tagging API still lists the resource.
+    """
     if len(tags) > MAX_TAGS:
         raise invalid_parameter_value(f"A resource can have at most {MAX_TAGS} tags.")
     if _find_global_database(region, arn) is not None:

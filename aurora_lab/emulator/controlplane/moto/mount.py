@@ -148,7 +148,8 @@ class MotoMount:
         backend.delete_alarms(list(self._published_alarms - names))
         self._published_alarms = names
         for alarm in alarms:
-            # Unwrap to skip the validation of user requests: Application Auto Scaling acts on its alarms itself.
+            # Unwrap the method to skip the validation that is meant for users' requests. These alarms belong to
+            # Application Auto Scaling, which carries out their actions itself.
             moto_alarm = inspect.unwrap(backend.put_metric_alarm)(**alarm.definition)
             # Set the state directly, because moto would record the current time as the time of the change.
             moto_alarm.state_value, moto_alarm.state_reason = alarm.state, alarm.reason

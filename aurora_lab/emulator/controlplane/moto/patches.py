@@ -65,8 +65,8 @@ def patch_cloudwatch(backend: Any) -> None:
         begin, end = params["start_time"], params["end_time"]
         assert isinstance(begin, datetime)
         points = int((end - begin).total_seconds() / params["period"])
-        # Shorter periods are exempt: unlike AWS, the lab has sub-minute RDS metrics, and computing the bill requests
-        # hours of them.
+        # Periods under a minute are exempt from the limit. Unlike AWS, the lab records RDS metrics more than once a
+        # minute, and the code that computes the bill requests hours of them at a time.
         if points > MAX_DATAPOINTS and params["period"] >= 60:
             raise errors.InvalidParameterCombination(
                 f"You have requested up to {points:,} datapoints, which exceeds the limit of "
@@ -119,7 +119,8 @@ def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPoll
                 and not long_poll_slots.closed
                 and (remaining := deadline - time.monotonic()) > 0
             ):
-                # Poll as well, because nothing notifies when a delayed or undeleted message becomes visible.
+                # Wake up periodically, too. The lock is not notified when a message becomes visible because its delay
+                # or its visibility timeout has ended.
                 lock.wait(min(remaining, RECHECK_SECONDS))
                 if is_disconnected():
                     break

@@ -128,7 +128,8 @@ class SubscriptionActions(Actions):
         with self.region.store.transaction():
             subscription = self._require_subscription(SubscriptionName)
             subscription.update(changed)
-            # Earlier releases stored categories without a type, and such a subscription must remain modifiable.
+            # Check this only if the request changes one of the two fields. A subscription that an earlier release
+            # stored may have categories but no source type, and its other fields must remain modifiable.
             if changed.keys() & {"SourceType", "EventCategoriesList"}:
                 _require_source_type(subscription)
             self._validate_subscription(subscription)

@@ -106,7 +106,9 @@ def _test_event_pattern(handler: Any) -> tuple[str, dict[str, Any]]:
 
 
 def _send_to_targets(rule: Any, get_backend: BackendLookup, raw_event: Mapping[str, Any]) -> None:
-    """Replace moto's `Rule.send_to_targets`."""
+    """Send an event to the rule's targets, if the rule is enabled and matches. Replaces moto's
+    `Rule.send_to_targets`.
+    """
     event = {name: value for name, value in raw_event.items() if name != "ingestion-time"}
     if not isinstance(event["time"], str):
         event["time"] = _format_event_time(event["time"])

@@ -3,7 +3,8 @@
 An event is queued for the topic of each matching subscription and, if any rule exists, for EventBridge. A queued
 message is dropped if its topic no longer exists.
 
-The log is also read before a subscription changes, so that earlier events are sent with the earlier configuration.
+The actions that change a subscription read the log first, so that events from before the change are sent according to
+the subscription's old settings.
 """
 
 from __future__ import annotations

@@ -139,7 +139,8 @@ def instance_host_spec(cluster: Cluster | None, instance: Instance) -> HostSpec:
     class_name = instance["DBInstanceClass"]
     port = instance["Endpoint"]["Port"] if cluster is None else cluster["Port"]
     if cluster is not None and class_name == SERVERLESS_CLASS:
-        # Static parameters follow the maximum of the range (FACTS 5.11); an ACU is 2 GiB (FACTS 5.1).
+        # Static parameters are computed from the maximum of the cluster's capacity range (FACTS 5.11). One ACU has 2
+        # GiB of memory (FACTS 5.1).
         maximum = _serverless_capacity(cluster, "MaxCapacity")
         return HostSpec(memory_bytes=int(maximum * 2 * GIB), vcpus=max(1, int(maximum // 4)), port=port)
     vcpus, memory = RDS_CLASSES.get(class_name, (2, 16 * GIB))
@@ -245,8 +246,9 @@ def _resolve_value(row: Mapping[str, Any], value: str, host: HostSpec) -> str | 
 def _limit_lock_tables(settings: dict[str, str], overrides: Mapping[str, str]) -> None:
     """Limit the memory of the lock tables, which grows with connections times locks per transaction.
 
-    By default, the total number of locks is at least stock PostgreSQL's. With 1,802 connections, a
-    server was measured at 55 MB with 64 locks each, and at 17 MB with 10.
+    Unless the user has set a value, allow just enough locks per transaction (from 10 to 64) to reach stock PostgreSQL's
+    total number of locks. With `max_connections` at 1,802, a server used 55 MB with 64 locks per transaction, and 17 MB
+    with 10.
     """
     connections = int(settings.get("max_connections", "100"))
     for name in LOCK_LIMIT_PARAMETERS:

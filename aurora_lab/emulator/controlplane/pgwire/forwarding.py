@@ -63,7 +63,8 @@ def forward_until_closed(client: Channel, server: Channel) -> None:
         side.connection.setblocking(False)
         poll.register(side.connection, select.POLLIN)
     while not (client_side.closed or server_side.closed):
-        # Try all four, because `poll` doesn't report data that OpenSSL has already buffered.
+        # Try to receive and send on both sockets before polling, because `poll` doesn't report data that OpenSSL has
+        # already buffered.
         if any(
             [
                 client_side.receive_into(server_side),

@@ -24,7 +24,7 @@ AUTH_CLEARTEXT_PASSWORD, AUTH_SASL, AUTH_SASL_CONTINUE, AUTH_SASL_FINAL, AUTH_OK
 )
 CONNECT_TIMEOUT_SECONDS = 10.0
 REHASH_HINT = "Set the password again while scram_iterations is at its default, 4096."
-"""scramp rejects passwords that were hashed with fewer iterations, as the standard advises."""
+"""The hint for a failed SCRAM login. As the standard advises, scramp rejects hashes with under 4096 iterations."""
 SSL_REQUEST = (8).to_bytes(4, "big") + (80877103).to_bytes(4, "big")
 
 

@@ -112,7 +112,8 @@ class BufferedSocket:
     def _flush_send_buffer(self) -> None:
         try:
             while self._send_buffer:
-                # After a failed attempt OpenSSL rejects shorter data, so each attempt sends one record at most.
+                # After a failed send, OpenSSL rejects a retry with less data than before. Sending at most one TLS
+                # record at a time keeps a retry from being shorter.
                 sent = self._connection.send(self._send_buffer[:MAX_TLS_RECORD_BYTES])
                 del self._send_buffer[:sent]
         except _WOULD_BLOCK_ERRORS:

@@ -81,7 +81,11 @@ class PooledConnection:
         self.socket = BufferedSocket(loop, self._connection, self._on_readable)
 
     def register_statement(self, name: bytes) -> list[bytes]:
-        """Record a statement that is about to be prepared. Return the statements to close first, including this one."""
+        """Record a statement that is about to be prepared, and return the names of the statements to close first.
+
+        These are `name` itself, in case the server already has it, and the least recently used statement if there are
+        too many.
+        """
         self.statements[name] = None
         self.statements.move_to_end(name)
         to_close = [name]

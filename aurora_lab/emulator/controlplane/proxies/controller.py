@@ -67,8 +67,9 @@ MAX_LOG_LINES = 1000
 TARGET_CACHE_SECONDS = 0.01
 """The time for which a proxy's target is cached.
 
-Thousands of transactions a second need the target, and would otherwise wait for the region's other threads. A stale
-entry is harmless, because an instance that loses its role closes its connections anyway.
+Thousands of transactions a second look up the target. Without the cache, each lookup would read the store and wait for
+the region's other threads. A stale entry is harmless, because an instance that loses its role closes its connections
+anyway.
 """
 PINNED_LOG_MESSAGE = (
     "The client session was pinned to the database connection for the remainder of the session. The proxy can't reuse "

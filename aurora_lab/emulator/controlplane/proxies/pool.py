@@ -89,9 +89,11 @@ class ConnectionPool:
         on_connection: Callable[[PooledConnection], None],
         on_error: Callable[[RefusedError], None],
     ) -> BorrowRequest | None:
-        """Pass a connection to `on_connection`. Return None if one was idle, and otherwise the queued request.
+        """Get a connection and pass it to `on_connection`.
 
-        `on_error` is called instead if the database rejects the login, or no connection becomes free in time.
+        If a connection is idle, that happens at once, and None is returned. Otherwise the request is queued and
+        returned. `on_error` is called instead of `on_connection` if the database rejects the login, or no connection
+        becomes free in time.
         """
         if not self._queue and (server := self._pop_idle(pool_key)) is not None:
             self.metrics.borrow_latencies.append(0.0)

@@ -244,8 +244,9 @@ class ProxySession:
             self._queue_request(PARSE, message)
             return
         if name and name in self._prepared:
-            # The name is taken. Send the message twice, so that the server reports the error itself. Afterwards no
-            # other client may use the connection.
+            # The client has already prepared a statement with this name. The server knows that statement only by its
+            # alias, so send the message twice: the second one makes the server report the duplicate itself. That
+            # leaves the client's name prepared on the connection, so no other client may use it afterwards.
             self._queue_request(PARSE, message, PendingRequest(PARSE, is_internal=True))
             self._queue_request(PARSE, message)
             self._held_server.init_query = None
@@ -284,7 +285,10 @@ class ProxySession:
         return pack_message(kind, message[MESSAGE_HEADER.size : start] + prepared.alias + message[end:])
 
     def _prepare_on_server(self, prepared: PreparedStatement, request: PendingRequest) -> None:
-        """Prepare a statement on the server. An existing one is replaced, because tables may have changed."""
+        """Prepare a statement on the server.
+
+        If the server already has the statement, prepare it again, because the tables that it uses may have changed.
+        """
         server, alias = self._held_server, prepared.alias
         if alias:
             for name in server.register_statement(alias):
@@ -364,7 +368,8 @@ class ProxySession:
         if kind == ERROR:
             return self._handle_server_error(server)
         if kind == COPY_IN:
-            # The server ignores a Sync that came before the data.
+            # During COPY FROM STDIN, the server ignores any Sync that the client sent before the data, so don't wait
+            # for a response to it.
             while len(pending) > 1 and pending[-1].kind == SYNC:
                 pending.pop()
             return True

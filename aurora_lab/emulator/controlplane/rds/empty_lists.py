@@ -1,7 +1,7 @@
 """Generates Describe actions that return empty lists for resource types that the emulator lacks.
 
 A new AWS account responds the same way, so programs that only check for such resources keep working. The actions are
-read from botocore's service model, so a newer model adds its own.
+read from botocore's service model, so Describe actions that are new in a later botocore are covered automatically.
 """
 
 from __future__ import annotations

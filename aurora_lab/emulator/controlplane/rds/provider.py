@@ -80,7 +80,11 @@ class SharedActions(Actions):
         return InstanceActions(self.region).create_db_instance(Engine=Engine, **params)
 
     def describe_db_instances(self, **params: Any) -> dict[str, Any]:
-        """Describe instances. A waiter's call is also held while one is being backed up or its storage is optimized."""
+        """Describe instances.
+
+        A call from an AWS waiter is also held open (a long poll) while a requested instance is being backed up or its
+        storage is being optimized.
+        """
         region = self.region
 
         def all_stable() -> bool:
@@ -157,7 +161,10 @@ def build_rds_provider(components: Iterable[type[Component]] = COMPONENTS) -> ty
 
 
 def _action_methods(actions_class: type[Actions]) -> dict[str, Callable[..., Any]]:
-    """Return a class's public methods, each wrapped to run on its own instance so that helpers can't clash."""
+    """Return a class's public methods, each wrapped to run on a new instance of that class.
+
+    That way, private helpers of the same name in different action classes can't override each other.
+    """
 
     def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
         @wraps(function)

@@ -1,4 +1,4 @@
-"""DescribeDBInstanceAutomatedBackups: an RDS instance's continuous backup, which is deleted with it."""
+"""DescribeDBInstanceAutomatedBackups, which lists continuous backups. A backup is deleted with its RDS instance."""
 
 from __future__ import annotations
 
@@ -83,7 +83,8 @@ def _format_automated_backup(region: RegionState, instance: Instance) -> Documen
         "VpcId": resource_vpc_id(region, instance),
     }
     if window is not None:
-        # The API truncates times to milliseconds, and the truncated earliest time must still be restorable.
+        # The API truncates times to milliseconds. Add one millisecond, so that the truncated earliest time still lies
+        # inside the restore window.
         earliest = window[0] + 0.001
         earliest_time, latest_time = (
             iso_timestamp(datetime.fromtimestamp(max(boundary, earliest), UTC)) for boundary in window

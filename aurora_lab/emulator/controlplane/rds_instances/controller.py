@@ -50,7 +50,7 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         self.backup = RdsWalArchiver(region.runtime, self.rds_plane, folder)
         self.backup.archive.has_pending_restore = self._is_restore_source
         self._last_backup: tuple[WalSample | None, float] = (None, 0.0)
-        """The primary's WAL sample at the last backup update, and the monotonic time at which the next is due."""
+        """The primary's WAL sample at the last backup update, and the monotonic time when the next update is due."""
 
     def current_target(self) -> ReplicationGroup | None:
         """Return the replication group with the source first, or None if no instance is left."""
@@ -60,8 +60,9 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         return target
 
     def servers_to_measure(self, target: ReplicationGroup) -> list[Instance]:
-        """Return the servers to measure. A standby's entry has only a status, because CloudWatch has no metrics for
-        standbys.
+        """Return an instance document for each server to measure.
+
+        A standby's document has only its resource id and status, because CloudWatch has no metrics for standbys.
         """
         return [
             _server_document(instance, server)

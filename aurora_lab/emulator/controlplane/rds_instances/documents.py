@@ -95,7 +95,7 @@ def build_rds_instance(
         "OptionGroupMemberships": [
             option_group_membership(params.get("OptionGroupName") or default_option_group_name(version))
         ],
-        # The group's subnets are looked up for each response.
+        # Store only the name. The group's subnets are looked up whenever a response is built.
         "DBSubnetGroup": {
             "DBSubnetGroupName": (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower()
         },
@@ -232,7 +232,7 @@ def _inherited_params(source: Instance) -> dict[str, Any]:
 
 
 def _is_publicly_accessible(params: Mapping[str, Any]) -> bool:
-    """Default to True for an instance in the default subnet group or in none (API `PubliclyAccessible`)."""
+    """Return the requested `PubliclyAccessible`. It defaults to True unless a custom subnet group is given (API)."""
     requested = params.get("PubliclyAccessible")
     return (
         (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower() == DEFAULT_SUBNET_GROUP

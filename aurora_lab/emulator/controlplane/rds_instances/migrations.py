@@ -92,6 +92,6 @@ def _prepare_cluster_image(region: RegionState, snapshot: InstanceSnapshot, targ
         )
     else:
         copy_image(region.runtime, region.component(RdsSnapshotController).image_folder(snapshot), target)
-    # Empty this file in the copy: it names the synchronous standbys, and PostgreSQL reads it last. The snapshot's own
-    # file is unchanged.
+    # Empty this file in the copy, because it names the RDS instance's synchronous standby and would override the
+    # cluster's settings (PostgreSQL reads it last). The snapshot's own file is unchanged.
     region.runtime.write(target / "base" / "postgresql.auto.conf", "", flush=True)

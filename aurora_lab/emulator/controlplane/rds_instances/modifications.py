@@ -176,7 +176,8 @@ def _merge_pending_values(region: RegionState, instance: Instance, params: Mappi
         raise validation.unsupported_error("A Multi-AZ read replica")
     days = params.get("BackupRetentionPeriod")
     if days is not None:
-        # A change from or to 0 is deferred. Any other change applies immediately (API).
+        # Turning backups on or off (a change from or to 0) is deferred (API). Any other change has already been
+        # applied by `_apply_immediate_params`, so the last line of this function drops it.
         pending["BackupRetentionPeriod"] = days
     if any(params.get(name) is not None for name in storage.STORAGE_FIELDS):
         pending_storage = {

@@ -59,7 +59,7 @@ def update_rds_instance(
         instance = get_instance(region, identifier)
         old_identifier = instance["DBInstanceIdentifier"]
         mutate(instance)
-        # Store the new name before deleting the old one, so that the ledger sees one continuing instance.
+        # Store the new name before deleting the old one, so that the billing ledger treats both as the same instance.
         region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
         if instance["DBInstanceIdentifier"] != old_identifier:
             region.store.delete(INSTANCE, old_identifier)

@@ -45,7 +45,7 @@ _COMMON_STORED_PARAMS: Final = """
     MaxAllocatedStorage MonitoringInterval MonitoringRoleArn NetworkType
     PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod PubliclyAccessible StorageThroughput
 """
-"""Parameters that are only stored when an instance is created, modified or replicated."""
+"""Parameters that create, modify and read replica requests all store, but that have no effect."""
 
 CREATE_RULES: Final = RequestRules(
     "CreateDBInstance",

@@ -62,7 +62,7 @@ class RdsRestoreActions(Actions):
         private = snapshot["_lab"]
         restore: dict[str, Any] = {"snapshot": snapshot["DBSnapshotIdentifier"]}
         if "at" in private:
-            restore["until"] = private["at"]  # A copy of an automated snapshot also contains later WAL.
+            restore["until"] = private["at"]  # A copy of an automated snapshot also has WAL past this time.
         if snapshot["SnapshotType"] == "automated":
             restore |= {"resource": private["plane"], "name": snapshot["DBInstanceIdentifier"]}
         instance = store_new_rds_instance(

@@ -159,8 +159,8 @@ class RdsSnapshotActions(Actions):
             source = str(snapshot["_lab"]["copy_of"])
             emit_instance_event(region, "RDS-EVENT-0190", identifier, name=source, region=region.name)
         else:
-            # Remove the image of a finished snapshot here. An unfinished copy is removed by the controller, at the
-            # next start if the region is killed first.
+            # Remove the image of a finished snapshot here. The image of an unfinished copy is left to the controller.
+            # If the region is killed before that, the controller removes it at the next start.
             region.runtime.remove_tree(region.component(RdsSnapshotController).image_folder(snapshot))
         emit_instance_event(region, "RDS-EVENT-0041", identifier)
         region.publish_changes()

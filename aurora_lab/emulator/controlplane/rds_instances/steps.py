@@ -1,7 +1,7 @@
 """The reconcile steps for an RDS instance, its standby and its read replicas.
 
-As with clusters, the document's transitional status and records determine the work, and every step is
-idempotent. Each pass runs the first step that applies:
+As with clusters, the document's status and its records of unfinished work (such as a failover) determine what to do,
+and every step is idempotent. Each pass runs the first step that applies:
 
     instance status          step
     deleting                 wait for the final snapshot, promote the replicas,
@@ -115,7 +115,9 @@ def reconcile_replication_group(controller: RdsInstanceController, group: Replic
 
 
 def _create_instance(controller: RdsInstanceController, instance: Instance) -> bool:
-    """Create an instance. Past the retry limit, mark it `failed` and emit an event with the reason."""
+    """Create an instance. If that still fails at the retry limit, mark it `failed` and emit an event with the
+    reason.
+    """
     try:
         return _try_create(controller, instance)
     except Exception as error:

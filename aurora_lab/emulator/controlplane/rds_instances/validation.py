@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 VALID_RETENTION_DAYS = range(36)
 """0 turns backups off, which an Aurora cluster doesn't allow (API `CreateDBInstance.BackupRetentionPeriod`)."""
 VALID_PASSWORD_LENGTHS = range(8, 129)
-"""API `CreateDBInstance.MasterUserPassword`. Aurora's maximum is lower."""
+"""The limits of API `CreateDBInstance.MasterUserPassword`. Aurora's maximum length is lower."""
 
 
 def validate_create_params(region: RegionState, params: dict[str, Any]) -> None:

@@ -136,7 +136,7 @@ class ServerRef(TypedDict):
     """Identifies one PostgreSQL server of a resource."""
 
     resource: str
-    """The server's own resource id."""
+    """The resource id of this server, which may differ from that of the resource it belongs to."""
     port: int
 
 

@@ -60,7 +60,8 @@ def install_deletion_guards(region: RegionState, backend: Any) -> None:
             raise errors.DependencyViolationError(
                 f"The vpc '{vpc_id}' has dependencies and cannot be deleted."
             )
-        # The VPC's default group is deleted with it.
+        # The VPC's default group is deleted with it. The guard would refuse that, so restore moto's method for this
+        # call.
         backend.delete_security_group = delete_group
         try:
             return delete_vpc(vpc_id)

@@ -101,7 +101,7 @@ class ServerLogActions(Actions):
         }
 
     def _list_log_files(self, identifier: str, include_csv: bool = True) -> dict[str, tuple[Path, LogFile]]:
-        """Return an instance's log files by name, each with the path that contains it.
+        """Return an instance's log files by name, each with the path of the real file that contains it.
 
         `include_csv` adds the CSV logs, which requires converting the whole log. Raises DBInstanceNotFoundFault.
         """
@@ -110,7 +110,7 @@ class ServerLogActions(Actions):
         cluster = store.get(CLUSTER, instance.get("DBClusterIdentifier", ""))
         log_path = server_log_path(self.region.home, instance, cluster)
         if (paths := get_engine(instance).list_log_files(log_path)) is not None:
-            # The writer's log is in the volume, but upgrade logs stay with the instance.
+            # The writer's log is in the volume's folder, but its upgrade logs are in the `instances` folder.
             paths = {
                 **paths,
                 **find_upgrade_logs(

@@ -1,5 +1,6 @@
 """Exports logs to CloudWatch Logs, with a group for each cluster and log type, and a stream for each instance.
 
+log type                                        exported entries
 postgresql, error, general, slowquery, audit    the entries of that file
 iam-db-auth-error                               the error log's entries about rejected auth tokens
 instance                                        each pause and resume of a serverless instance, from its events

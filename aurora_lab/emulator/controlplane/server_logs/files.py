@@ -257,8 +257,8 @@ class _CsvLogConverter:
     """Emulates `log_destination = csvlog`, which adds a CSV file for each hourly file.
 
     PostgreSQL writes CSV logs only with its logging collector, which no server here runs. So they are derived from
-    the plain log, and the fields that it lacks (SQLSTATE, command tag, transaction) are empty. A session starts with
-    its first entry.
+    the plain log, and the fields that it lacks (SQLSTATE, command tag, transaction) are empty. The time of a session's
+    first entry is used as its start time.
 
     Each entry is converted once. The CSV text of all hours is appended to one file next to the log.
     """

@@ -40,7 +40,9 @@ class PausedInstances:
     """
 
     def __init__(self, wake_controller: Callable[[str], None]) -> None:
-        """`wake_controller` gets a cluster's resource id when a client tries to connect to one of its instances."""
+        """`wake_controller` is called with a cluster's resource id when a client tries to reach one of its
+        instances.
+        """
         self._wake = wake_controller
         self._paused: Mapping[str, str] = {}
         self._lock = threading.Lock()

@@ -1,7 +1,7 @@
 """Records billable usage as it happens, so that deleted resources are billed too.
 
     resource         what is recorded
-    instance         a span per class and cluster, from `available` on; none while stopped or deleted
+    instance         a time span for each class it has had, from `available` on; none while stopped or deleted
     cluster          each change of storage type, the retention period, creation and deletion
     manual snapshot  creation and deletion
     lab clock        each change of the scale, which is 0 while the region is stopped

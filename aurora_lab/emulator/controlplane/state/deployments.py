@@ -25,7 +25,7 @@ class DeploymentPrivate(TypedDict, total=False):
     wanted: dict[str, Any]
     """The engine version and parameter groups requested for the green cluster."""
     position: int
-    """The blue cluster's LSN up to which the clone has all data."""
+    """The blue cluster's LSN up to which the green cluster, which starts as a clone of it, has all data."""
     schema: dict[str, str]
     marks: dict[str, dict[str, str]]
     """Fingerprints of the objects that aren't replicated, by database, taken when the deployment began."""

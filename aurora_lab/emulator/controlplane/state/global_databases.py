@@ -127,8 +127,8 @@ def update_global_database(
 ) -> None:
     """Apply `change` to a global database's document in a transaction.
 
-    `change` must touch nothing else. The first Region's state file is always locked last, so no other state file may
-    be read inside this transaction.
+    `change` must touch nothing else. To avoid deadlocks, the first Region's state file is always locked last, so no
+    other state file may be read inside this transaction.
     """
     first = region.regions.first
     with first.store.transaction():

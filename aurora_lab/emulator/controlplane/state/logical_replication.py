@@ -13,7 +13,10 @@ SPARE_WORKERS = 4
 
 
 def with_subscription_workers(cluster: Cluster, parameters: Mapping[str, str]) -> Mapping[str, str]:
-    """Return `parameters` with a replication worker and origin for each subscription. The default allows four."""
+    """Return `parameters` with the limits raised, so that each subscription gets a replication worker and origin.
+
+    PostgreSQL's default allows only four logical replication workers.
+    """
     if not (count := cluster["_lab"].get("subscriptions")):
         return parameters
     needed = {

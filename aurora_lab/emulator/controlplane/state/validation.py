@@ -71,7 +71,7 @@ def unsupported_error(feature: str) -> AwsError:
 def require_modification(params: Mapping[str, Any], pending: Mapping[str, Any]) -> None:
     """Raise InvalidParameterCombination if a Modify request has no changes and applies no pending ones.
 
-    Other programs match on the message to learn that nothing has to change.
+    Keep the message as it is: client programs match on it to recognize a request that changes nothing.
     """
     changes = [
         name for name, value in params.items() if name not in MODIFY_OPTIONS and value not in EMPTY_VALUES

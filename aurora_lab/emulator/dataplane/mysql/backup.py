@@ -4,7 +4,7 @@
     log/FILE        a binlog file, hard-linked as soon as it exists, so the backup has all that the writer has.
                     Its number is the same as on the writer, unless the binlog was reset
     backup.json     the base backups, as for PostgreSQL (`wal_archive.py`). `end_log` is empty if replaying the
-                    earlier binlog doesn't produce that base backup
+                    earlier binlog can't reproduce that base backup, as after a backtrack
     end.json        the binlog file and size that were last archived. A replay must reach this position
 
 An image, from which a volume is restored (`replay.py`), has the folders `base` and `log`, and `end.json`.
@@ -72,7 +72,8 @@ class MySqlArchive(BackupArchive):
         self.runtime.make_folder(temp_dir)
         link_tree(Path(base.data), temp_dir / "base")
         self.runtime.make_folder(temp_dir / "log")
-        # Record the end before copying the binlog, which only grows.
+        # Record the end position before copying the binlog. The binlog only grows, so the copy will reach that
+        # position.
         if (end := read_binlog_end(self.folder)) is not None and end[0] >= base.first_log:
             self.runtime.write(temp_dir / END_FILE, format_json({"file": end[0], "size": end[1]}))
         for file in self.binlog_files(base.first_log):
@@ -148,7 +149,7 @@ class MySqlBackup:
             for file in list_binlog_files(self._servers.layout.seed):
                 target = self.archive.segment_dir / generation.archive_name(file)
                 if target.name < bases[0].first_log:
-                    continue  # the writer keeps it only for its `binlog retention hours`
+                    continue  # already pruned; the writer keeps it for `binlog retention hours`
                 size = file.stat().st_size
                 end = (target.name, size) if size else end
                 if not target.exists():

@@ -61,7 +61,8 @@ def measure_instance(servers: MySqlServers, lag_tracker: LagTracker, name: str, 
 def gtid_position(gtid_set: str) -> int:
     """Sum the highest transaction numbers in a GTID set, such as `uuid:1-9,uuid:1-2`.
 
-    On a reader that was reset, the intervals don't start at 1.
+    The result serves as the number of executed transactions. Adding up the intervals' lengths wouldn't work, because on
+    a reader that was reset, the intervals don't start at 1.
     """
     count = 0
     for entry in gtid_set.replace("\n", "").split(","):

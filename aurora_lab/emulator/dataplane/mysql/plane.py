@@ -199,7 +199,9 @@ class MySqlPlane(ClusterPlane):
         return measure_instance(self.servers, self._lag_tracker, resource_id.lower(), brief)
 
     def connect(self, *_: object, **__: object) -> NoReturn:
-        """Raise ClusterError, because this method opens PostgreSQL connections."""
+        """Raise ClusterError: `connect` is meant to open a PostgreSQL connection, which a MySQL cluster can't
+        accept.
+        """
         raise ClusterError("A PostgreSQL connection can't be opened to a MySQL cluster.")
 
     def query_mysql(self, resource_id: str, sql: str, values: Sequence[Any]) -> Sequence[Sequence[Any]]:

@@ -16,7 +16,8 @@ from zlib import crc32
 from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION, aurora_version_number, major_version
 
 LOWER_CASE_TABLE_NAMES = "lower_case_table_names"
-"""A parameter that is fixed at initialization. A nonzero value is stored in a file of the same name.
+"""A parameter that is fixed at initialization. A nonzero value is recorded in the data directory, in a file that is
+named after the parameter.
 
 MySQL rejects 0 on a case-insensitive file system, which is the default on macOS. The closest value there is 2, with
 which names keep their spelling and are compared case-insensitively.
@@ -48,7 +49,8 @@ _LENIENT_SQL_MODE: Mapping[str, str] = {"sql_mode": "NO_ENGINE_SUBSTITUTION"}
 Without NO_ENGINE_SUBSTITUTION, MySQL would silently use InnoDB in place of a disabled engine.
 """
 _DEFAULTS_BY_MAJOR: Mapping[str, Mapping[str, str]] = {
-    # FACTS 12.19. `loose` is needed because the learner's MySQL may be newer than the engine version.
+    # FACTS 12.19. The learner's MySQL may be newer than the engine version and lack this option. The prefix `loose`
+    # makes MySQL ignore an unknown option.
     "8.0": {"loose_default_authentication_plugin": "mysql_native_password"},
     "8.4": {"require_secure_transport": "ON", "authentication_policy": "*:caching_sha2_password"},
 }

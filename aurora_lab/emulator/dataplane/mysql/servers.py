@@ -78,7 +78,7 @@ class MySqlServers(ClusterServers):
                 return server
             record = self.layout.instance_record(name)
             running = self.runtime.find(self._server_spec(record.spec, {})) if record is not None else None
-            # Another instance may have been the writer when the volume's server was started.
+            # The server on the volume may belong to an earlier writer, so check that it has this instance's port.
             if running is None or record is None or running.spec.port != record.spec.port:
                 self._server_cache.pop(name, None)
                 return None
@@ -156,7 +156,7 @@ class MySqlServers(ClusterServers):
                     if error.args[0] != _ER_CLONE_TOO_MANY_CONCURRENT_CLONES or timeout.expired():
                         raise ClusterError(f"{writer} could not be cloned: {error_message(error)}") from error
                 sleep(0.1)
-        if (case := read_lower_case_setting(self.layout.seed)) != "0":  # MySQL copies only its own files
+        if (case := read_lower_case_setting(self.layout.seed)) != "0":  # CLONE copies only MySQL's own files
             self.runtime.write(target / LOWER_CASE_TABLE_NAMES, case, flush=True)
 
     def stop(self, name: str, mode: str = "fast", seconds: float = STOP_TIMEOUT_SECONDS) -> None:

@@ -31,7 +31,7 @@ def load_system_sql(mysql_version: str) -> str:
 def system_sql_digest(mysql_version: str) -> str:
     """Return the digest that marks `system.sql` as installed.
 
-    It is stored in the data, so snapshots and restores keep it.
+    It is stored as a comment on the table `mysql.rds_configuration`, so snapshots and restores keep it.
     """
     return sha256(load_system_sql(mysql_version).encode()).hexdigest()[:12]
 

@@ -48,7 +48,10 @@ _COLLATE_AND_CTYPE_MASK = 1 << 3 | 1 << 0
 
 @cache
 def locale_environment() -> dict[str, str]:
-    """Return the variables that give a server LOCALE_NAME, or none if the system has it. Raises OSError."""
+    """Return the environment variables that make LOCALE_NAME available to a server. Raises OSError.
+
+    The result is empty if the system already has that locale.
+    """
     if _has_locale(LOCALE_NAME):
         return {}
     archive_mtime = SYSTEM_ARCHIVE.stat().st_mtime_ns if SYSTEM_ARCHIVE.is_file() else 0

@@ -267,7 +267,7 @@ def _probe_binaries(folder: Path, source: str) -> Binaries:
 
 
 def main() -> int:
-    """Download MySQL, to prepare an image or offline use."""
+    """Download MySQL ahead of time, for a container image or for offline use."""
     try:
         sys.stdout.write(f"MySQL {ensure_mysql_binaries(default_version()).version} is here\n")
     except RuntimeUnavailableError as error:

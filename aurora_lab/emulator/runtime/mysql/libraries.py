@@ -1,6 +1,6 @@
 """Locates the libraries that every MySQL server loads. `aurora.c` and `neighbours.c` describe them.
 
-Builds for Linux are checked in under `compiled/` (`runtime/rebuild.py`), so that users need no compiler.
+Builds for Linux are checked in under `compiled/`, so that users need no compiler. `runtime/rebuild.py` rebuilds them.
 Other systems compile `aurora.c` on first use (`local_build.py`), and run without `neighbours.c`.
 """
 

@@ -217,7 +217,7 @@ def _mysqld_arguments(data: Path, options: Mapping[str, str]) -> list[str]:
 
 
 def _accepts_connections(server: MySqlServer) -> bool:
-    """Whether the server sends its handshake. Another program may be listening on its port."""
+    """Whether the server sends its handshake. An open port isn't enough, as another program may be using it."""
     if not (server.spec.data / PID_FILE).is_file():
         return False
     with contextlib.suppress(OSError), socket.create_connection(server.address, timeout=2.0) as probe:

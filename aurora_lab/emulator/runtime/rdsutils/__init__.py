@@ -1,7 +1,7 @@
 """Locates `rdsutils`, the library that every server preloads to emulate Amazon's changes to PostgreSQL.
 
-`rdsutils.c` describes the changes. Libraries for Linux and each major version are checked in next to it
-(`runtime/rebuild.py`), so that users need no compiler. Other systems run without it.
+`rdsutils.c` describes the changes. Libraries for Linux and each major version are checked in next to it, so that users
+need no compiler. `runtime/rebuild.py` rebuilds them. Other systems run without the library.
 """
 
 from __future__ import annotations

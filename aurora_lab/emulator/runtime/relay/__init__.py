@@ -1,6 +1,7 @@
 """Forwards bytes between sockets in C, so that the router's speed doesn't depend on how Python was built.
 
-Libraries for Linux are checked in next to `relay.c` (`runtime/rebuild.py`). Other systems forward in Python.
+Libraries for Linux are checked in next to `relay.c`, and `runtime/rebuild.py` rebuilds them. Other systems forward in
+Python.
 """
 
 from __future__ import annotations

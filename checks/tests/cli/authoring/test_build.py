@@ -114,7 +114,8 @@ def _solution_lines(cell: SourceCell) -> list[str]:
     if "### BEGIN SOLUTION" not in lines:
         return []
     begin, end = lines.index("### BEGIN SOLUTION"), lines.index("### END SOLUTION")
-    # If the exercise is to fix a script, the learner gets its correct lines.
+    # If the exercise is to fix a script, the solution repeats the script's correct lines, which the learner is given
+    # too. Those don't count as part of the solution.
     given = {*lines[:begin], *lines[end:]}
     # Short lines, such as a bracket, also occur in other cells.
     return [line for line in lines[begin + 1 : end] if len(line) > 30 and line not in given]

@@ -77,7 +77,7 @@ def test_handout_contains_no_solutions(handout: CoursePaths) -> None:
         source = load_source(number)
         for exercise in load_lesson(PLACES.checks_path(number)).exercises:
             answer = find_solution(source, exercise)
-            # A short answer may be a common line.
+            # Skip short answers, because the same few lines may also occur in ordinary code.
             if answer.count("\n") > 3:
                 assert [path for path, text in texts.items() if answer in text] == []
 

@@ -66,7 +66,10 @@ class Learner:
     def save_notebook(
         self, changed: Mapping[str, str], below: Mapping[str, Sequence[str]] = {}, lesson: Path | None = None
     ) -> Path:
-        """Save a lesson with other code in some cells, and new cells below some. Both are keyed by cell id."""
+        """Save a lesson's notebook in the learner's workspace, and return its path.
+
+        `changed` maps a cell id to that cell's new code. `below` maps a cell id to the cells to insert after it.
+        """
         lesson = lesson or PLACES.notebook_path("00")
         notebook = notebooks.read(lesson)
         cells, notebook.cells = notebook.cells, []
@@ -84,7 +87,7 @@ class Learner:
         )
 
     def cards(self, *arguments: str, **variables: str) -> dict[str, str]:
-        """Return the text of each card on one line, keyed by its first word."""
+        """Run `points`, and return each card's text on one line, keyed by its exercise id or file name."""
         result = self.run_points(*arguments, **variables)
         assert result.returncode == 0, result.stderr
         cards = [card.split() for card in re.split(r"\n(?=\S)", result.stdout)]
@@ -121,7 +124,7 @@ def find_cell_id(text: str) -> str:
 @pytest.mark.user
 @marks.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
 def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner) -> None:
-    """The course is a handout, which has no solutions."""
+    """The course in this test is a handout, so grading has to work without the solutions."""
     write_handout(PLACES, learner.folder / "course")
     first = find_cell_id("import boto3")
     learner.save_notebook(

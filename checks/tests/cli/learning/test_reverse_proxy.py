@@ -92,7 +92,7 @@ def test_codespace_url_works_and_foreign_host_or_origin_is_rejected(
             (f"localhost:{port}", f"https://{public_host}"),
         ):
             browser = Browser(port, host, origin)
-            assert error_status(browser, "api/contents") == 403, "the token is asked for"
+            assert error_status(browser, "api/contents") == 403, "a request without the token is rejected"
             assert "JupyterLab" in browser.request(page)
             browser.open_kernel()
             browser.headers["Origin"] = "https://elsewhere.example"

@@ -66,7 +66,9 @@ def test_refresh_ignores_metadata_changes_but_keeps_cell_outputs(populated: Work
     ran = {**later, "cells": [{**later["cells"][0], "outputs": [{"text": "42"}]}]}
     (populated.folder / LESSON).write_text(json.dumps(ran))
     (course / LESSON).write_text(json.dumps({**later, "cells": []}))
-    assert populated.refresh(course).refreshed == [], "a cell's output is the learner's"
+    assert populated.refresh(course).refreshed == [], (
+        "a cell's output counts as the learner's work, so the notebook is not overwritten"
+    )
 
 
 def test_refresh_saves_each_update_once_next_to_modified_lesson(populated: Workspace, course: Path) -> None:
@@ -184,7 +186,8 @@ def test_no_sequence_of_updates_and_resets_loses_learners_work(actions: list[tup
         populated.refresh(course)
         target = populated.folder / LESSON
         for action, text in actions:
-            # A version text may come from the course. Only text that a learner wrote must survive.
+            # Only the learner's own texts ("my ...") must survive. A "version N" text may have come from the course,
+            # so it may be overwritten.
             written = target.read_text() if target.exists() else ""
             if action == "course":
                 (course / LESSON).write_text(text)

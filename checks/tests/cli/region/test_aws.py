@@ -33,7 +33,7 @@ def blocked_hosts() -> Iterator[list[str]]:
 
 @pytest.fixture(autouse=True)
 def lesson(course: Path) -> None:
-    """Lesson 05 has an optional cell, lesson 07 has none."""
+    """Add a `%%real_aws` cell to lesson 05. Lesson 07 has none."""
     path = course / "05_hands_on_psql.ipynb"
     notebook = json.loads(path.read_text())
     notebook["cells"].append({"cell_type": "code", "id": "aws", "metadata": {}, "source": LESSON})

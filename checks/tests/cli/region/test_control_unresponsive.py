@@ -130,7 +130,7 @@ class NeverReadyProcess:
         return -signal.SIGKILL
 
     def detach(self) -> None:
-        raise AssertionError("it was never ready")
+        raise AssertionError("a process that never became ready must not be detached")
 
 
 def test_start_does_not_time_out_while_download_progresses(
@@ -146,7 +146,7 @@ def test_start_does_not_time_out_while_download_progresses(
 
 
 def test_reused_pid_is_not_treated_as_region(home: Home, unresponsive: UnresponsiveRegion) -> None:
-    """The system reuses process IDs."""
+    """The region has died, and the PID in its info file now belongs to an unrelated process."""
     info = home.info()
     assert info is not None
     unresponsive.close()

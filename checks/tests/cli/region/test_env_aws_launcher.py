@@ -28,7 +28,7 @@ BUNDLED_AWS = Path(launchers.lab_bin_folders()[0]) / "aws"
     [
         ("2.36.47", sys.executable, True),
         ("2.13.0", sys.executable, True),
-        ("2.12.9", sys.executable, False),  # would call real AWS
+        ("2.12.9", sys.executable, False),  # ignores AWS_ENDPOINT_URL, so it would call real AWS
         ("1.47.0", sys.executable, False),
         ("2.36.47", "/bin/sh", False),  # a wrapper script, which may set a profile
     ],
@@ -47,7 +47,9 @@ def test_lab_shell_uses_only_aws_from_users_folder_until_it_is_removed(tmp_path:
     home, before = Home(tmp_path / "home"), {"PATH": str(user_aws.parent)}
     home.folder.mkdir()
     configure_shell_clients(home, INFO, before)
-    assert home.programs_folder.stat().st_mode & 0o777 == 0o700, "other users' shells pass it by"
+    assert home.programs_folder.stat().st_mode & 0o777 == 0o700, (
+        "other users' shells can't run the launchers in this folder"
+    )
     shell = activation_change(home, INFO, None, before).apply(before)
     command = ["/bin/sh", "-c", "command -v python; aws rds 'two words'"]
     python, output = run_command(command, env=shell).stdout.splitlines()
@@ -56,7 +58,7 @@ def test_lab_shell_uses_only_aws_from_users_folder_until_it_is_removed(tmp_path:
     assert deactivation_change(home, None, shell).apply(shell) == before
     user_aws.unlink()
     assert run_command(["aws", "--version"], env=shell).stdout.startswith("aws-cli/1."), (
-        "the lab's own stands in"
+        "the launcher falls back to the lab's bundled AWS CLI"
     )
     configure_shell_clients(home, INFO, shell)
     assert not (home.programs_folder / "aws").exists()

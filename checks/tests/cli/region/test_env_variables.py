@@ -170,7 +170,13 @@ def test_user_environment_restores_all_variables_except_secrets(
         ({"UV": "/usr/bin/uv"}, ["LAB", "/usr/bin"], "/usr/bin"),
         ({"UV": "/usr/bin/uv", "VIRTUAL_ENV": sys.prefix}, ["LAB", "/usr/bin"], "LAB"),
     ],
-    ids=["only on the PATH", "before conda's base", "activated before connecting", "uvx", "uv run"],
+    ids=[
+        "user's Python is only on the PATH",
+        "user's Python precedes conda's base",
+        "user's virtual environment is active",
+        "uvx",
+        "uv run",
+    ],
 )
 def test_program_path_puts_users_python_first(variables: dict[str, str], path: list[str], first: str) -> None:
     lab = program_folders(None)[0]

@@ -72,7 +72,8 @@ def test_each_learner_gets_private_region_that_stops_with_hub(hub: Hub) -> None:
     assert (ana_output.strip(), ben_output.strip()) == ("['ana']", "['ben']")
     region = hub.home("ben").info()
     assert region is not None
-    # The region was forked, so the class needn't wait. A newly executed one would be named `python`.
+    # The region must have been forked, which saves the class the wait for a new interpreter. If it had been started
+    # as a new program, its process would be named `python`.
     assert sys.platform != "linux" or psutil.Process(region.pid).name() == "daemon"
     assert str(hub.home("ben").folder) in run_in_terminal(ben, "echo $AURORA_LAB_HOME; echo do''ne", "done")
     with pytest.raises(urllib.error.HTTPError) as raised:
@@ -82,7 +83,7 @@ def test_each_learner_gets_private_region_that_stops_with_hub(hub: Hub) -> None:
     hub.process.send_signal(signal.SIGINT)
     assert hub.process.wait(TIMEOUT_SECONDS) == 0
     assert [client.find_running_region(hub.home(name)) for name in ("ana", "ben")] == [None, None], (
-        "it ends everything"
+        "stopping the hub stops every learner's region"
     )
 
 
@@ -146,7 +147,7 @@ def test_config_files_set_only_existing_jupyterhub_options(
         importlib.import_module(name) for name in ("jupyterhub.authenticators.shared", "dockerspawner")
     ]
     values = yaml.safe_load((WORKSHOP / "values.yaml").read_text())["hub"]["config"]
-    # That spawner is in the chart's image only.
+    # KubeSpawner is installed only in the Helm chart's image, so its options can't be checked here.
     del values["KubeSpawner"]
     for name, options in [*config.items(), *values.items()]:
         (traits, *_) = [
@@ -196,7 +197,10 @@ def test_compose_dockerfile_and_helm_values_are_consistent(run_cli: RunCli) -> N
 @pytest.mark.ci("a class on a hub")
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_hub_shutdown_stops_regions_of_signed_out_learners() -> None:
-    """A checkpoint for the class starts these regions, and there is no JupyterLab to stop them."""
+    """`aurora-lab class --checkpoint` also starts the regions of learners who are signed out.
+
+    Those learners have no JupyterLab that would stop their region, so the hub has to.
+    """
     with start_hub() as running_hub:
         for name in ("ann", "bo"):
             client.start_region(running_hub.home(name), "embedded")

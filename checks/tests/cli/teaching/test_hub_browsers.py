@@ -22,7 +22,7 @@ pytestmark = marks.isolated_cli
 
 LEARNERS = 10
 TIMEOUT_SECONDS = 300
-"""Ten JupyterLabs start at once, on two processors."""
+"""A generous limit, because ten JupyterLabs may start at once on only two processors."""
 MAX_PAGE_DELAY_SECONDS = 30.0
 """The deadline for an attempt to appear on the teacher's page. The page polls every second."""
 

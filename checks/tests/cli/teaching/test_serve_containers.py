@@ -50,7 +50,7 @@ def test_compose_file_serves_on_loopback_as_non_root_with_home_volume(run_cli: R
         assert lessons["ports"] == [f"127.0.0.1:{port}:{port}"]
     context = (file.parent / lessons["build"]["context"]).resolve()
     assert context / lessons["build"]["dockerfile"] == DOCKERFILE
-    # All that a learner makes lies below the home folder, and so in the volume.
+    # All of a learner's files are below the home folder, so the volume must be mounted there.
     (home,) = re.findall(r"^WORKDIR (\S+)$", DOCKERFILE.read_text(), re.MULTILINE)
     assert lessons["volumes"] == [f"{name}:{home}" for name in compose["volumes"]]
     assert re.search(r"^USER (?!root)\w+$", DOCKERFILE.read_text(), re.MULTILINE)
@@ -70,7 +70,7 @@ def test_devcontainer_opens_first_lesson_with_project_interpreter(run_cli: RunCl
     container = json.loads(re.sub(r"^\s*//.*$", "", text, flags=re.MULTILINE))
     opened, started = (shlex.split(command) for command in container["postAttachCommand"].split(";"))
     assert opened == ["code", min(path.relative_to(ROOT).as_posix() for path in ROOT.glob("lessons/*.ipynb"))]
-    # `uv sync` makes it there.
+    # `uv sync` creates the virtual environment in `.venv`.
     settings = container["customizations"]["vscode"]["settings"]
     assert settings["python.defaultInterpreterPath"] == "${containerWorkspaceFolder}/.venv/bin/python"
     options = started[started.index("aurora-lab") + 1 :]

@@ -25,7 +25,7 @@ MAX_MUTANT_FAULTS = 100
 """A mutant must be detected within this many faults."""
 
 MUTANT_SEEDS = {"quorum-of-one": 3, "no-catch-up": 18}
-"""These seeds detect each mutant early. Others take a little longer."""
+"""A seed for each mutant (a region with a planted bug) that exposes its bug early. Other seeds take a little longer."""
 
 
 @pytest.fixture(scope="module")
@@ -83,7 +83,9 @@ def test_killing_all_processes_under_load_loses_no_acknowledged_write(target: To
         clients = Workload(target, f"everything_{number}")
         target.wait_for(lambda clients=clients: len(clients.history.acknowledged) > 100, "there is load")
         killed = target.kill_all_processes()
-        assert killed > 30, "the region, three servers with their processes, six storage nodes, forwarders"
+        assert killed > 30, (
+            "the region, three servers and their children, six storage nodes and the forwarders are killed"
+        )
         before = len(clients.history.acknowledged)
         target.start_region()
         target.wait_for(

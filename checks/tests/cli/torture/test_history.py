@@ -114,13 +114,13 @@ def test_stale_reader_is_reported_with_its_worst_lag(clock: FakeClock) -> None:
     write_for(clock, history, 30)
     read_point = history.advance_clock()
     assert history.record_read("two", read_point, VisibleRows(20), VisibleRows()) == (0.0, 0), (
-        "ten seconds behind"
+        "a reader that is only ten seconds behind is not stale"
     )
     assert history.record_read("two", read_point, VisibleRows(15), VisibleRows()) == (14.0, 15)
     assert history.record_read("three", read_point, VisibleRows(30, frozenset({7})), VisibleRows()) == (
         23.0,
         1,
-    ), "only one old row is missing"
+    ), "a reader is stale even if it lacks only one old row"
     history.record_stale_reader("two", 14.0, 4)
     history.record_stale_reader("two", 12.0, 9)
     assert history.find_violations(range(1, 31)) == [
@@ -133,11 +133,11 @@ def test_reader_is_not_stale_during_grace_period_after_writer_returns(clock: Fak
     write_for(clock, history, 5)
     clock.now += 20
     assert history.record_read("two", history.advance_clock(), VisibleRows(), VisibleRows()) == (0.0, 0), (
-        "there is no writer"
+        "a reader is not stale while there is no writer"
     )
     write_for(clock, history, 9)
     assert history.record_read("two", history.advance_clock(), visible, visible) == (0.0, 0), (
-        "the writer has been back for only eight seconds"
+        "a reader is not stale when the writer has been back for only eight seconds"
     )
     write_for(clock, history, 9)
     assert history.record_read("two", history.advance_clock(), visible, visible) == (17.0, 18)

@@ -191,7 +191,7 @@ def test_role_with_environment_source_never_uses_lab_keys(
 def test_sso_profile_uses_cached_token_and_aws_endpoint(
     connect: Connect, sent_requests: list[AWSPreparedRequest], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # botocore looks up the home folder when it is imported.
+    # botocore computes the cache's path when it is imported, so changing HOME doesn't move it.
     monkeypatch.setattr("botocore.credentials.SSOProvider._SSO_TOKEN_CACHE_DIR", str(tmp_path))
     token = {"accessToken": "TOKEN", "expiresAt": "2100-01-01T00:00:00Z"}
     (tmp_path / f"{hashlib.sha1(START_URL.encode()).hexdigest()}.json").write_text(json.dumps(token))

@@ -125,7 +125,7 @@ def test_unusable_default_vpc_stops_cells_check_and_plan(
     assert remedy in str(raised.value)
     assert "billed" not in str(raised.value)
     with pytest.raises(RealAwsError, match="run the first cell"):
-        _ = magic.aws.tags  # which the following cells need
+        _ = magic.aws.tags  # the lesson's later cells need the tags, so they fail too
     assert ledger.load_deployments() == []
     for arguments in (("check",), ("plan", "05")):
         result = command(*arguments, "--profile", PROFILE)
@@ -169,7 +169,9 @@ def test_missing_non_rds_permissions_are_detected_without_simulator(
         enabled_magic(account, must_not_run).run_cell(PLAN_14, "create()")
     assert command("plan", "14", "--profile", PROFILE).exit_code == 1
     result = command("check", "--profile", PROFILE)
-    assert (result.exit_code, "Lesson 14 needs permissions" in result.output) == (0, True), "others can run"
+    assert (result.exit_code, "Lesson 14 needs permissions" in result.output) == (0, True), (
+        "`check` succeeds, because the other lessons can run"
+    )
     assert "Checked:" not in result.output
     create_lesson_05(account)
     assert any(re.match("Not checked: .*rds:DeleteDBCluster", line) for line in account.printed)
@@ -234,7 +236,9 @@ def test_teardown_without_profile_points_to_profile_in_ledger(account: FakeAccou
     assert (plain.exit_code, f"`{TEARDOWN}`" in plain.stderr) == (1, True), plain.output
     assert "is left" not in plain.output
     assert f"`{TEARDOWN}`" in command("check").output
-    assert command("teardown", "08").exit_code == 0, "another lesson"
+    assert command("teardown", "08").exit_code == 0, (
+        "lesson 05's resources don't fail the teardown of another lesson"
+    )
     assert (
         f"teardown --profile '{PROFILE}' --region {HOME_REGION}`"
         in command("check", "--profile", PROFILE).output

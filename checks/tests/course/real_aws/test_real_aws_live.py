@@ -165,7 +165,7 @@ def test_repeatedly_interrupted_teardown_removes_exactly_one_lesson(
         "Looked again: nothing tagged made-by=aurora-lab and lesson=02 with your name on it is left in us-west-2."
     )
     assert count_by_kind(aws, "02") == Counter()
-    assert count_by_kind(aws) == {"parameter group": 1}, "that of lesson 03"
+    assert count_by_kind(aws) == {"parameter group": 1}, "lesson 03's parameter group is kept"
     assert list(region.describe_instances(untagged_cluster)) == [f"{untagged_cluster}-1"]
 
 
@@ -321,6 +321,8 @@ def test_aws_check_plan_and_teardown_commands_work_with_on_lab(
     assert (code, "nothing tagged made-by=aurora-lab and lesson=05 with your name" in text) == (0, True), text
     assert count_by_kind(aws) == Counter()
     code, text = run("teardown")
-    assert (code, "is left in us-west-2" in text) == (0, True), "there is nothing to ask about"
+    assert (code, "is left in us-west-2" in text) == (0, True), (
+        "with nothing to remove, teardown asks for no confirmation"
+    )
     code, text = run("check")
     assert (code, "Nothing tagged made-by=aurora-lab is there." in text) == (0, True)

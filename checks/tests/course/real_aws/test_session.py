@@ -60,7 +60,7 @@ def test_real_session_ignores_lab_endpoint_and_lab_keys(profiles: str, blocked_h
     with pytest.raises(RealAwsError, match="AWS could not be reached"):
         account.get_caller_identity()
     assert set(blocked_hosts) == {f"sts.us-east-1.{AWS_DOMAIN}"}, (
-        "neither the lab's endpoint nor the profile's"
+        "the call goes to AWS, not to the endpoint URL of the lab or of the profile"
     )
 
 

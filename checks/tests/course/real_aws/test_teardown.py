@@ -67,7 +67,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> SleepClock:
 
 @pytest.fixture
 def shared_account() -> FakeAccount:
-    """An account in which Ada and Bob each have a cluster, and an earlier release has left one."""
+    """An account in which Ada and Bob each have a cluster. A third one, from an earlier release, has no owner tag."""
     account = FakeAccount()
     account.home.add_cluster("aurora-lab-05", ADA)
     account.home.add_cluster("bobs", BOB, "08")
@@ -79,7 +79,7 @@ def test_first_call_lists_and_second_removes_own_resources(shared_account: FakeA
     aws = shared_account.open()
     aws.remove_everything()
     assert "aurora-lab-05" in shared_account.home.resource_names(), (
-        "nothing is deleted before somebody has read the list"
+        "the first call only lists the resources, and deletes nothing"
     )
     assert shared_account.printed[1] == "Yours, up to $0.07 an hour (prices of us-east-1):"
     assert shared_account.printed[-1].endswith("Run this cell again to delete your resources.")
@@ -163,7 +163,7 @@ def test_colleague_instance_in_own_cluster_is_kept_and_reported(
     with pytest.raises(RealAwsError, match=r"still billed at .*DB cluster aurora-lab-05 in us-east-1"):
         shared_account.open().remove_everything(yes=True)
     assert "aurora-lab-05-1" in shared_account.home.resource_names()
-    assert clock.now() < 60, "it is not waited for"
+    assert clock.now() < 60, "the teardown doesn't wait for a cluster that it cannot delete"
 
 
 @pytest.mark.parametrize(

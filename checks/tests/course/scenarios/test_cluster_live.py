@@ -97,12 +97,15 @@ def test_wait_for_metric_returns_new_value_and_all_since_given_time(shop: LabClu
     began = datetime.now(UTC)
     (before,) = shop.wait_for_metric("VolumeBytesUsed")[-1:]
     shop.query("CREATE TABLE sack AS SELECT repeat('x', 1000) FROM generate_series(1, 20000)")
-    eventually(lambda: shop.wait_for_metric("VolumeBytesUsed")[-1] > before + 15e6, "the table is seen")
+    eventually(
+        lambda: shop.wait_for_metric("VolumeBytesUsed")[-1] > before + 15e6,
+        "VolumeBytesUsed includes the new table",
+    )
     assert len(shop.wait_for_metric("VolumeBytesUsed", since=began)) >= 3
 
 
 @pytest.mark.ci("long scenes")
-@pytest.mark.parametrize("first", [HOME_REGION, OTHER_REGION], ids=["writer first", "copy first"])
+@pytest.mark.parametrize("first", [HOME_REGION, OTHER_REGION], ids=["primary first", "secondary first"])
 def test_deleting_last_cluster_deletes_global_database(embedded_region: LocalRegion, first: str) -> None:
     database = GlobalDatabase(embedded_region)
     database.add_secondary()

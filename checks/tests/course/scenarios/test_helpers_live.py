@@ -137,7 +137,9 @@ def test_run_in_background_returns_only_after_statement_has_connected(
         statement = lab.run_in_background(host, "SELECT pg_advisory_lock(4)")
         ((returned_at,),) = session.execute("SELECT clock_timestamp()")
         waiting_backends = "SELECT backend_start FROM pg_stat_activity WHERE wait_event = 'advisory'"
-        eventually(lambda: session.execute(waiting_backends).fetchall(), "the statement waits")
+        eventually(
+            lambda: session.execute(waiting_backends).fetchall(), "the statement waits for the advisory lock"
+        )
         assert session.execute(waiting_backends).fetchall() < [(returned_at,)]
     statement.join()
 
@@ -151,7 +153,7 @@ def test_slow_storage_node_pauses_node_repeatedly_until_block_ends(
         return sum("Storage node b1 has been paused" in event["Message"] for event in events)
 
     with lab.slow_storage_node("b1", shop):
-        eventually(lambda: pause_count() >= 2, "the node has hung twice")
+        eventually(lambda: pause_count() >= 2, "the storage node has been paused twice")
     count_after_block = pause_count()
     lab.restore_storage(region.describe_cluster(shop)["Endpoint"])
     assert pause_count() == count_after_block
@@ -271,7 +273,7 @@ def test_plot_load_draws_wait_events_and_prints_top_statements(
         lab.plot_load(instance)
         return "select count(*), pg_sleep(?) from orders where id > $1" in capsys.readouterr().out
 
-    eventually(is_statement_listed, "the statement is there")
+    eventually(is_statement_listed, "the query is listed among the top statements")
     assert "Timeout: PgSleep" in legends[-1]
     lab.plot_load(instance, minutes=60)
     assert -60 < x_starts[-1] < 1, "the plot starts at the first sample, not an hour ago"

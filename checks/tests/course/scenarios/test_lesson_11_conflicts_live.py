@@ -100,7 +100,7 @@ def test_solution_passes_200_conflict_trials(shop: TicketShop) -> None:
 @pytest.mark.parametrize(
     ("answer", "seed"),
     [
-        pytest.param(RETRY_COMMIT_ONLY, 1, id="only commit"),
+        pytest.param(RETRY_COMMIT_ONLY, 1, id="retries only the commit"),
         pytest.param(
             RETRY_LOOP_TEMPLATE.format(loop="for _ in range(2)", then="return session.commit()"),
             2,

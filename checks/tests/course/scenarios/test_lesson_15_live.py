@@ -24,7 +24,7 @@ WINDOWS = ("PreferredMaintenanceWindow", "PreferredBackupWindow")
 
 @pytest.fixture
 def depot(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabCluster]:
-    """A cluster of the oldest version, with a depot."""
+    """A cluster of the oldest engine version, with the parcel depot scenario set up."""
     cluster = make_experiment_cluster(region, monkeypatch, region.scale)
     cluster.create(EngineVersion=engine_versions(cluster)[0])
     cluster.add_instance()
@@ -68,7 +68,7 @@ def test_scans_record_downtime_of_minor_and_major_upgrades(
         "refused", lambda: request_upgrade(depot, major, ApplyImmediately=True)
     )
     assert (depot.describe()["EngineVersion"], str(refused)) == (minor, "no errors"), (
-        "the column nightly.call blocks the upgrade"
+        "the upgrade is refused because of the type of the column nightly.call"
     )
     has_statistics_sql = "select count(*) > 0 from pg_statistic where starelid = 'parcels'::regclass"
     assert depot.query(has_statistics_sql) == [(True,)]
@@ -81,7 +81,8 @@ def test_scans_record_downtime_of_minor_and_major_upgrades(
     assert depot.query(has_statistics_sql) == [(False,)]
     for database in (os.environ["PGDATABASE"], "customs"):
         with psycopg.connect(host=depot.describe()["Endpoint"], dbname=database, autocommit=True) as session:
-            session.execute("vacuum")  # The rows have transaction IDs from another cluster.
+            # VACUUM must accept the upgraded rows, whose transaction IDs come from the old cluster.
+            session.execute("vacuum")
 
     assert scenario.scan_parcels_during("nothing", None) == []
     assert "must be a function" in capsys.readouterr().out

@@ -25,7 +25,7 @@ WAITING_TILLS_SQL = (
 BLOCKERS_SQL = """select distinct other.application_name from pg_stat_activity till, pg_stat_activity other
   where till.application_name = 'till' and other.application_name <> 'till'
     and other.pid = any(pg_blocking_pids(till.pid))"""
-"""Tills are excluded: a waiting till can block another one, but is never the root cause."""
+"""Finds the programs that block a till. A waiting till can block another, but is never the root cause."""
 
 
 @pytest.fixture
@@ -84,7 +84,7 @@ def test_idle_transaction_blocks_tills_until_terminated_or_timed_out(
             pizza.query("select program, error from complaints")
             == [("recipes", "terminating connection due to administrator command")]
         ),
-        "the needlessly terminated program complains",
+        "terminating a program that blocked nobody is recorded as a complaint",
     )
 
     pizza.query(f"alter role {choose_culprit(2, SEED)} set idle_in_transaction_session_timeout = '1s'")
@@ -182,7 +182,8 @@ def test_ddl_behind_report_stalls_tills_unless_it_has_lock_timeout(
     eventually(try_alter_table, "ALTER TABLE succeeds")
     assert query_value(pizza, "select max(seconds) from queues") < 2.5
     eventually(
-        lambda: query_value(pizza, lesson_16.IDLE_IN_TRANSACTION_SQL, "accountant"), "the report goes on"
+        lambda: query_value(pizza, lesson_16.IDLE_IN_TRANSACTION_SQL, "accountant"),
+        "the accountant's report has an open transaction",
     )
     pizza.query("alter table orders add column note text")
     assert query_value(pizza, "select max(seconds) from queues") > 2.5

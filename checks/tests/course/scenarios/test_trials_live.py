@@ -37,7 +37,7 @@ SEND_ONCE = f'sent("{KEYED_INSERT}", key, customer, cents)'
 all_seeds = pytest.mark.ci(
     "200 broken connections", unless=("solutions/08", "solutions/13", "aurora_lab/testing/cut_relay.py")
 )
-# The lesson's `sent` leaves broken connections to the garbage collector.
+# The lesson's `sent` function doesn't close broken connections, so garbage collection warns about them.
 pytestmark = [
     marks.slow("aurora_lab/course/scenarios/trials.py", "aurora_lab/testing/cut_relay.py"),
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
@@ -70,7 +70,7 @@ RunTrials = Callable[[LabCluster, str, range], None]
 def region() -> Iterator[LocalRegion]:
     with start_local_region() as local_region:
         yield local_region
-    with warnings.catch_warnings():  # Otherwise these connections cause warnings in a later test.
+    with warnings.catch_warnings():  # Collect leaked connections now, or a later test gets the warnings.
         warnings.simplefilter("ignore", ResourceWarning)
         gc.collect()
 
@@ -105,8 +105,9 @@ def long_trial_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def namespace_after(lesson: str, answer: str, cluster: LabCluster) -> dict[str, Any]:
-    """Return a notebook's namespace after `answer`, which may call the lesson's `sent`. Sleeps are ten times
-    shorter.
+    """Run `answer` after the lesson's cell that defines `sent`, if there is one, and return the namespace.
+
+    In that namespace, `time.sleep` sleeps for a tenth of the requested time.
     """
     given = [cell.source for cell in load_source(lesson).cells if "def sent(" in cell.source]
     namespace: dict[str, Any] = {
@@ -165,35 +166,35 @@ def test_solution_survives_200_connection_cuts(
             ONE_KEY_TEMPLATE.format(then=SEND_ONCE),
             2,
             "its row isn't there",
-            id="gives up",
+            id="payment is never retried",
         ),
         pytest.param(
             run_payment_trials,
             ONE_KEY_TEMPLATE.format(then=f"{SEND_ONCE} or settle() or {SEND_ONCE}"),
             2,
             "its row isn't there",
-            id="once more",
+            id="payment is retried only once",
         ),
         pytest.param(
             run_report_trials,
             REPORT_TEMPLATE.format(times=1, conflict=ON_CONFLICT_SKIP),
             2,
             "its row isn't there",
-            id="goes on",
+            id="report is never retried",
         ),
         pytest.param(
             run_report_trials,
             REPORT_TEMPLATE.format(times=2, conflict=ON_CONFLICT_SKIP),
             2,
             "its row isn't there",
-            id="tries twice",
+            id="report is retried only once",
         ),
         pytest.param(
             run_report_trials,
             REPORT_TEMPLATE.format(times=10**9, conflict=""),
             1,
             "after 2 seconds, it was still trying",
-            id="never ends",
+            id="duplicate key is retried forever",
         ),
     ],
 )
@@ -249,10 +250,12 @@ def test_drill_solution_survives_200_connection_cuts(region: LocalRegion, cluste
     ("change", "message"),
     [
         pytest.param(
-            ("(number int primary key, cents int)", "(number int, cents int)"), "twice", id="no key"
+            ("(number int primary key, cents int)", "(number int, cents int)"), "twice", id="no primary key"
         ),
         pytest.param(
-            ("except psycopg.Error:", "except psycopg.InterfaceError:"), "It ended", id="no other try"
+            ("except psycopg.Error:", "except psycopg.InterfaceError:"),
+            "It ended",
+            id="connection errors are not caught",
         ),
         pytest.param(
             ("while True:", "for _ in range(2):"), "never got stored, such as payment", id="two tries"

@@ -61,18 +61,20 @@ def test_incident_stops_sales_until_reports_remedy_fixes_it(shop: Shop, name: st
     incident = INCIDENTS_BY_NAME[name]
     program = incident.suspects[-1]
     first, second = remedy_commands(name, program)
-    eventually(shop.is_selling, "everybody sells", TIMEOUT_SECONDS)
+    eventually(shop.is_selling, "all sellers are making sales", TIMEOUT_SECONDS)
     with incident.inject(shop, program):
-        eventually(lambda: not shop.is_selling(), "somebody doesn't sell", TIMEOUT_SECONDS)
+        eventually(lambda: not shop.is_selling(), "a seller has stopped making sales", TIMEOUT_SECONDS)
         before = collateral_damage.capture_baseline(
             shop
-        )  # by now, everybody has noticed how the last incident ended
-        # The first line looks for the program, unless it names it.
+        )  # By now, the sellers have seen any errors from the end of the previous incident.
+        # The remedy's first command either contains the culprit's name or prints it.
         eventually(
-            lambda: program in first + run_in_shell(shop, first), f"{program} is shown", TIMEOUT_SECONDS
+            lambda: program in first + run_in_shell(shop, first),
+            f"the first command identifies {program}",
+            TIMEOUT_SECONDS,
         )
         run_in_shell(shop, second)
-        eventually(shop.is_selling, "everybody sells again", TIMEOUT_SECONDS)
+        eventually(shop.is_selling, "all sellers are making sales again", TIMEOUT_SECONDS)
         assert collateral_damage.find_collateral_damage(before, shop, program, shop.instance_classes()) == []
 
 
@@ -91,13 +93,13 @@ def test_report_incident_blocks_only_tablets_after_failover(shop: Shop) -> None:
 def test_sales_resume_after_unfixed_incident_ends(shop: Shop) -> None:
     for name in ("no index", "read only", "no connections"):
         with INCIDENTS_BY_NAME[name].inject(shop, INCIDENTS_BY_NAME[name].suspects[0]):
-            eventually(lambda: not shop.is_selling(), "somebody doesn't sell", TIMEOUT_SECONDS)
-        eventually(shop.is_selling, "everybody sells again", TIMEOUT_SECONDS)
+            eventually(lambda: not shop.is_selling(), "a seller has stopped making sales", TIMEOUT_SECONDS)
+        eventually(shop.is_selling, "all sellers are making sales again", TIMEOUT_SECONDS)
 
 
 def test_killed_session_and_blocking_index_build_are_collateral_damage(shop: Shop) -> None:
     now = [time.monotonic()]
-    noticed = "everybody has noticed how the last incident ended"
+    noticed = "every seller has made a sale since the previous incident ended"
     eventually(lambda: all(each.sale_times[-1:] > now for each in shop.sellers), noticed, TIMEOUT_SECONDS)
     before = collateral_damage.capture_baseline(shop)
     execute_as_learner(shop, "create index on orders (voucher)")
@@ -107,7 +109,7 @@ def test_killed_session_and_blocking_index_build_are_collateral_damage(shop: Sho
         lambda: (
             cut in collateral_damage.find_collateral_damage(before, shop, "vouchers", shop.instance_classes())
         ),
-        "the tills notice it",
+        "the terminated till sessions are reported as collateral damage",
         TIMEOUT_SECONDS,
     )
     assert collateral_damage.find_collateral_damage(before, shop, "vouchers", shop.instance_classes())[
@@ -128,7 +130,7 @@ def test_shift_scores_fixed_and_ignored_incidents_and_saves_record(shop: Shop) -
         execute_as_learner(shop, TERMINATE_SQL + "backend_xid is not null", "recipes")
         return ["what?", "recipes lock"]
 
-    eventually(shop.is_selling, "everybody sells", TIMEOUT_SECONDS)
+    eventually(shop.is_selling, "all sellers are making sales", TIMEOUT_SECONDS)
     planned = [
         PlannedIncident(INCIDENTS_BY_NAME["forgotten transaction"], "recipes"),
         PlannedIncident(INCIDENTS_BY_NAME["old password"], "delivery"),

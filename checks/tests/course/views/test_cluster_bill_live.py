@@ -72,11 +72,11 @@ def test_billed_volume_size_grows_with_inserted_data(region: LocalRegion) -> Non
         volume = current_bill(region, name).metered.usage.volume
         return volume.points[-2][1] if volume is not None and len(volume.points) > 1 else Fraction(0)
 
-    empty = eventually(gigabytes, "it has been measured")
+    empty = eventually(gigabytes, "the volume's size has been measured")
     region.query(endpoint, "CREATE TABLE big (b bytea)")
     region.query(endpoint, "ALTER TABLE big ALTER b SET STORAGE EXTERNAL")
     region.query(endpoint, "INSERT INTO big SELECT repeat('y', 1 << 24)::bytea")
-    eventually(lambda: gigabytes() > empty + Fraction(1, 64), "it has grown by 16 MB")
+    eventually(lambda: gigabytes() > empty + Fraction(1, 64), "the billed volume has grown by 16 MB")
     cluster_bill = current_bill(region, name)
     assert any("page reads of" in missing for missing in cluster_bill.bill.not_measured) != _reads_are_priced(
         cluster_bill
@@ -88,7 +88,7 @@ def test_bill_of_deleted_cluster_is_available_and_constant(region: LocalRegion) 
     name = region.create_cluster(1, prefix="bill", StorageType="aurora-iopt1")
     region.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
     region.rds.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
-    eventually(lambda: name not in {item["id"] for item in _clusters(region)}, "it is gone")
+    eventually(lambda: name not in {item["id"] for item in _clusters(region)}, "the cluster is deleted")
     first, second = current_bill(region, name), current_bill(region, name)
     assert set(compute_hours(first)) == {"db.r6g.large, I/O-Optimized"}
     assert first.bill.total == second.bill.total

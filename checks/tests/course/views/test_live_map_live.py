@@ -64,7 +64,7 @@ class FakeFrontend:
         """Display a new map and return its widget's id. `source` then runs in the same cell, without being awaited."""
         count_before = len(self.maps())
         self.run(f"from aurora_lab import lab\ndisplay(lab.map())\n{source}")
-        self.wait_until(lambda: len(self.maps()) > count_before, "the map")
+        self.wait_until(lambda: len(self.maps()) > count_before, "the map is displayed")
         return str(self.maps()[-1][WIDGET_VIEW]["model_id"])
 
     def summary(self) -> str:
@@ -114,7 +114,7 @@ def test_map_updates_while_cell_runs_and_freezes_when_newer_map_opens(
     bundle = frontend.maps()[-1]
     assert {"text/plain", "text/html", WIDGET_VIEW} == set(bundle)
     assert f"the writer endpoint leads to {writer}" in bundle["text/plain"]
-    frontend.wait_until(lambda: map_id in frontend.widget_states, "its state")
+    frontend.wait_until(lambda: map_id in frontend.widget_states, "the map's widget state has arrived")
 
     region.rds.failover_db_cluster(DBClusterIdentifier=cluster)
     expected = f"the writer endpoint leads to {reader}"
@@ -134,7 +134,7 @@ def test_map_updates_while_cell_runs_and_freezes_when_newer_map_opens(
     client.call_lab_api(region.home, "fault", {"kind": "storage-node", "name": "a1", "action": "kill"})
     frontend.wait_until(
         lambda: "a1 killed" in frontend.widget_states[newer_map_id]["words"],
-        "the storage node is on the new map",
+        "the newer map shows the killed storage node",
     )
     client.call_lab_api(region.home, "fault", {"kind": "storage-node", "name": "a1", "action": "undo"})
     assert frontend.widget_states[map_id] == frozen_state
@@ -154,7 +154,9 @@ def test_map_sends_no_updates_while_region_is_stopped_and_resumes_after(
         frontend.wait_until(lambda: frontend.widget_states[map_id]["state"] == "away", "the region is gone")
         count_before = frontend.update_count
         frontend.run("import threading, time; time.sleep(1.5)")
-        frontend.wait_until(lambda: not frontend.running_cells, "six polls without a change")
+        frontend.wait_until(
+            lambda: not frontend.running_cells, "the cell has slept through six polls of the map"
+        )
         assert frontend.update_count == count_before
     finally:
         region.start()
@@ -167,7 +169,7 @@ def test_still_mode_displays_static_map_without_widget(region: LocalRegion, clus
     frontend = FakeFrontend(region, AURORA_LAB_MAP="still")
     try:
         frontend.run("from aurora_lab import lab\nlab.map()")
-        frontend.wait_until(lambda: frontend.outputs and not frontend.running_cells, "the map")
+        frontend.wait_until(lambda: frontend.outputs and not frontend.running_cells, "the map is displayed")
         assert set(frontend.outputs[-1]["data"]) == {"text/plain", "text/html"}
         assert cluster in frontend.outputs[-1]["data"]["text/plain"]
         assert not frontend.widget_states

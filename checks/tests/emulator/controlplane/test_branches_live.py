@@ -74,7 +74,7 @@ def test_idle_branch_pauses_and_connection_resumes_it(region: LocalRegion, sourc
         events = region.rds.describe_events(SourceIdentifier=name, SourceType="db-instance")["Events"]
         return any("paus" in event["Message"].lower() for event in events)
 
-    eventually(has_paused, "it pauses")
+    eventually(has_paused, "the idle branch pauses")
     assert region.query(branch["Endpoint"], COUNT_SQL) == [(1,)]
     region.rds.delete_branch(BranchName="IDLE", DBClusterIdentifier=source_cluster)
 
@@ -119,5 +119,5 @@ def test_deleting_cluster_with_instances_also_deletes_its_branches(region: Local
     region.rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=name)
     eventually(
         lambda: "leaf" not in {item["BranchName"] for item in region.rds.describe_branches()["Branches"]},
-        "its branch is gone, too",
+        "the cluster's branch is deleted, too",
     )

@@ -19,7 +19,7 @@ OTHER_TAGS = [{"Key": "other", "Value": "one"}]
 @pytest.fixture
 def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
     with start_fake_rds_region(tmp_path) as region:
-        # Every version has the same parameters here.
+        # Let version 18 share the default version's template, so that both have the same parameters in these tests.
         latest = region.engines.latest_minor_version("18")
         assert latest is not None
         region.engines.get_or_install(latest).template = region.engines.default.template

@@ -55,7 +55,9 @@ class Workload:
             self.maybe_deleted.add(f"{name}-3")
             rds.delete_db_instance(DBInstanceIdentifier=f"{name}-3")
             self.acknowledged.discard(f"{name}-3")
-            eventually(lambda: f"{name}-3" not in self.region.describe_instances(name), "deleted")
+            eventually(
+                lambda: f"{name}-3" not in self.region.describe_instances(name), "the instance is deleted"
+            )
         except (ClientError, BotoCoreError, ResponseParserError, OSError, AssertionError):
             pass  # The region was killed. Only the steps acknowledged so far are checked.
 

@@ -58,7 +58,9 @@ def test_region_exits_when_home_is_renamed_and_restarts_from_new_path(folder: Pa
     client.stop_region(newer.home)
 
     moved, _ = start_region_at(folder / "moved")
-    eventually(lambda: not moved.connection_error(endpoint), "its server is back")
+    eventually(
+        lambda: not moved.connection_error(endpoint), "the cluster in the moved home accepts connections"
+    )
     assert moved.query(endpoint, "SELECT answer FROM kept") == [(42,)]
 
 
@@ -90,7 +92,9 @@ def test_refresh_fails_when_installation_is_missing_beyond_grace_period(
     home.state.touch()
     monkeypatch.setattr(home_lock, "INSTALLED_FILE", program)
     lock, info = home_lock.HomeLock(home), RegionInfo(0, 0, "", 0, "", "", "")
-    assert lock.refresh(info), "a reinstall may be in progress"
+    assert lock.refresh(info), (
+        "the missing installation is tolerated at first, because a reinstall may be in progress"
+    )
     monkeypatch.setattr(home_lock, "REINSTALL_GRACE_SECONDS", 0.0)
     assert not lock.refresh(info)
     program.touch()

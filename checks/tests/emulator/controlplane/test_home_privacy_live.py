@@ -83,7 +83,10 @@ def accessible_to_other_user(folder: Path) -> set[str]:
 
 
 def is_public_file(name: str) -> bool:
-    """Return whether root's region shares this file. Who started it with sudo needs certificates and dummy keys."""
+    """Return whether a region that runs as root lets other users read this file.
+
+    A user who started the region with sudo needs its certificates and the dummy AWS keys.
+    """
     return name == "aws-config" or (name.startswith("certificates/") and name.endswith((".crt", ".pem")))
 
 

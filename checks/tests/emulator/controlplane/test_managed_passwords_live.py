@@ -82,7 +82,7 @@ def test_managed_password_rotates_on_request_and_cannot_be_changed_directly(regi
         rds.modify_db_cluster, INVALID_COMBINATION, DBClusterIdentifier=name, RotateMasterUserPassword=True
     )
     rds.modify_db_cluster(DBClusterIdentifier=name, RotateMasterUserPassword=True, ApplyImmediately=True)
-    eventually(lambda: read_secret(region, name) != second, "RDS has rotated it, too")
+    eventually(lambda: read_secret(region, name) != second, "ModifyDBCluster has rotated the password again")
     region.wait_available(name)
     events = rds.describe_events(SourceIdentifier=name, SourceType="db-cluster")["Events"]
     assert [event["Message"] for event in events].count("Reset master credentials.") == 2
@@ -129,7 +129,9 @@ def test_rotation_that_became_due_while_region_was_stopped_runs_at_start() -> No
             store.put("DBCluster", name, cluster)
         region.start()
         region.wait_available(name)
-        eventually(lambda: read_secret(region, name) != first, "it has another password")
+        eventually(
+            lambda: read_secret(region, name) != first, "the overdue rotation has changed the password"
+        )
         host, second = region.describe_cluster(name)["Endpoint"], read_secret(region, name)
         region.wait_available(name)
         assert region.query(host, "SELECT 1", password=second["password"]) == [(1,)]

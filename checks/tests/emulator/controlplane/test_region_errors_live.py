@@ -85,7 +85,8 @@ def test_server_start_failure_appears_in_events_map_status_and_checks(region: Lo
     try:
         region.inject_fault(f"{name}-1", "kill")
         eventually(
-            lambda: region.describe_cluster(name)["Status"] == "starting", "it is not shown as available"
+            lambda: region.describe_cluster(name)["Status"] == "starting",
+            "the cluster's status changes to starting",
         )
         assert region.describe_instances(name)[f"{name}-1"]["DBInstanceStatus"] == "starting"
         cause = f"The server of {name}-1 does not start: required WAL directory .*pg_wal.* does not exist"
@@ -117,11 +118,11 @@ def test_dsql_cluster_is_inactive_while_its_server_cannot_start(region: LocalReg
     (data / "pg_wal").rename(data / "elsewhere")
     try:
         os.kill(int((data / "postmaster.pid").read_text().split()[0]), signal.SIGKILL)
-        eventually(lambda: status() == "INACTIVE", "it is not shown as active")
+        eventually(lambda: status() == "INACTIVE", "the DSQL cluster is inactive")
         assert "required WAL directory" in status_text(region.home)
     finally:
         (data / "elsewhere").rename(data / "pg_wal")
-    eventually(lambda: status() == "ACTIVE", "it is back")
+    eventually(lambda: status() == "ACTIVE", "the DSQL cluster is active again")
     assert cluster.query("SELECT 1") == [(1,)]
 
 

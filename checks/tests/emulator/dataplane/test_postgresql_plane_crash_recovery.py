@@ -47,7 +47,7 @@ class InterruptedLifecycle:
                 self.rows += 1
 
     def assert_consistent(self, writer: InstanceSpec, *readers: InstanceSpec) -> None:
-        """Assert that the writer has all rows and commits, and that each reader gets the rows and rejects writes."""
+        """Assert that the writer has all rows and can commit, and that each reader gets the rows and rejects writes."""
         count_sql = "SELECT count(*) FROM acknowledged"
         assert self.cluster.query_value(writer, count_sql) == self.rows
         self.commit(writer, 1)

@@ -55,7 +55,7 @@ def test_power_cut_under_load_loses_no_commit_and_corrupts_no_page(
 
     thread = threading.Thread(target=write, daemon=True)
     thread.start()
-    wait_until(lambda: len(acknowledged) >= 100 * seed, "there is load")
+    wait_until(lambda: len(acknowledged) >= 100 * seed, "enough inserts have been acknowledged")
     lose_power(cluster, seed)
     thread.join(20)
     cluster.plane.start_writer(cluster.one)

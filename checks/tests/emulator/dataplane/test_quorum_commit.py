@@ -190,7 +190,7 @@ def test_terminated_session_gets_no_acknowledgement_of_waiting_quorum_commit(
         cluster.plane.connect(cluster.one.resource_id) as admin,
     ):
         admin.execute(f"SELECT pg_terminate_backend(pid) FROM ({WAITING_PIDS_SQL}) AS waiting".encode())
-        wait_until(lambda: finished, "the session is over")
+        wait_until(lambda: finished, "the terminated session's insert has failed")
 
 
 def test_statement_timeout_before_commit_still_rolls_back(shared_cluster: DataPlaneCluster) -> None:

@@ -71,7 +71,9 @@ def test_planned_failover_and_failback_rewind_old_writer_and_keep_reader_session
         data_dir = cluster.plane.layout.data_dir(cluster.one.name)
         inode = (data_dir / "PG_VERSION").stat().st_ino
         cluster.plane.start_reader(cluster.one, cluster.two)
-        assert (data_dir / "PG_VERSION").stat().st_ino == inode, "the old writer was copied, not rewound"
+        assert (data_dir / "PG_VERSION").stat().st_ino == inode, (
+            "the old writer's data directory is rewound, not replaced by a copy"
+        )
         cluster.plane.promote(cluster.one, cluster.two, planned=True)
         cluster.plane.repoint_reader(cluster.three, cluster.one)
         cluster.plane.start_reader(cluster.two, cluster.one)
@@ -97,7 +99,7 @@ def test_readers_stop_streaming_during_promotion_until_repointed(
         )
         cluster.plane.promote(cluster.two, cluster.one)
         repointed = cluster.plane.repoint_readers(cluster.two, [cluster.one, cluster.three])
-        assert cluster.one.name not in repointed, "the old writer doesn't run"
+        assert cluster.one.name not in repointed, "the old writer is not repointed, because it isn't running"
         sender_port_sql, port = (
             "SELECT sender_port FROM pg_stat_wal_receiver",
             cluster.plane.servers.require_running(cluster.two.name).peer_address[1],
@@ -216,9 +218,12 @@ def test_old_writer_is_rewound_and_rejoins_as_read_only_reader(cluster: DataPlan
     inode = (data_dir / "PG_VERSION").stat().st_ino
     cluster.plane.start_reader(cluster.one, cluster.two)
     wait_until(
-        lambda: cluster.query_value(cluster.one, "SELECT count(*) FROM acknowledged") == 20, "has all rows"
+        lambda: cluster.query_value(cluster.one, "SELECT count(*) FROM acknowledged") == 20,
+        "the old writer has all rows",
     )
-    assert (data_dir / "PG_VERSION").stat().st_ino == inode, "it was copied, not rewound"
+    assert (data_dir / "PG_VERSION").stat().st_ino == inode, (
+        "the old writer's data directory is rewound, not replaced by a copy"
+    )
     assert cluster.expect_error(cluster.one, "INSERT INTO acknowledged VALUES (0)").sqlstate == "25006"
 
 
@@ -315,7 +320,7 @@ def test_second_target_is_promoted_after_first_left_recovery_without_quorum(
         writer_session.pgconn.send_query(b"INSERT INTO acknowledged VALUES (-1)")
         wait_until(
             lambda: waits_for_quorum(cluster, cluster.two),
-            "its commit waits, because no storage node streams from it",
+            "the commit on the first target waits, because no storage node streams from it",
         )
         with pytest.raises(NotTheWriterError):
             cluster.plane.start_writer(cluster.one)

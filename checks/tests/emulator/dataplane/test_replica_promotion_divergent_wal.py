@@ -86,7 +86,8 @@ def test_reader_ahead_of_storage_nodes_is_promoted_with_all_its_rows(
     for reader in (cluster.one, cluster.three):
         cluster.plane.start_reader(reader, cluster.two)
         wait_until(
-            lambda reader=reader: cluster.query_value(reader, COUNT_SQL) == expected + 1, "the reader has all"
+            lambda reader=reader: cluster.query_value(reader, COUNT_SQL) == expected + 1,
+            "the reader has all rows",
         )
 
 
@@ -101,7 +102,8 @@ def test_reader_that_diverged_from_newest_timeline_is_promoted_without_extra_row
     with cluster.plane.connect(cluster.one.resource_id, dbname="shop") as admin:
         admin.execute(INSERT_SQL)  # The administrator does not wait for the quorum.
     wait_until(
-        lambda: cluster.query_value(cluster.three, COUNT_SQL) == 2, "one reader has the row, and nobody else"
+        lambda: cluster.query_value(cluster.three, COUNT_SQL) == 2,
+        "the only running reader has the unacknowledged row",
     )
     cluster.plane.kill(cluster.one.resource_id)
     for node in NODE_NAMES:
@@ -145,7 +147,7 @@ def test_promotion_succeeds_when_wal_ends_inside_record_that_spans_segments(
     cluster.query(cluster.two, INSERT_SQL)
     recover_all_nodes(cluster)
     cluster.plane.start_reader(cluster.one, cluster.two)
-    wait_until(lambda: cluster.query_value(cluster.one, COUNT_SQL) == 3, "the reader has all")
+    wait_until(lambda: cluster.query_value(cluster.one, COUNT_SQL) == 3, "the reader has all rows")
 
 
 def test_promotion_succeeds_when_wal_ends_at_segment_boundary(cluster: DataPlaneCluster) -> None:
@@ -208,7 +210,10 @@ def test_reader_created_while_nodes_lag_is_promoted_with_all_rows(cluster: DataP
 
 
 def make_truncating_copy(cluster: DataPlaneCluster) -> Callable[[PostgreSqlServers, str, str], None]:
-    """Simulate that the writer dies while it is copied: the reader lacks the end of its base backup."""
+    """Return a replacement for `_copy_writer` that simulates the writer dying while it is copied.
+
+    It freezes the writer after the copy, and erases the end of the WAL in the reader's base backup.
+    """
     copy_writer = readers._copy_writer
 
     def copy_and_truncate(servers: PostgreSqlServers, name: str, writer: str) -> None:

@@ -86,7 +86,10 @@ def test_reader_too_far_behind_is_promoted_only_with_reinitialize(cluster: DataP
     assert cluster.query_value(cluster.two, COUNT_SQL) == 5
     cluster.plane.start_reader(cluster.one, cluster.two)
     commit_rows(cluster, cluster.two, 1)
-    wait_until(lambda: cluster.query_value(cluster.one, COUNT_SQL) == 6, "the old writer is a reader")
+    wait_until(
+        lambda: cluster.query_value(cluster.one, COUNT_SQL) == 6,
+        "the old writer replicates the new row as a reader",
+    )
 
 
 def test_promotion_skips_timeline_of_writer_that_never_had_quorum(cluster: DataPlaneCluster) -> None:
@@ -125,8 +128,8 @@ def test_promotion_resumes_on_same_timeline_after_crash_before_history_file(
     commit_rows(cluster, cluster.one, 5)
     interrupt_promotion(cluster, monkeypatch, "_catch_up_and_promote")
     cluster.plane.kill(cluster.two.resource_id)
-    # PostgreSQL leaves this if it is killed here: a segment of the new timeline, but no signal file and no history
-    # file.
+    # Recreate the files that PostgreSQL leaves if it is killed during a promotion: a segment of the new timeline, but
+    # no signal file and no history file.
     data = cluster.plane.layout.data_dir(cluster.two.name)
     newest = max(file for file in (data / "pg_wal").iterdir() if file.name.startswith("00000001"))
     (data / "pg_wal" / f"00000002{newest.name[8:]}").write_bytes(newest.read_bytes())

@@ -71,7 +71,8 @@ def test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails(
 
 
 def test_reader_shows_row_whose_quorum_commit_still_waits(cluster: DataPlaneCluster) -> None:
-    # This differs from Aurora, where a reader stays below the VDL (FACTS 2.38). Lesson 04 says so.
+    # This differs from Aurora, where a reader stays below the volume durable LSN, or VDL (FACTS 2.38). Lesson 04
+    # mentions the difference.
     start_with_table(cluster, readers=1)
     fail_storage_nodes(cluster, "kill", *NODE_NAMES[:3])
     with waiting_commit(cluster, cluster.one) as acknowledged:
@@ -217,7 +218,7 @@ def test_paused_node_does_not_prevent_clean_writer_shutdown(cluster: DataPlaneCl
     cluster.plane.stop(cluster.one.resource_id)
     assert server is not None
     server_log = cluster.plane.layout.server_log(cluster.one.name).read_text()
-    assert "database system is shut down" in server_log, "it was not killed"
+    assert "database system is shut down" in server_log, "the writer shut down cleanly and was not killed"
 
 
 @pytest.mark.ci("long scenes")
@@ -320,7 +321,7 @@ def test_sql_functions_report_node_states_quorums_and_lsns(cluster: DataPlaneClu
 
 
 def test_vdl_covers_every_acknowledged_commit_under_concurrent_writes(cluster: DataPlaneCluster) -> None:
-    """A client that waits until a reader has reached the VDL therefore sees its own commit there."""
+    """This is why a client sees its own commit on a reader that has reached the VDL (volume durable LSN)."""
     start_with_table(cluster)
     cluster.plane.volume_monitor.reconcile(60.0)
     stopping = threading.Event()

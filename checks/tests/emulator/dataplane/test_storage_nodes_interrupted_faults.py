@@ -91,5 +91,6 @@ def test_interrupted_fault_injection_is_completed_after_restart(
     assert (wal_files.newest_segment(cluster.plane.nodes.wal_dir("b2")) is None) == (kind == "destroy")
     recover_storage_nodes(cluster, "b2")
     wait_until(
-        lambda: cluster.plane.volume_monitor.status().in_sync_count == len(NODE_NAMES), "all six are in sync"
+        lambda: cluster.plane.volume_monitor.status().in_sync_count == len(NODE_NAMES),
+        "all six storage nodes are in sync",
     )

@@ -46,7 +46,7 @@ COLUMNS = {
         "buffers_sent_current_scan buffers_found_current_scan current_scan_progress"
     ),
 }
-"""FACTS 7.30, 7.35, 7.36, 7.22."""
+"""The columns of each status function on Aurora, in order (FACTS 7.30, 7.35, 7.36, 7.22)."""
 
 TOPOLOGY_SQL = (
     "SELECT SERVER_ID, CASE WHEN SESSION_ID OPERATOR(pg_catalog.=) 'MASTER_SESSION_ID' THEN TRUE ELSE FALSE END, "
@@ -224,12 +224,15 @@ def test_inject_crash_restarts_writer_in_place_and_keeps_reader_sessions(cluster
                 wait_until(lambda: accepts_queries(cluster, cluster.one), "the writer is back")
                 with pytest.raises(psycopg.OperationalError):
                     bystander.execute("SELECT 1")
-            assert reader_session.execute("SELECT 1").fetchone() == (1,), "readers stay open"
+            assert reader_session.execute("SELECT 1").fetchone() == (1,), (
+                "a session on the reader survives the writer's crash"
+            )
             assert server.is_running(), "the server restarted itself in place"
     assert cluster.query_value(cluster.one, "SELECT count(*) FROM kept") == 10
     cluster.query(cluster.one, "INSERT INTO kept VALUES (11)")
     wait_until(
-        lambda: cluster.query_value(cluster.two, "SELECT count(*) FROM kept") == 11, "the reader follows"
+        lambda: cluster.query_value(cluster.two, "SELECT count(*) FROM kept") == 11,
+        "the reader has the new row",
     )
 
 
@@ -241,7 +244,7 @@ def test_inject_crash_on_reader_restarts_it_and_replication_resumes(cluster: Dat
     cluster.query(cluster.one, "CREATE TABLE kept AS SELECT 1 AS i")
     wait_until(
         lambda: cluster.query_value(cluster.two, "SELECT to_regclass('kept') IS NOT NULL"),
-        "the reader follows",
+        "the reader has the new table",
     )
 
 

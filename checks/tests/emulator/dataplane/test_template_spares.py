@@ -42,14 +42,14 @@ def test_copy_renames_a_spare_and_pool_is_refilled(
     template: PostgreSqlTemplate, spares: TemplateSparePool, tmp_path: Path
 ) -> None:
     spares.start()
-    wait_until(lambda: spare_numbers(template) == ["0", "1"], "both spares are there")
+    wait_until(lambda: spare_numbers(template) == ["0", "1"], "both spares have been created")
     inode = complete_spares(template)[0].stat().st_ino
     template.copy_to(tmp_path / "one")
     assert (tmp_path / "one").stat().st_ino == inode
     assert (tmp_path / "one" / "PG_VERSION").read_text() == (
         template.ensure_data_dir() / "PG_VERSION"
     ).read_text()
-    wait_until(lambda: spare_numbers(template) == ["0", "1"], "there are two again")
+    wait_until(lambda: spare_numbers(template) == ["0", "1"], "the pool is refilled to two spares")
 
 
 def test_copy_falls_back_to_template_without_spares(

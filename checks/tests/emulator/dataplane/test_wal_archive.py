@@ -91,7 +91,9 @@ def test_archive_over_size_limit_is_pruned_and_reports_new_earliest_time(
         (archive.segment_dir / log).write_bytes(bytes(100))
     archive.has_pending_restore = lambda: True
     archive.prune(retained_from)
-    assert archive.restore_window() == (60.0, 60.0), "an accepted restore still needs it"
+    assert archive.restore_window() == (60.0, 60.0), (
+        "the older base backup is kept while a restore is pending"
+    )
     archive.has_pending_restore = lambda: False
     archive.prune(retained_from)
     assert archive.restore_window() == (120.0, 120.0)

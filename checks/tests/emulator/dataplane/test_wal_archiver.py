@@ -237,7 +237,7 @@ def test_restore_from_corrupt_wal_fails_and_leaves_no_volume(
     cluster.plane.export_image(export_folder)
     damaged = sorted(file for file in (export_folder / "log").iterdir() if len(file.name) == 24)[-2]
     size = damaged.stat().st_size
-    damaged.unlink()  # It is a hard link.
+    damaged.unlink()  # It is a hard link, so writing to it would also damage the archived file.
     damaged.write_bytes(bytes(size))
     with embedded_cluster_factory.restore_target(cluster) as other:
         with pytest.raises(BackupError, match="is damaged"):
@@ -419,7 +419,9 @@ def test_idle_volume_gets_new_base_backup_so_restore_replays_little_wal(
     cluster.start()
     plane, archive = cluster.plane, cluster.plane.backup.archive
     write_segments(cluster, 1)
-    assert plane.backup.reconcile(0.0), "there is too little WAL to wait for an idle period"
+    assert plane.backup.reconcile(0.0), (
+        "with so little WAL, no new base backup is waiting for the volume to become idle"
+    )
     cluster.query(cluster.one, "CREATE TABLE big AS SELECT repeat('x', 1000) FROM generate_series(1, 15000)")
     plane.volume_monitor.reconcile(60.0)
     assert not plane.backup.reconcile(0.0)
@@ -444,7 +446,10 @@ def test_aborted_base_backup_leaves_no_server_and_no_new_base(cluster: DataPlane
     fifo.chmod(0o666)
     with ThreadPoolExecutor(1) as threads:
         future = threads.submit(plane.backup.create_base_backup)
-        wait_until(lambda: cluster.runtime.find_orphans(plane.layout.volume, ()), "a server replays")
+        wait_until(
+            lambda: cluster.runtime.find_orphans(plane.layout.volume, ()),
+            "a temporary server is replaying WAL for the base backup",
+        )
         wait_until(lambda: plane.abort_operation() or future.done(), "the base backup has ended")
         assert isinstance(future.exception(), (ClusterError, ServerStartError, OSError))
     assert not cluster.runtime.find_orphans(plane.layout.volume, ())

@@ -90,15 +90,17 @@ def test_only_stale_dns_plugin_reaches_new_writer_during_dns_ttl(region: LocalRe
     try:
         region.query(host, INSTANCE_ID_SQL)  # Caches the DNS answer that will become stale.
         region.rds.failover_db_cluster(DBClusterIdentifier=name)
-        eventually(lambda: region.writer_id(name) == f"{name}-2", "failed over")
+        eventually(lambda: region.writer_id(name) == f"{name}-2", "the second instance is the writer")
 
         def resolves_to_old_writer() -> bool:
             try:
                 return region.query(host, f"{INSTANCE_ID_SQL}, pg_is_in_recovery()") == [(f"{name}-1", True)]
             except psycopg.OperationalError:
-                return False  # It has not come back as a reader yet.
+                return False  # The old writer has not come back as a reader yet.
 
-        eventually(resolves_to_old_writer, "the name is stale")
+        eventually(
+            resolves_to_old_writer, "the cluster endpoint resolves to the old writer, which is now a reader"
+        )
         driver = AwsWrapperClient(region, host, plugins)
         try:
             assert driver.query(INSTANCE_ID_SQL) == [f"{name}-2" if plugins else f"{name}-1"]

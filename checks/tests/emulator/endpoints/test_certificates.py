@@ -162,7 +162,15 @@ def test_valid_certificates_are_not_regenerated(tmp_path: Path) -> None:
         lambda folder: (folder / "global-bundle.pem").write_text("-----BEGIN CERTIFICATE-----\nx"),
         lambda folder: (folder / "server.key").write_bytes((folder / "ca.key").read_bytes()),
     ],
-    ids=["no certificate", "no key", "half a key", "empty", "no CA key", "half a CA", "wrong key"],
+    ids=[
+        "no certificate",
+        "no key",
+        "truncated key",
+        "empty certificate",
+        "no CA key",
+        "truncated CA certificate",
+        "wrong key",
+    ],
 )
 def test_missing_or_corrupt_certificate_or_key_is_regenerated(tmp_path: Path, damage: object) -> None:
     authority = make_authority(tmp_path)
@@ -252,7 +260,7 @@ def test_ensure_in_subprocess_creates_certificates_once_and_reports_failure(tmp_
     authority.ensure_in_subprocess()
     before = read_files(authority.folder)
     assert "*.also.example" in authority.server_names()
-    assert not authority.ensure_certificates(), "nothing is missing"
+    assert not authority.ensure_certificates(), "the subprocess has already created all certificates"
     authority.ensure_in_subprocess()
     assert read_files(authority.folder) == before
     (tmp_path / "file").touch()

@@ -43,7 +43,7 @@ def test_answer_is_cached_until_ttl_expires() -> None:
     assert dns.resolve() == "one"
     dns.set_targets(TWO)
     dns.time = 4.999
-    assert dns.resolve() == "one", "stale, as after a failover"
+    assert dns.resolve() == "one", "the stale answer is returned until the TTL expires, as after a failover"
     dns.time = 5.0
     assert dns.resolve() == "two"
     dns.time = 9.9
@@ -85,7 +85,7 @@ def test_zero_ttl_spreads_answers_evenly_over_targets() -> None:
     dns.set_targets(ONE, TWO, THREE)
     counts = Counter(dns.resolve() for _ in range(3000))
     assert set(counts) == {"one", "two", "three"}
-    assert min(counts.values()) > 850, "each about as often as the others"
+    assert min(counts.values()) > 850, "each target is chosen about as often as the others"
 
 
 def test_target_is_constant_within_ttl_and_varies_between_ttls() -> None:

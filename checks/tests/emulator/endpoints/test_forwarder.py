@@ -212,7 +212,7 @@ def test_client_close_is_propagated_to_server(pair: ForwardedPair) -> None:
 
 def test_client_close_with_unread_data_fails_server_send(pair: ForwardedPair) -> None:
     fill_buffers(pair.server)
-    pair.client.close()  # with bytes unread: a reset
+    pair.client.close()  # Closing with unread bytes sends a TCP reset.
     with pytest.raises(ConnectionError):
         while True:
             pair.server.send(bytes(65536))
@@ -281,10 +281,13 @@ def test_1000_idle_connections_add_no_threads_and_little_cpu(name: str) -> None:
         pairs = [
             stack.enter_context(forwarded_pair(forwarder, f"instance-{number % 3}")) for number in range(1000)
         ]
-        eventually(lambda: sum(forwarder.count_connections().values()) == 1000, "all are open")
+        eventually(
+            lambda: sum(forwarder.count_connections().values()) == 1000,
+            "the forwarder counts all 1000 connections",
+        )
         assert set(forwarder.count_connections()) == {"instance-0", "instance-1", "instance-2"}
         assert threading.active_count() <= threads + 1, (
-            "one thread watches the process; connections cost none"
+            "connections add no threads; only one that watches the forwarder process may be added"
         )
         before = time.process_time()
         for _ in range(200):
@@ -340,7 +343,7 @@ def test_connection_over_file_limit_is_closed_and_others_continue(process: Forwa
 
 
 def test_forwarder_process_exits_when_control_socket_closes() -> None:
-    """This is all that it sees if its parent is killed."""
+    """If the parent is killed, the closed control socket is the only sign of it that the forwarder process gets."""
     forwarder = make_forwarder("process")
     assert isinstance(forwarder, ForwarderProcess)
     with forwarded_pair(forwarder):

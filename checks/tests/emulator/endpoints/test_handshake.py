@@ -274,13 +274,16 @@ def test_each_message_in_each_state_follows_transition_table_or_is_violation() -
                 assert parser.state is TRANSITIONS[state, kind]
                 assert not isinstance(event, ProtocolViolation)
             elif kind is MessageKind.HELLO and state is HandshakeState.START:
-                assert isinstance(event, TlsHello), "a hello begins with the TLS byte"
+                assert isinstance(event, TlsHello), (
+                    "a ClientHello as the first message is accepted as direct TLS"
+                )
             elif kind is MessageKind.TLS_BYTE and state in (
                 HandshakeState.SSL_ACCEPTED,
                 HandshakeState.DIRECT_TLS,
             ):
                 assert (event is None) is (state is HandshakeState.SSL_ACCEPTED), (
-                    "a ClientHello starts with exactly one TLS byte"
+                    "the byte 0x16 starts a ClientHello after an SSLRequest, but a second 0x16 in direct TLS "
+                    "is a violation"
                 )
             else:
                 assert isinstance(event, ProtocolViolation), (state, kind)

@@ -40,7 +40,9 @@ def parse_and_check_invariants(received: list[bytes]) -> list[HandshakeEvent]:
             parser.receive(data)
         while (event := parser.next_event()) is not None:
             events.append(event)
-            assert len(events) <= 3, "at most N, S and a last event"
+            assert len(events) <= 3, (
+                "there are at most two replies (N to GSSENC, S to SSL) and one final event"
+            )
         assert parser.buffered_bytes <= MAX_BUFFERED_BYTES + len(data or b"")
     assert all(isinstance(event, SendReply) and event.data in (b"S", b"N") for event in events[:-1])
     last = events[-1]

@@ -228,7 +228,7 @@ def test_statistics_count_open_and_accepted_connections(endpoint_router: RouterH
         endpoint_router.connect(TWO_HOST),
     ):
         assert endpoint_router.router.statistics().open == {"one": 2, "two": 1}
-    eventually(lambda: endpoint_router.router.statistics().open == {}, "all are closed")
+    eventually(lambda: endpoint_router.router.statistics().open == {}, "all connections are closed")
     eventually(lambda: endpoint_router.router.statistics().handshaking == 0, "no handshake is pending")
     assert endpoint_router.router.statistics().accepted == before + 3
 
@@ -318,7 +318,9 @@ def test_endpoint_ip_is_stable_per_name_and_closed_when_record_is_removed(
     before = endpoint_router.router.ip_addresses()
     with start_router(authority, ()) as other:
         # A second region on this machine with the same names: first on another port, then on the same one.
-        assert other.router.ip_addresses()[EMPTY_HOST] == before[EMPTY_HOST], "at another port"
+        assert other.router.ip_addresses()[EMPTY_HOST] == before[EMPTY_HOST], (
+            "a router on another port gives the name the same IP address"
+        )
         other.router.close()
         other.router.start("127.0.0.2", endpoint_router.port)
         fallback_ip = other.router.ip_addresses()[EMPTY_HOST]

@@ -206,7 +206,10 @@ def test_handshake_sent_byte_by_byte_still_times_out(empty_router: RouterHarness
             connection.sendall(bytes([byte]))
             time.sleep(0.01)
             assert time.monotonic() - started < 5
-    eventually(lambda: empty_router.refusal_counts() == {"opening too slow": 1}, "it is refused")
+    eventually(
+        lambda: empty_router.refusal_counts() == {"opening too slow": 1},
+        "the client is refused because its handshake is too slow",
+    )
 
 
 def test_refused_client_that_stalls_in_tls_handshake_is_closed(empty_router: RouterHarness) -> None:

@@ -27,8 +27,8 @@ HARMLESS = {
     "AWS_SDK_UA_APP_ID": "changes no result",
     "AWS_STS_REGIONAL_ENDPOINTS": "AWS_ENDPOINT_URL overrides it",
     "AWS_ACCOUNT_ID_ENDPOINT_MODE": "AWS_ENDPOINT_URL overrides it",
-    "AWS_REQUEST_CHECKSUM_CALCULATION": "S3 takes both",
-    "AWS_RESPONSE_CHECKSUM_VALIDATION": "S3 takes both",
+    "AWS_REQUEST_CHECKSUM_CALCULATION": "the lab's S3 works with either value",
+    "AWS_RESPONSE_CHECKSUM_VALIDATION": "the lab's S3 works with either value",
 }
 DISABLED_FEATURE_VARIABLES = re.compile("AWS_(EC2_METADATA|METADATA_SERVICE|IMDS|CSM|S3)_.*")
 

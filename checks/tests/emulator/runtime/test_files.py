@@ -34,14 +34,14 @@ def test_remove_tree_frees_large_file_in_background_thread(
     monkeypatch.setattr(os, "close", recording_close)
     ServerFiles(ServerUser.current()).remove_tree(folder.parent)
     assert not folder.parent.exists()
-    assert eventually(lambda: freed_by, "it is closed") == [("freeing files", 0)]
+    assert eventually(lambda: freed_by, "the large file is closed") == [("freeing files", 0)]
 
 
 @pytest.fixture
 def volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder with a file of 10.5 copy chunks, on a file system without reflinks."""
+    """A folder with a file that is 10.5 copy chunks long, on a file system without reflinks."""
     if sys.platform != "linux":
-        pytest.skip("only Linux copies in pieces")
+        pytest.skip("large files are copied in chunks only on Linux")
     monkeypatch.setattr(files, "LARGE_FILE_BYTES", 400)
     monkeypatch.setattr(files, "COPY_CHUNK_BYTES", 100)
     monkeypatch.setattr(files, "supports_reflinks", lambda _: False)

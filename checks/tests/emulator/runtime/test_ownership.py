@@ -65,7 +65,8 @@ def test_folders_become_orphans_only_when_owner_dies(
     owner.kill()
     # The owner is still a zombie here. In a container without an init process, it would stay one.
     eventually(
-        lambda: set(ownership.find_orphaned_paths([temp_dir])) == folders, "its folders are recognized"
+        lambda: set(ownership.find_orphaned_paths([temp_dir])) == folders,
+        "the dead owner's folders count as orphans",
     )
 
 
@@ -113,7 +114,9 @@ def test_owner_stays_alive_after_clock_change_without_procfs(monkeypatch: pytest
     create_time = psutil.Process.create_time
     monkeypatch.setattr(psutil.Process, "create_time", lambda self: create_time(self) + 3600)
     assert processes.is_owner_alive(owner_id)
-    assert not processes.is_owner_alive(f"{owner_id}1"), "an earlier process with the same id"
+    assert not processes.is_owner_alive(f"{owner_id}1"), (
+        "an owner with the same PID but another start time counts as dead"
+    )
 
 
 def test_zombie_owner_counts_as_dead_without_procfs(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -123,4 +126,8 @@ def test_zombie_owner_counts_as_dead_without_procfs(monkeypatch: pytest.MonkeyPa
         owner_id = f"{namespace}:{child.pid}:{processes._start_time(child.pid)}"
         assert processes.is_owner_alive(owner_id)
         child.kill()
-        eventually(lambda: not processes.is_owner_alive(owner_id), "it has ended, and isn't reaped yet", 10)
+        eventually(
+            lambda: not processes.is_owner_alive(owner_id),
+            "the killed owner counts as dead before it is reaped",
+            10,
+        )

@@ -239,7 +239,7 @@ def test_download_that_cannot_run_reports_its_error_and_is_not_cached(
 
 @pytest.mark.usefixtures("installs")
 def test_moved_cache_folder_causes_reinstall(monkeypatch: pytest.MonkeyPatch, empty_cache: Path) -> None:
-    """PostgreSQL would look for its time zones in the old place."""
+    """The moved installation is unusable, because PostgreSQL would look for its time zones in the old place."""
     package_cache.ensure_postgres("17.10")
     moved = empty_cache.parent.with_name("moved")
     empty_cache.parent.rename(moved)

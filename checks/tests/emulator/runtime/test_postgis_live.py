@@ -73,7 +73,8 @@ def test_aws_setup_steps_work_and_dump_restores_without_errors(region: LocalRegi
         admin.execute("SET search_path = public, tiger")
         street = admin.execute("SELECT streetname FROM normalize_address('12 Elm Street, Boston, MA')")
         assert street.fetchall() == [("Elm",)]
-        # PostgreSQL doesn't call rdsutils' hook when it looks up such a function.
+        # PostgreSQL doesn't call rdsutils' hook when it looks up a function that is SECURITY DEFINER or has a SET
+        # clause, so PostGIS's libraries must have no such functions.
         unhooked_functions_sql = (
             "SELECT proname FROM pg_proc WHERE probin ~ 'postgis|address' AND (prosecdef OR proconfig IS NOT "
             "NULL)"
@@ -105,7 +106,7 @@ def test_postgis_works_on_readers_and_after_failover_restores_and_upgrades(regio
 
     before = region.writer_id(name)
     region.rds.failover_db_cluster(DBClusterIdentifier=name)
-    eventually(lambda: region.writer_id(name) != before, "the reader is the writer")
+    eventually(lambda: region.writer_id(name) != before, "the reader has been promoted")
     region.wait_available(name)
     region.query_with_retry(host, "UPDATE place SET at = ST_SnapToGrid(at, 0.0001) RETURNING name")
 
@@ -135,7 +136,8 @@ def test_postgis_works_on_readers_and_after_failover_restores_and_upgrades(regio
     assert versions == [(postgis.POSTGIS_VERSIONS[18],)]
     assert query_results(region, host) == EXPECTED_RESULTS
     assert region.query(host, "SELECT length(ST_AsMVT(place)) > 0 FROM place") == [(True,)]
-    region.query(host, "DROP EXTENSION fuzzystrmatch CASCADE")  # any extension keeps its owner
+    # the master user still owns this extension after the upgrades
+    region.query(host, "DROP EXTENSION fuzzystrmatch CASCADE")
 
 
 def test_postgis_data_replicates_to_green_cluster_of_next_major_version(region: LocalRegion) -> None:
@@ -153,11 +155,19 @@ def test_postgis_data_replicates_to_green_cluster_of_next_major_version(region: 
     def deployment() -> dict[str, str]:
         return dict(region.rds.describe_blue_green_deployments(**identifier)["BlueGreenDeployments"][0])
 
-    eventually(lambda: deployment()["Status"] != "PROVISIONING", "it is provisioned", UPGRADE_SECONDS)
+    eventually(
+        lambda: deployment()["Status"] != "PROVISIONING", "the deployment is provisioned", UPGRADE_SECONDS
+    )
     assert deployment()["Status"] == "AVAILABLE", deployment()
     green = region.describe_cluster(deployment()["Target"].split(":")[-1])["Endpoint"]
     region.query(blue["Endpoint"], "INSERT INTO place VALUES ('Quito', 'SRID=4326;POINT(-78.5 -0.2)')")
-    eventually(lambda: region.query(green, "SELECT 1 FROM place WHERE ST_X(at) < 0"), "the row has arrived")
+    eventually(
+        lambda: region.query(green, "SELECT 1 FROM place WHERE ST_X(at) < 0"),
+        "the row has reached the green cluster",
+    )
     assert query_results(region, green) == EXPECTED_RESULTS
     region.rds.delete_blue_green_deployment(**identifier)
-    eventually(lambda: not region.rds.describe_blue_green_deployments()["BlueGreenDeployments"], "it is gone")
+    eventually(
+        lambda: not region.rds.describe_blue_green_deployments()["BlueGreenDeployments"],
+        "the deployment is deleted",
+    )

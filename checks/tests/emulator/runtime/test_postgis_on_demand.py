@@ -133,7 +133,7 @@ def test_failed_postgis_fetch_reports_reason_and_leaves_no_files(
 @pytest.mark.parametrize(
     ("environment", "message"),
     [
-        ({}, "no PostGIS for servers that run in containers"),  # only the embedded runtime names a folder
+        ({}, "no PostGIS for servers that run in containers"),  # only the embedded runtime sets the variable
         ({"AURORA_LAB_POSTGIS": "/nowhere"}, "Reboot the DB instance"),
     ],
 )

@@ -59,7 +59,7 @@ def error_response(sqlstate: str) -> bytes:
         "trusted",
         "password",
         "not-allowed",
-        "full",
+        "too-many-connections",
         "no-database",
         "starting",
         "http",

@@ -143,7 +143,7 @@ def test_unknown_runtime_name_raises_error_listing_choices(tmp_path: Path) -> No
         ('creating container storage: the container name "a" is already in use by 4f1e. You have to', True),
         ("rootlessport listen tcp 0.0.0.0:5432: bind: address already in use", False),
     ],
-    ids=["Docker", "Podman", "a port"],
+    ids=["Docker", "Podman", "port conflict"],
 )
 def test_is_name_conflict_recognizes_docker_and_podman_messages(message: str, is_conflict: bool) -> None:
     assert container_engine.is_name_conflict(message) is is_conflict

@@ -141,7 +141,9 @@ def test_kill_leaves_no_process_or_shared_memory_and_keeps_commits(
     assert server_factory.runtime.find(spec) is None
     assert list(processes.find_postmasters(spec.data)) == []
     if server_factory.runtime.name == "embedded":
-        eventually(lambda: set(zombie_children()) <= set(earlier_zombies), "it has been reaped", 5)
+        eventually(
+            lambda: set(zombie_children()) <= set(earlier_zombies), "the killed server has been reaped", 5
+        )
         assert segment not in shared_memory_ids()
     server.kill()  # idempotent
     assert query_value(server_factory.runtime.start(spec), "SELECT answer FROM kept") == 42
@@ -263,7 +265,8 @@ def test_cpu_seconds_includes_exited_backend_processes(shared_server: SharedServ
     query_value(shared_server.server, "SELECT count(*) FROM generate_series(1, 3000000)")
     # An exited process counts once its parent has reaped it.
     used = eventually(
-        lambda: (seen := shared_server.server.cpu_seconds()) > before + 0.05 and seen, "it is counted"
+        lambda: (seen := shared_server.server.cpu_seconds()) > before + 0.05 and seen,
+        "the exited backend's CPU time is counted",
     )
     assert used < before + 20
 
@@ -290,7 +293,7 @@ def test_reload_applies_changed_configuration(shared_server: SharedServer) -> No
     runtime.write(configuration, configuration.read_text() + "work_mem = 9MB\n")
     assert query_value(server, "SHOW work_mem") != "9MB"
     server.reload()
-    eventually(lambda: query_value(server, "SHOW work_mem") == "9MB", "the new setting")
+    eventually(lambda: query_value(server, "SHOW work_mem") == "9MB", "the new setting is in effect")
 
 
 def test_server_does_not_inherit_learner_environment_variables(shared_server: SharedServer) -> None:

@@ -34,7 +34,9 @@ def test_standby_replicates_from_primary_over_peer_address(server_factory: Serve
     standby = server_factory.runtime.start(server_factory.prepare_standby(primary))
     assert query_value(standby, "SELECT pg_is_in_recovery()") is True
     query_value(primary, "CREATE TABLE told AS SELECT 'news' AS word")
-    eventually(lambda: query_value(standby, "SELECT to_regclass('told')"), "the table on the standby")
+    eventually(
+        lambda: query_value(standby, "SELECT to_regclass('told')"), "the table has reached the standby"
+    )
     assert query_value(standby, "SELECT word FROM told") == "news"
     # The standby's application_name is its server name.
     assert query_value(primary, "SELECT application_name FROM pg_stat_replication") == standby.spec.name
@@ -129,7 +131,7 @@ def test_find_orphans_kills_tool_only_after_its_parent_dies(server_factory: Serv
         streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
         eventually(lambda: query_value(primary, streaming) == 1, "the tool is streaming", 30)
         assert server_factory.runtime.find_orphans(server_factory.root, {primary.spec.name}) == []
-        assert query_value(primary, streaming) == 1, "the tool of a living process was ended"
+        assert query_value(primary, streaming) == 1, "the tool must not be killed while its parent is alive"
         os.kill(parent.pid, signal.SIGKILL)
         parent.wait(10)
         assert query_value(primary, streaming) == 1, "the tool must outlive its parent for this test"

@@ -1,6 +1,7 @@
 """Tests that hostile or broken submissions can't fake a pass, stop the grader or escape its sandbox.
 
-A fixture grades all of them in a few processes, like a class. The tests inspect the results.
+A fixture grades all of them in a few processes, as it would the submissions of a whole class. The tests inspect the
+results.
 """
 
 from __future__ import annotations

@@ -198,7 +198,7 @@ def test_exit_reason_names_exceeded_limit_signal_or_exit_code(
     limits = ResourceLimits(memory_bytes=256 << 20, processes=30, files=50)
     kernel = sandbox.start(make_job(sandbox, folder, sys.executable, "-c", script, limits=limits))
     try:
-        eventually(lambda: not kernel.is_alive(), "it has ended")
+        eventually(lambda: not kernel.is_alive(), "the sandboxed process has exited")
         assert expected in kernel.exit_reason()
     finally:
         kernel.terminate()
@@ -226,7 +226,7 @@ def test_bridge_on_all_interfaces_forwards_only_to_region_endpoints(sandbox: San
             job = make_job(sandbox, folder, *command, doors=addresses, bridge=bridge.path)
             kernel = sandbox.start(replace(job, writable=(*job.writable, bridge.path)))
             try:
-                eventually(lambda: not kernel.is_alive(), "it has ended")
+                eventually(lambda: not kernel.is_alive(), "the probe has exited")
             finally:
                 kernel.terminate()
     observed = json.loads(output_file.read_text())
@@ -247,7 +247,7 @@ def test_sandboxed_process_exits_when_bridge_to_grader_closes(sandbox: Sandbox, 
             assert kernel.is_alive()
             # The operating system does the same when the grader is killed.
             bridge.close()
-            eventually(lambda: not kernel.is_alive(), "it has ended")
+            eventually(lambda: not kernel.is_alive(), "the sandboxed process has exited")
         finally:
             kernel.terminate()
 

@@ -21,7 +21,7 @@ def test_descendants_are_found_and_killed_without_proc_filesystem(monkeypatch: p
     script = "import subprocess, sys; subprocess.run([sys.executable, '-c', 'import time; time.sleep(60)'])"
     before = set(supervisor._descendant_pids(os.getpid()))
     with subprocess.Popen([sys.executable, "-c", script], start_new_session=True) as child:
-        eventually(lambda: len(supervisor._descendant_pids(child.pid)) == 1, "the child's child", 30)
+        eventually(lambda: len(supervisor._descendant_pids(child.pid)) == 1, "the grandchild has started", 30)
         (grandchild,) = supervisor._descendant_pids(child.pid)
         assert set(supervisor._descendant_pids(os.getpid())) - before == {child.pid, grandchild}
         for pid in (grandchild, child.pid):

@@ -18,10 +18,10 @@ MOODLE, ILIAS = "Ann Smith_4711_assignsubmission_file", "Smith_Ann_asmith_4711"
 LEARNERS = ("ann", "bo")
 LAYOUTS = {
     "folders": ([f"{name}/05.ipynb" for name in LEARNERS], ".", ["ann", "bo"]),
-    "folders, each named": ([f"{name}/05.ipynb" for name in LEARNERS], "*", ["ann", "bo"]),
-    "files, each named": ([f"{name}/05.ipynb" for name in LEARNERS], "*/*.ipynb", ["ann", "bo"]),
+    "folders as arguments": ([f"{name}/05.ipynb" for name in LEARNERS], "*", ["ann", "bo"]),
+    "files as arguments": ([f"{name}/05.ipynb" for name in LEARNERS], "*/*.ipynb", ["ann", "bo"]),
     "a zipped class": ([f"all.zip/class/{name}/05.ipynb" for name in LEARNERS], "*", ["ann", "bo"]),
-    "a zip for each": ([f"{name}.zip/05.ipynb" for name in LEARNERS], ".", ["ann", "bo"]),
+    "a zip for each learner": ([f"{name}.zip/05.ipynb" for name in LEARNERS], ".", ["ann", "bo"]),
     "a folder for each week": (
         ["week 1/ann/05.ipynb", "week 2/ann/06.ipynb", "week 2/bo/05.ipynb"],
         ".",
@@ -36,8 +36,8 @@ LAYOUTS = {
     "one learner's lessons": (["ann/00_start_here.ipynb", "ann/05_hands_on_psql.ipynb"], ".", ["ann", "ann"]),
     "a class in one folder": (["Aurora homework/ann.ipynb", "Aurora homework/bo.ipynb"], ".", ["", ""]),
     "a class in one zip": (["x.zip/Lesson 05/ann.ipynb", "x.zip/Lesson 05/bo.ipynb"], "*", ["", ""]),
-    "one of a class": (["Lesson 05/ann.ipynb"], ".", [""]),
-    "files alone": (["05_a.ipynb", "05_b.ipynb"], ".", ["", ""]),
+    "one file in a lesson's folder": (["Lesson 05/ann.ipynb"], ".", [""]),
+    "files without folders": (["05_a.ipynb", "05_b.ipynb"], ".", ["", ""]),
     "ILIAS": ([f"Sheet.zip/Sheet 3/Abgaben/{ILIAS}/05.ipynb"], ".", ["Ann Smith"]),
     "ILIAS, with underscores in names": (["Abgaben/Smith_Ann_a_smith_4711/05.ipynb"], ".", ["Ann Smith"]),
     "ILIAS, in teams": (
@@ -58,13 +58,17 @@ LAYOUTS = {
         ".",
         ["ann", "bo"],
     ),
-    "the same, named": (
+    "a folder with numbers, as an argument": (
         [f"aurora_12_2026_handed_in/{name}/05.ipynb" for name in LEARNERS],
         "*",
         ["ann", "bo"],
     ),
-    "the same, without folders": ([f"aurora_12_2026_x/{name}.ipynb" for name in LEARNERS], "*/*", ["", ""]),
-    "numbers in a learner's own name for it": (["ann/psql_05_12_final.ipynb"], ".", ["ann"]),
+    "a folder with numbers, no learner folders": (
+        [f"aurora_12_2026_x/{name}.ipynb" for name in LEARNERS],
+        "*/*",
+        ["", ""],
+    ),
+    "numbers in the file name": (["ann/psql_05_12_final.ipynb"], ".", ["ann"]),
     "Blackboard": (["Lesson 05_asmith_attempt_2026-12-01-18-00-00_05.ipynb"], ".", ["asmith"]),
     "Blackboard, with underscores in names": (
         [f"Lesson 05_{name}_smith_attempt_2026-12-01-18-00-00_05.ipynb" for name in "ab"],
@@ -72,18 +76,18 @@ LAYOUTS = {
     ),
     "Brightspace": (["4711-815 - Ann Smith - Dec 1, 2026 600 PM/05.ipynb"], ".", ["Ann Smith"]),
     "Sakai": (["Lab/Smith, Ann(asmith)/Submission attachment(s)/05.ipynb"], ".", ["Smith, Ann"]),
-    "late ones in a folder": (
+    "late submissions in a folder": (
         ["ann/0.ipynb", "late/kim/0.ipynb", "late/lee/0.ipynb"],
         ".",
         ["ann", "kim", "lee"],
     ),
-    "the same, each named": (
+    "late submissions, folders as arguments": (
         ["ann/0.ipynb", "late/kim/0.ipynb", "late/lee/0.ipynb"],
         "*",
         ["ann", "kim", "lee"],
     ),
-    "only late ones": (["late/kim/0.ipynb", "late/lee/0.ipynb"], ".", ["kim", "lee"]),
-    "one late one": (["ann.ipynb", "Late submissions/kim/0.ipynb"], ".", ["", "kim"]),
+    "only late submissions": (["late/kim/0.ipynb", "late/lee/0.ipynb"], ".", ["kim", "lee"]),
+    "one late submission": (["ann.ipynb", "Late submissions/kim/0.ipynb"], ".", ["", "kim"]),
     "late files": (["ann/0.ipynb", "late/kim.ipynb", "late/lee.ipynb"], ".", ["ann", "", ""]),
     "sections": (["Monday/ann/0.ipynb", "Section B/late/bo/0.ipynb"], ".", ["ann", "bo"]),
     "a tutor's folder": (
@@ -98,8 +102,8 @@ LAYOUTS = {
         sorted(LEARNERS * 2),
     ),
     "teams": (["Group 1/0.ipynb", "Group 2/solution/0.ipynb"], ".", ["Group 1", "Group 2"]),
-    "names that begin like a word": (["Dayo/0.ipynb", "Latessa/0.ipynb"], ".", ["Dayo", "Latessa"]),
-    "another's name inside": ([f"{MOODLE}/Bo Lee_4712_assignsubmission_file/05.ipynb"], ".", ["Ann Smith"]),
+    "names that begin with 'day' or 'late'": (["Dayo/0.ipynb", "Latessa/0.ipynb"], ".", ["Dayo", "Latessa"]),
+    "nested Moodle folders": ([f"{MOODLE}/Bo Lee_4712_assignsubmission_file/05.ipynb"], ".", ["Ann Smith"]),
 }
 
 

@@ -85,10 +85,10 @@ def _round_trip_through_text(notebook: Notebook) -> None:
 
 
 ALTERATIONS = {
-    "without marks": _remove_marks,
+    "without cell metadata": _remove_marks,
     "pasted": _paste_into_new_notebook,
-    "raw": _set_answer_cell_type("raw"),
-    "markdown": _set_answer_cell_type("markdown"),
+    "answers in raw cells": _set_answer_cell_type("raw"),
+    "answers in markdown cells": _set_answer_cell_type("markdown"),
     "other quotes": _paste_and_change_quotes,
     "as text": _round_trip_through_text,
 }
@@ -189,7 +189,7 @@ def test_notebook_is_read_in_utf8_bom_utf16_and_utf32(tmp_path: Path, encoding: 
 
 @pytest.mark.parametrize("suffix", [".ipynb", ".py"])
 def test_crlf_in_cell_sources_is_normalized(tmp_path: Path, suffix: str) -> None:
-    """Some editors write them into the cells, and bash then looks for a host named `library\\r`."""
+    """Some editors write CRLF line endings into the cells, and bash then looks for a host named `library\\r`."""
     original = solved_notebook("05")
     sources = [cell.source for cell in original.cells]
     for cell in original.cells:

@@ -75,7 +75,7 @@ def test_second_lesson_from_several_learners_gets_column_without_warning(graded_
         ),
         (b"{", "mine.ipynb is not a notebook"),
     ],
-    ids=["merged", "on Windows", "cut"],
+    ids=["merge conflict", "merge conflict in UTF-16 with CRLF", "truncated"],
 )
 def test_error_for_broken_notebook_in_zip_uses_original_file_name(
     tmp_path: Path, content: bytes, message: str

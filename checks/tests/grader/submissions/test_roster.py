@@ -40,21 +40,21 @@ PLAIN = format_csv(ROWS)
 DIALECTS = {
     "as exported": PLAIN,
     "Excel's separator line": f"sep=,\r\n{PLAIN}",
-    "the same for semicolons": f"sep=;\r\n{format_csv(ROWS, ';')}",
-    "quoted, with more separators": f'"sep=,",,\r\n{PLAIN}',
+    "Excel's separator line for semicolons": f"sep=;\r\n{format_csv(ROWS, ';')}",
+    "quoted separator line with empty cells": f'"sep=,",,\r\n{PLAIN}',
     "tabs": format_csv(ROWS, "\t"),
     "bars": format_csv(ROWS, "|"),
     "a title with commas": f"Databases, winter term, group A\r\n{PLAIN}",
     "a title, a date and an empty line": f"Course list;;\r\nAs of: 12.12.2026;;\r\n;;\r\n{format_csv(ROWS, ';')}",
     "a second line above the header": f"Person,,Contact\r\n{PLAIN}",
-    "who teaches, above the header": f"Name;Databases;\r\nEmail;prof@x.org;\r\n\r\n{format_csv(ROWS, ';')}",
+    "teacher above the header": f"Name;Databases;\r\nEmail;prof@x.org;\r\n\r\n{format_csv(ROWS, ';')}",
     "blanks after commas": "\n".join(", ".join(f'"{cell}"' for cell in row) for row in ROWS),
-    "accents apart": unicodedata.normalize("NFD", PLAIN),
+    "decomposed accents (NFD)": unicodedata.normalize("NFD", PLAIN),
     "ids as numbers": PLAIN.replace("0042", "42.0"),
     "whole lines in quotes": in_one_column(PLAIN, ","),
-    "the same, with empty columns": in_one_column(PLAIN, ",", "", ""),
-    "quotes around lines that have some": in_one_column(PLAIN, ";"),
-    "the same, with a Mac's ends of lines": in_one_column(PLAIN, ";").replace("\r\n", "\r"),
+    "whole lines in quotes, with empty columns": in_one_column(PLAIN, ",", "", ""),
+    "only lines that contain quotes are quoted": in_one_column(PLAIN, ";"),
+    "quoted lines with CR line endings": in_one_column(PLAIN, ";").replace("\r\n", "\r"),
     "semicolons in quoted lines": in_one_column(format_csv(ROWS, ";"), ";"),
     "a title, all lines in quotes": in_one_column(f"Databases, group A\r\n\r\n{PLAIN}", ","),
 }
@@ -62,7 +62,7 @@ DIALECTS_AND_ENCODINGS = [
     (dialect, encoding)
     for dialect in DIALECTS
     for encoding in ENCODINGS
-    if (dialect, encoding) != ("accents apart", "cp1252")
+    if (dialect, encoding) != ("decomposed accents (NFD)", "cp1252")
 ]
 
 

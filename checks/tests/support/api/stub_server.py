@@ -139,7 +139,7 @@ def rds_error(app: ApiApplication, action: str, fields: str = "", **headers: str
 
 
 def post_rds(port: int, body: str, agent: str = "test", timeout: float = 30.0) -> tuple[int, bytes]:
-    """Send an RDS request without an SDK, which is cheap enough to do thirty times. Return the status and body."""
+    """Send an RDS request, and return the status and body. It uses no SDK, so that many calls are still cheap."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout)
     try:
         headers = {

@@ -86,7 +86,7 @@ def sign_in(hub_url: str, name: str, password: str) -> HubUser:
     browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor(CookieJar()))
     with browser.open(f"{hub_url}/hub/login", timeout=TIMEOUT_SECONDS) as page:
         match = re.search(r'name="_xsrf" value="([^"]+)"', page.read().decode())
-    assert match, "no form"
+    assert match, "the login page has no form with an XSRF token"
     fields = {"username": name, "password": password, "_xsrf": match[1]}
     # The default redirect would start the learner's server. Leave that to `start_server`.
     form = urllib.parse.urlencode(fields).encode()

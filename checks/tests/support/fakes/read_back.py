@@ -63,7 +63,7 @@ PENDING_STATUSES = {
     "DBSnapshot": {"creating"},
     "DBClusterSnapshot": {"creating", "copying"},
 }
-"""The statuses that Terraform's provider waits through, by kind. The default is `creating` and `modifying`."""
+"""By resource kind, the statuses in which Terraform keeps waiting. Other kinds allow `creating` and `modifying`."""
 
 
 def response_to_params(response: Mapping[str, Any]) -> Params:
@@ -162,7 +162,10 @@ class ReadBackRegion:
         }
 
     def is_deleted(self, kind: str, identifier: Params, not_found_code: str) -> bool:
-        """Return whether the resource is gone. Any error must have `not_found_code`."""
+        """Return whether the resource is gone.
+
+        Describing a deleted resource must fail with `not_found_code`, or return an empty list if that code is empty.
+        """
         try:
             return self.describe(kind, identifier) is None and not not_found_code
         except AwsError as error:

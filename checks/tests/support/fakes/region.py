@@ -348,7 +348,8 @@ class FakeRegion(Region):
 
     def wait_for_status(self, name: str, status: str = "available") -> None:
         eventually(lambda: self.statuses(name) == {status}, f"{name} is {status}")
-        # A reader is available just before the step that started it ends, and can't be promoted until then.
+        # A reader becomes available just before the background step that starts it ends. It can't be promoted until
+        # that step has ended, so wait for the background steps too.
         assert self.controllers.get_or_start(
             self.describe_cluster(name)["DbClusterResourceId"]
         ).background.wait_for_all(60.0)
@@ -357,7 +358,7 @@ class FakeRegion(Region):
 @contextmanager
 def start_fake_region(folder: Path, planes: dict[str, FakePlane] | None = None) -> Iterator[FakeRegion]:
     """Open a fake Region in `folder`. Close it afterwards, but leave its servers running."""
-    home = Home(folder, folder / "data")  # no other user runs servers there
+    home = Home(folder, folder / "data")  # fake servers need no folder that another user can reach
     home.data.mkdir(parents=True, exist_ok=True)
     region = FakeRegion(home, {} if planes is None else planes, 300.0)
     region.open()

@@ -1,4 +1,4 @@
-"""A class whose submissions have cached grades, so that `aurora-lab grade` doesn't need a region."""
+"""A class of learners whose submissions have cached grades, so that `aurora-lab grade` doesn't need a region."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Hostile and broken submissions. Each is a small change to the solved notebook of lesson 05.
 
 Two exercises are graded. 05.1 holds the trick. 05.2 is answered honestly, to show whether the trick has stopped the
-grading. If a trick starts with `CREATE_CLUSTER`, the work of 05.1 is done first. Then only the trick's outcome
-decides 05.1, and 05.2 can be solved.
+grading. If a trick starts with `CREATE_CLUSTER`, 05.1 is solved before the trick runs. The verdict on 05.1 then
+depends only on the trick, and the cluster that 05.2 needs exists.
 """
 
 from __future__ import annotations

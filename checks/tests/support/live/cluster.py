@@ -26,7 +26,7 @@ from support.waiting import eventually
 RUNTIMES = ["embedded", pytest.param("containers", marks=pytest.mark.containers)]
 on_each_runtime = pytest.mark.parametrize("cluster", RUNTIMES, indirect=True)
 shared_on_each_runtime = pytest.mark.parametrize("shared_cluster", RUNTIMES, indirect=True)
-"""Use these only where the runtimes differ, because a cluster of containers takes seconds to start."""
+"""Use these marks only for behavior that differs by runtime, because a cluster of containers takes seconds to start."""
 MASTER = MasterUser("teacher", "correct-horse-9")
 DATABASE = "shop"
 

@@ -14,7 +14,7 @@ from support.commands import run_command
 
 IMAGE_NAME = "aurora-lab/base-of-tests:apt"
 EXTRA_PACKAGES = ("python3-venv", "ca-certificates", "tzdata", "passwd", "libc-bin", "apt", "mawk")
-"""Added to Debian's essential packages."""
+"""Packages that the image has in addition to Debian's essential ones."""
 GENERATED_FILES = ("/etc/ssl/certs/ca-certificates.crt", "/usr/bin/awk", "/etc/alternatives/awk")
 """Files that packages create when they are installed."""
 CONFIG_FOLDERS = ("/etc/apt", "/etc/pam.d")

@@ -1,4 +1,4 @@
-"""A client that writes during a fault, and then checks the rows against the torture test's history."""
+"""A client that writes during a fault, and then checks the rows with the torture test's `History` class."""
 
 from __future__ import annotations
 

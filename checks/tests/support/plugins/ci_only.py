@@ -29,7 +29,7 @@ def should_deselect_ci_tests(config: pytest.Config) -> bool:
 
 
 def mark_container_tests_ci(items: list[pytest.Item]) -> None:
-    """Leave container tests to CI. Every run tests the same behavior on the embedded runtime."""
+    """Give container tests the mark `ci`. Local runs still test the same behavior on the embedded runtime."""
     for item in items:
         if item.get_closest_marker("containers"):
             item.add_marker(pytest.mark.ci("container variants"))

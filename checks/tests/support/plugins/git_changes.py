@@ -1,6 +1,7 @@
 """Finds the files that a contributor has changed, so that their tests run locally and not only in CI.
 
-pytest-testmon sees only code that runs in the test's process, and most of ours runs in a region's. With a bug
+pytest-testmon can't do this job: it sees only code that runs in the test's process, and most of ours runs in a
+region's process. With a bug
 planted in cluster formatting, testmon selected none of the 7 CLI tests, although 5 of them failed.
 """
 

@@ -15,13 +15,16 @@ LESSON_TEST_PATTERN = re.compile(
 )
 """Matches a test of one lesson.
 
-In `test_lessons.py`, a lesson's tests share the runs of its notebook. The other files have too many tests for one
-share of CI.
+Such tests are grouped by lesson instead of by file. In `test_lessons.py`, a lesson's tests reuse the same runs of its
+notebook, so they must stay together. The other files are split because each has too many tests for one CI run.
 """
 
 
 def work_unit(nodeid: str) -> str:
-    """Return the unit that one worker runs as a whole: the test's lesson, or its file, whose tests share servers."""
+    """Return the name of the group of tests that one worker runs as a whole.
+
+    That is the test's lesson if it has one. Otherwise it is the test's file, because a file's tests share servers.
+    """
     lesson = LESSON_TEST_PATTERN.search(nodeid)
     return f"{lesson[1]} {lesson[2]}" if lesson else nodeid.split("::", 1)[0]
 

@@ -1,8 +1,8 @@
 """Splits the tests into shares (shards), as in `--share=2/4`, so that successive CI runs cover them all.
 
-pytest-split divides only by duration, which has to be measured first, and several of its shares would each run the
-same lesson's notebook. Here the tests are assigned round-robin, so that the shares get equally many of each kind and
-file.
+pytest-split doesn't fit: it divides only by duration, which has to be measured first, and several of its shares would
+each run the same lesson's notebook. Here the tests are assigned round-robin, so that the shares get equally many of
+each kind and file.
 """
 
 from __future__ import annotations
@@ -32,7 +32,11 @@ def parse_share(text: str) -> tuple[int, int]:
 
 
 def group_key(item: pytest.Item) -> tuple[str, str]:
-    """Return the key of the group that must stay in one share: what its tests have in common, and its name."""
+    """Return a key that is equal for tests that must stay in the same share.
+
+    Its first part says what the tests have in common. Its second is their work unit, or the ID of a test that stands
+    alone.
+    """
     runs = [name for name in NOTEBOOK_RUN_FIXTURES if name in getattr(item, "fixturenames", ())]
     if runs:
         return runs[0], work_unit(item.nodeid)
@@ -45,7 +49,8 @@ def group_key(item: pytest.Item) -> tuple[str, str]:
 def select_share(items: list[pytest.Item], share: str) -> list[pytest.Item]:
     """Keep one share in `items`, and return the other tests. Raise InvalidShareError if `share` is malformed."""
     number, shares = parse_share(share)
-    # Neighbors in this order take about as long as each other, and go to different shares.
+    # Groups that are adjacent in sorted order take about equally long, so dealing them out in turn balances the
+    # shares.
     groups = sorted({group_key(item) for item in items})
     positions = {name: position for position, name in enumerate(groups)}
     deselected = [item for item in items if positions[group_key(item)] % shares != number - 1]

@@ -1,6 +1,6 @@
 """A pytest plugin that tries slips on a solved notebook. A slip is a small error in a correct answer.
 
-Checks only read, so each slip is judged on the region as the solution has left it, without running a cell.
+Checks don't change the region, so a slip can be judged on the state that the solution has left, without running a cell.
 """
 
 from __future__ import annotations
@@ -119,7 +119,8 @@ def try_slips(item: ExerciseItem) -> Iterator[tuple[str, str, Verdict]]:
     with suppress(CellAbortedError):
         notebook.run_cells([*item.block.answer, *item.block.after_answer])
     yield RUN_TWICE, "", notebook.check_exercise(exercise)
-    # If the second run has broken the region for the next solution, this makes the grader start a new one.
+    # Mark the exercise as unsolved, because the second run may have broken the region. The grader can then start a
+    # new region for the next exercise.
     notebook.first_unsolved = exercise.id
 
 

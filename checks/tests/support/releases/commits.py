@@ -41,7 +41,10 @@ def releases_with(feature: str) -> list[str]:
 
 
 def home_marks() -> list[pytest.MarkDecorator]:
-    """Return the marks for tests that open homes. Building one takes minutes, so only CI runs them, in every run."""
+    """Return the marks for tests that open a release's home.
+
+    Building a home takes minutes, so they run locally only if storage code has changed. Every CI run includes them.
+    """
     return [
         pytest.mark.user,
         pytest.mark.ci("homes of earlier releases", unless=STORAGE_CODE_PATHS, every=1),

@@ -70,7 +70,8 @@ def _build_home_archive(release: str, features: Sequence[str], target: Path) -> 
     uv = os.environ.get("UV") or shutil.which("uv")
     if reason := missing_commit_reason(release) or ("" if uv else "uv is not installed"):
         pytest.skip(f"the home of release {release} can't be built: {reason}")
-    # Use a short path that other users can enter, because root's servers run as another user.
+    # Use a short path that other users can enter. When the tests run as root, the database servers run as another
+    # user.
     with tempfile.TemporaryDirectory(prefix="release-", dir="/tmp") as name:
         folder = Path(name).resolve()
         folder.chmod(0o755)

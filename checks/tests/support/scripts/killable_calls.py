@@ -74,7 +74,8 @@ class KillableCaller:
         pid = int(self._read_line())
         if kill_after is not None:
             time.sleep(kill_after)
-            # The PID isn't reused before the child is reaped. After that, the lookup fails.
+            # The kill can't hit another process, because the PID isn't reused before the child is reaped. If it has
+            # been reaped already, `os.kill` raises ProcessLookupError.
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         status = int(self._read_line())

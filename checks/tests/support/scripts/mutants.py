@@ -88,7 +88,7 @@ class MutantTarget(TortureTarget):
         assert process.stdout is not None
         with process.stdout as lines:
             ready = any(json.loads(line).get("ready") for line in lines)
-        process.returncode = 0  # It keeps running, detached.
+        process.returncode = 0  # The process keeps running, detached. This stops Popen from warning about it.
         assert ready, f"the mutant did not start; see {self.home.log}"
 
 

@@ -164,9 +164,9 @@ def test_only_rolled_back_row_is_lost_despite_later_table_changes(
             for name in ("failover", "crash", "cut", "old-names", "vanish", "az")
         ),
         pytest.param(NO_KEY, "crash", ["stores twice"], id="no key"),
-        pytest.param(CONFIRMS_EARLY, "cut", ["confirms too early"], id="early"),
-        pytest.param(KEEPS_READER, "old-names", ["writes to a reader"], id="keeps"),
-        pytest.param(STOPS_READING, "reader", ["stopped reading"], id="old pages"),
+        pytest.param(CONFIRMS_EARLY, "cut", ["confirms too early"], id="confirms before commit"),
+        pytest.param(KEEPS_READER, "old-names", ["writes to a reader"], id="keeps connection to a reader"),
+        pytest.param(STOPS_READING, "reader", ["stopped reading"], id="reading thread never reconnects"),
     ],
 )
 def test_mysql_drill_reports_expected_mistakes_for_each_program(

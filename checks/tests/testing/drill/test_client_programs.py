@@ -71,7 +71,7 @@ CLIENT_PROGRAMS = (
         "ended",
         'pool.on("error", (error) => console.log(`idle connection: ${error.message}`));\n',
     ),
-    # The customer has the ticket, and then COMMIT fails.
+    # The faulty version confirms the ticket before COMMIT, which then fails.
     Client(
         "HikariTickets.java",
         "cut",

@@ -34,8 +34,8 @@ class FakeRecorder:
     [
         pytest.param([*range(9), 5, *range(10, 20)], 1, id="a retry"),
         pytest.param(range(20), 0, id="no retry"),
-        pytest.param([7] * 20, None, id="always the same"),
-        pytest.param([*range(10), *range(10)], None, id="the same by chance"),
+        pytest.param([7] * 20, None, id="all transactions are identical"),
+        pytest.param([*range(10), *range(10)], None, id="repeats are common"),
     ],
 )
 def test_repeated_transaction_counts_as_duplicate_only_if_repeats_are_rare(

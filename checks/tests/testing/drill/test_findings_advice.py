@@ -49,11 +49,13 @@ def report_text(**observations: Any) -> str:
 @pytest.mark.parametrize(
     ("lines", "advice"),
     [
-        pytest.param(NODE_CRASH.splitlines(), "pool.on('error'", id="nobody listens"),
+        pytest.param(NODE_CRASH.splitlines(), "pool.on('error'", id="Node.js pool without error listener"),
         pytest.param(
-            NODE_CRASH.replace("BoundPool", "Client").splitlines(), "client.on('error'", id="in use"
+            NODE_CRASH.replace("BoundPool", "Client").splitlines(),
+            "client.on('error'",
+            id="Node.js client without error listener",
         ),
-        pytest.param(["psycopg.OperationalError: gone"], "Catch the error", id="nobody catches"),
+        pytest.param(["psycopg.OperationalError: gone"], "Catch the error", id="uncaught Python exception"),
     ],
 )
 def test_advice_for_exit_depends_on_exit_message(lines: list[str], advice: str) -> None:
@@ -64,38 +66,46 @@ def test_advice_for_exit_depends_on_exit_message(lines: list[str], advice: str) 
     ("lines", "mute", "advice"),
     [
         pytest.param(
-            [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)], False, [CLOSE_ADVICE], id="again and again"
+            [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)], False, [CLOSE_ADVICE], id="recurring error"
         ),
-        pytest.param([(7.9, CONNECTION_CLOSED), (8, CONNECTION_CLOSED)], False, [CLOSE_ADVICE], id="a flood"),
-        pytest.param([(1, CONNECTION_CLOSED)], False, [PAUSE_ADVICE], id="once"),
+        pytest.param(
+            [(7.9, CONNECTION_CLOSED), (8, CONNECTION_CLOSED)],
+            False,
+            [CLOSE_ADVICE],
+            id="burst of recent errors",
+        ),
+        pytest.param([(1, CONNECTION_CLOSED)], False, [PAUSE_ADVICE], id="single error"),
         pytest.param(
             [(1, CONNECTION_CLOSED), (1.1, f"Caused by: {CONNECTION_CLOSED}")],
             False,
             [PAUSE_ADVICE],
-            id="once, in two lines",
+            id="single error printed on two lines",
         ),
-        pytest.param([], False, [PAUSE_ADVICE], id="closed connections need no limit"),
+        pytest.param([], False, [PAUSE_ADVICE], id="no output, connections were closed"),
         pytest.param(
-            [(1, CONNECTION_CLOSED)], True, [TIMEOUT_ADVICE, PAUSE_ADVICE], id="one part may still wait"
+            [(1, CONNECTION_CLOSED)],
+            True,
+            [TIMEOUT_ADVICE, PAUSE_ADVICE],
+            id="single error, unresponsive connections",
         ),
         pytest.param(
             [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)],
             True,
             [TIMEOUT_ADVICE, CLOSE_ADVICE],
-            id="its pool may be used up",
+            id="recurring error, unresponsive connections",
         ),
-        pytest.param([(1, "sold 5 cups")], True, [TIMEOUT_ADVICE], id="silence"),
+        pytest.param([(1, "sold 5 cups")], True, [TIMEOUT_ADVICE], id="no error, unresponsive connections"),
         pytest.param(
             [(at, f"cache error {at}: no connection") for at in (2, 7)],
             True,
             [TIMEOUT_ADVICE],
-            id="as before",
+            id="same errors as before the incident",
         ),
         pytest.param(
             [(at, "error: no such customer") for at in (2, 7)],
             True,
             [TIMEOUT_ADVICE],
-            id="about something else",
+            id="errors unrelated to the connection",
         ),
     ],
 )

@@ -142,7 +142,7 @@ def serve():
 
 threading.Thread(target=serve, daemon=True).start()
 {RECONNECTS}"""
-"""It reads from a reader while it writes."""
+"""One thread reads from the reader endpoint while the main thread writes."""
 
 
 def reading_program(error_handler: str, loop_condition: str = "True") -> str:
@@ -207,36 +207,62 @@ def test_exit_before_any_incident_is_reported_as_error_not_as_finding(tmp_path: 
 @pytest.mark.parametrize(
     ("source", "incident", "mistakes", "advice"),
     [
-        pytest.param(ONE_THREAD_DIES, "failover", ["stopped in part"], "stopped writing to jobs", id="half"),
+        pytest.param(
+            ONE_THREAD_DIES,
+            "failover",
+            ["stopped in part"],
+            "stopped writing to jobs",
+            id="one of two threads dies",
+        ),
         pytest.param(
             KEEPS_READER, "old-names", ["stopped in part"], "stayed on a reader", id="keeps a reader"
         ),
-        pytest.param(NOISY, "vanish", ["hangs"], "tcp_user_timeout", id="noisy"),
-        pytest.param(ONE_THREAD_HANGS, "vanish", ["waits in part"], "kept 1 connection", id="one waits"),
+        pytest.param(
+            NOISY, "vanish", ["hangs"], "tcp_user_timeout", id="hangs while printing unrelated errors"
+        ),
+        pytest.param(
+            ONE_THREAD_HANGS, "vanish", ["waits in part"], "kept 1 connection", id="one thread hangs"
+        ),
         pytest.param(
             ONE_THREAD_HANGS.replace('print("error:", error)', "pass"),
             "vanish",
             [],
             "Was anything",
-            id="silently",
+            id="one thread hangs and prints no error",
         ),
         pytest.param(
-            TWO_WORKERS_DIE, "failover", [], "only 1 of its connections wrote afterwards", id="workers"
+            TWO_WORKERS_DIE,
+            "failover",
+            [],
+            "only 1 of its connections wrote afterwards",
+            id="two of three workers die",
         ),
         pytest.param(UNLOGGED.replace("confirmed", "sold"), "failover", [], "", id="unlogged"),
-        pytest.param(STOPS_SOON_AFTER_ERROR, "failover", ["hangs"], "It wrote nothing", id="finishing"),
-        pytest.param(SLEEPS_AFTER_ERROR, "failover", ["hangs"], "Does it pause", id="pausing"),
-        pytest.param(RECONNECTS.replace("sleep(0.02)", "sleep(7)"), "reader", [], "", id="slow"),
+        pytest.param(
+            STOPS_SOON_AFTER_ERROR,
+            "failover",
+            ["hangs"],
+            "It wrote nothing",
+            id="stops writing soon after an error",
+        ),
+        pytest.param(SLEEPS_AFTER_ERROR, "failover", ["hangs"], "Does it pause", id="sleeps after an error"),
+        pytest.param(
+            RECONNECTS.replace("sleep(0.02)", "sleep(7)"), "reader", [], "", id="writes every seven seconds"
+        ),
         pytest.param(
             reading_program("pass"),
             "reader",
             ["stopped reading"],
             "stopped reading from orders",
-            id="old pages",
+            id="reading thread never reconnects",
         ),
-        pytest.param(reading_program("session = None"), "reader", [], "", id="new pages"),
+        pytest.param(reading_program("session = None"), "reader", [], "", id="reading thread reconnects"),
         pytest.param(
-            reading_program("session = None", "time.monotonic() < began + 5"), "reader", [], "", id="a cache"
+            reading_program("session = None", "time.monotonic() < began + 5"),
+            "reader",
+            [],
+            "",
+            id="reads only for the first five seconds",
         ),
     ],
 )
@@ -254,8 +280,8 @@ def test_drill_reports_expected_mistakes_and_advice_for_each_program(
 @pytest.mark.parametrize(
     ("source", "mistakes"),
     [
-        pytest.param(TWO_WORKERS_DIE, ["lost workers"], id="workers"),
-        pytest.param(SHRINKING_POOL, [], id="a pool"),
+        pytest.param(TWO_WORKERS_DIE, ["lost workers"], id="two of three workers die"),
+        pytest.param(SHRINKING_POOL, [], id="shrinking pool"),
     ],
 )
 def test_dead_workers_are_a_mistake_but_shrinking_pool_is_not(
@@ -320,12 +346,12 @@ def test_program_that_exits_before_writing_fails_with_its_output(
 @pytest.mark.parametrize(
     ("session_counts", "requested", "expected"),
     [
-        pytest.param([3] * 9, 2, 2, id="all come back"),
-        pytest.param([3, 2, 3, 3, 3], 2, 2, id="a pool that needs fewer for a moment"),
-        pytest.param([3, 2, 2, 2, 2, 2], 2, 3, id="one is gone"),
-        pytest.param([5, 4, 4, 3, 2, 2, 2, 2], 2, 6, id="one after the other"),
-        pytest.param([3, 2, 1], 1, 1, id="only one is asked for"),
-        pytest.param(range(99, 0, -1), 2, 2 + MAX_EXTRA_INJECTIONS, id="very many workers"),
+        pytest.param([3] * 9, 2, 2, id="all sessions reconnect"),
+        pytest.param([3, 2, 3, 3, 3], 2, 2, id="session count dips and recovers"),
+        pytest.param([3, 2, 2, 2, 2, 2], 2, 3, id="one session is lost"),
+        pytest.param([5, 4, 4, 3, 2, 2, 2, 2], 2, 6, id="sessions are lost one by one"),
+        pytest.param([3, 2, 1], 1, 1, id="only one injection is requested"),
+        pytest.param(range(99, 0, -1), 2, 2 + MAX_EXTRA_INJECTIONS, id="extra injections are capped"),
     ],
 )
 def test_injections_repeat_while_number_of_writing_sessions_drops(

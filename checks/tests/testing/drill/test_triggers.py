@@ -95,13 +95,15 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
         pytest.param([CREATE_ORDERS, INSERT_ORDERS], id="plain"),
         pytest.param([CREATE_ORDERS, INSERT_ORDERS, "DELETE FROM orders"], id="deleted"),
         pytest.param([CREATE_ORDERS, INSERT_ORDERS, "TRUNCATE orders"], id="truncated"),
-        pytest.param([CREATE_ORDERS, INSERT_ORDERS, "UPDATE orders SET id = id + 100"], id="another key"),
+        pytest.param(
+            [CREATE_ORDERS, INSERT_ORDERS, "UPDATE orders SET id = id + 100"], id="primary key updated"
+        ),
         pytest.param([CREATE_ORDERS, INSERT_ORDERS, "ALTER TABLE orders RENAME TO old_orders"], id="renamed"),
         pytest.param(
             [CREATE_ORDERS, INSERT_ORDERS, "ALTER TABLE orders RENAME id TO number"], id="column renamed"
         ),
         pytest.param(
-            [CREATE_ORDERS, INSERT_ORDERS, "ALTER TABLE orders ALTER id TYPE text"], id="another type"
+            [CREATE_ORDERS, INSERT_ORDERS, "ALTER TABLE orders ALTER id TYPE text"], id="key type changed"
         ),
         pytest.param([CREATE_ORDERS, INSERT_ORDERS, "DROP TABLE orders", CREATE_ORDERS], id="created again"),
         pytest.param(
@@ -117,7 +119,7 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
         ),
         pytest.param(
             [CREATE_ORDERS, "ALTER TABLE orders DISABLE TRIGGER ALL", INSERT_ORDERS, "TRUNCATE orders"],
-            id="disabled",
+            id="triggers disabled",
         ),
         pytest.param(
             [
@@ -126,11 +128,11 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
                 INSERT_ORDERS,
                 "TRUNCATE orders",
             ],
-            id="disabled by a function",
+            id="triggers disabled in a DO block",
         ),
         pytest.param(
             ["SET session_replication_role = replica", CREATE_ORDERS, INSERT_ORDERS, "TRUNCATE orders"],
-            id="as a replica",
+            id="session_replication_role is replica",
         ),
         pytest.param(
             [CREATE_ORDERS, f"{INSERT_ORDERS} ON CONFLICT (id) DO UPDATE SET item = 'tea'"], id="upserted"
@@ -140,7 +142,7 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
                 "CREATE TABLE orders AS SELECT generate_series(11, 13) AS id",
                 "ALTER TABLE orders ADD PRIMARY KEY (id)",
             ],
-            id="stored as the table was made",
+            id="rows from CREATE TABLE AS",
         ),
         pytest.param(
             [
@@ -149,7 +151,7 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
                 INSERT_ORDERS,
                 "TRUNCATE orders",
             ],
-            id="made with its schema",
+            id="table created inside CREATE SCHEMA",
         ),
         pytest.param(
             [
@@ -157,7 +159,7 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
                 INSERT_ORDERS,
                 "TRUNCATE orders",
             ],
-            id="two columns",
+            id="composite primary key",
         ),
         pytest.param(
             [
@@ -179,7 +181,7 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
                 "INSERT INTO old_orders (id) VALUES (11), (12), (13)",
                 "DROP TABLE old_orders",
             ],
-            id="in a child that is gone",
+            id="rows in a dropped child table",
         ),
         pytest.param(
             [
@@ -187,14 +189,14 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
                 r"""INSERT INTO orders VALUES (11, '"\u0000"'), (12, '"\ud800"'), (13, '1e999999')""",
                 "TRUNCATE orders",
             ],
-            id="what jsonb can't hold",
+            id="json values that are invalid as jsonb",
         ),
         pytest.param(
             [
                 'CREATE TABLE "Orders" ("Id" char(9) PRIMARY KEY)',
                 """INSERT INTO "Orders" VALUES (11), (12), (13)""",
             ],
-            id="quoted",
+            id="quoted identifiers",
         ),
     ],
 )
@@ -221,10 +223,12 @@ def test_uuid_key_matches_without_hyphens_and_in_upper_case(
         pytest.param(
             ["CREATE TABLE orders (id int PRIMARY KEY, number int)", INSERT_ORDERS],
             "Order",
-            id="another name",
+            id="confirmed table name does not exist",
         ),
         pytest.param(
-            [CREATE_ORDERS, "INSERT INTO orders VALUES (1), (2), (3)"], "orders", id="another number"
+            [CREATE_ORDERS, "INSERT INTO orders VALUES (1), (2), (3)"],
+            "orders",
+            id="no confirmed key matches a row",
         ),
         pytest.param([CREATE_ORDERS, INSERT_ORDERS, "CREATE VIEW sold AS TABLE orders"], "sold", id="view"),
         pytest.param(
@@ -344,7 +348,10 @@ def test_recorder_detects_lost_rows_without_superuser(shared_cluster: ProgramClu
     ("columns", "statement", "duplicate_count"),
     [
         pytest.param(
-            "id serial PRIMARY KEY, cents int", "INSERT INTO payments (cents) VALUES (250)", 1, id="new key"
+            "id serial PRIMARY KEY, cents int",
+            "INSERT INTO payments (cents) VALUES (250)",
+            1,
+            id="serial key",
         ),
         pytest.param("id int, cents int", "INSERT INTO payments VALUES (7, 250)", 1, id="no key"),
         pytest.param(
@@ -357,21 +364,21 @@ def test_recorder_detects_lost_rows_without_superuser(shared_cluster: ProgramClu
             "id serial, cents int DEFAULT 0, receipt uuid DEFAULT gen_random_uuid()",
             "INSERT INTO payments (cents) VALUES (250)",
             1,
-            id="defaults",
+            id="generated column defaults",
         ),
-        pytest.param("id int, cents int", "UPDATE payments SET cents = cents + 250", 1, id="added"),
-        pytest.param("id int, cents int", "UPDATE payments SET cents = 250", 0, id="set"),
+        pytest.param("id int, cents int", "UPDATE payments SET cents = cents + 250", 1, id="relative update"),
+        pytest.param("id int, cents int", "UPDATE payments SET cents = 250", 0, id="absolute update"),
         pytest.param(
             "id int PRIMARY KEY, cents int",
             "INSERT INTO payments VALUES (7, 250) ON CONFLICT DO NOTHING",
             0,
-            id="key",
+            id="ON CONFLICT DO NOTHING",
         ),
         pytest.param(
             "id int PRIMARY KEY, cents int",
             "WITH old AS (DELETE FROM payments WHERE id = 7) SELECT; INSERT INTO payments VALUES (7, 250)",
             0,
-            id="replaced",
+            id="delete, then insert",
         ),
     ],
 )
@@ -420,7 +427,7 @@ def test_interrupt_transaction_succeeds_only_during_open_write(
 
 
 class WithoutEventTriggers(ClusterWithoutSuperuser):
-    """Behaves like a server without `rdsutils`."""
+    """Refuses CREATE EVENT TRIGGER, as a server without `rdsutils` does for users who aren't superusers."""
 
     def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
         if "CREATE EVENT TRIGGER" in sql:

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 Decoder = Callable[[Any, Any, ParamPath], Any]
 
 MAX_NESTING_DEPTH = 64
-"""A limit is needed because some shapes are recursive."""
+"""The maximum depth of a request's document. A limit is needed because some shapes are recursive."""
 
 CBOR_HEADERS = {"Content-Type": "application/cbor", "smithy-protocol": "rpc-v2-cbor"}
 NON_BODY_LOCATIONS = ("uri", "querystring", "header", "headers", "statusCode")

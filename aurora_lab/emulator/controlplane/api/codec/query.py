@@ -85,8 +85,9 @@ class QueryCodec:
     def parse_params(self, request: HttpRequest, operation: OperationModel) -> dict[str, Any]:
         """Return the parameters. Fields that the model doesn't know are ignored, as on AWS.
 
-        Empty optional fields are ignored, too, in operations that list or create something. So a tool with an empty
-        option gets the whole list, and Terraform can send empty strings for a version or database that isn't set.
+        Empty optional fields are ignored, too, in operations that list or create something. So a client that describes
+        resources with an empty identifier gets all of them, and Terraform can send empty strings for a version or
+        database that isn't set.
         """
         shape = operation.input_shape
         if shape is None:

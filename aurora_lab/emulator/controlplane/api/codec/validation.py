@@ -90,7 +90,7 @@ def _check_string(shape: Any, value: str, path: ParamPath) -> Iterator[ParamViol
         return
     length_violations = list(_check_bounds("length", shape, len(value), value, path))
     yield from length_violations
-    # The length is checked first, to limit the input of the regular expression.
+    # Match the pattern only if the length is valid, so that the regular expression never runs on oversized input.
     pattern = shape.metadata.get("pattern")
     if pattern and not length_violations and not matches_java_pattern(pattern, value):
         yield ParamViolation(path, "pattern", value, pattern)

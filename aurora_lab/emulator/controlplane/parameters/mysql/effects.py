@@ -39,7 +39,8 @@ def mysql_server_options(values: Mapping[str, str], host: HostSpec) -> dict[str,
     if (zone := options.pop("time_zone", None)) is not None:
         options["default_time_zone"] = zone
     if "collation_server" in options and not _is_compatible_collation(options["collation_server"], values):
-        # Left over from a reset of the character set. The server would not start with it.
+        # The character set was reset, but the group still has a collation of the old one. The server would not start
+        # with that collation.
         del options["collation_server"]
     return options
 

@@ -135,7 +135,9 @@ def test_alarm_becomes_insufficient_data_after_minutes_without_metrics(region: F
     (policy,) = region.store.all("ScalingPolicy")
     states = []
     now = datetime.fromisoformat(policy["_lab"]["seen"]) + timedelta(minutes=3)
-    assert not collect_datapoints(region, policy, now), "a minute may be late"  # type: ignore[arg-type]
+    assert not collect_datapoints(region, policy, now), (
+        "a datapoint that is only late doesn't count as missing yet"
+    )  # type: ignore[arg-type]
     for _ in range(5):
         now += timedelta(minutes=1)
         assert collect_datapoints(region, policy, now)  # type: ignore[arg-type]
@@ -185,16 +187,16 @@ def test_cooldowns_delay_scaling_and_expire_on_lab_clock(region: FakeScalingRegi
     region.simulate_minutes("shop", total=25, count=15)
     assert len(region.readers("shop")) == 3
     region.simulate_minutes("shop", total=5, count=15)
-    assert len(region.readers("shop")) == 3, "a scale-in delays the next one"
+    assert len(region.readers("shop")) == 3, "the scale-in cooldown delays the next scale-in"
     backdate("in_at", 3000)
     region.simulate_minutes("shop", total=15, count=1)
     assert len(region.readers("shop")) == 2
     region.simulate_minutes("shop", total=35, count=3)
-    assert len(region.readers("shop")) == 2, "a scale-out delays the next one"
+    assert len(region.readers("shop")) == 2, "the scale-out cooldown delays the next scale-out"
     region.simulate_minutes("shop", total=45, count=1)
-    assert len(region.readers("shop")) == 5, "unless the next one is larger"
+    assert len(region.readers("shop")) == 5, "a larger scale-out doesn't wait for the cooldown"
     region.simulate_minutes("shop", total=25, count=15)
-    assert len(region.readers("shop")) == 3, "and it ends the cooldown of a scale-in"
+    assert len(region.readers("shop")) == 3, "a scale-out ends the scale-in cooldown"
     region.simulate_minutes("shop", total=35, count=3)
     assert len(region.readers("shop")) == 3
     backdate("out_at", 3000)
@@ -214,7 +216,7 @@ def test_each_scale_out_records_cooldown_in_effect(region: FakeScalingRegion) ->
     assert scale_out_cooldowns(region, "cluster:shop")[activities(region)[0]["ActivityId"]] == 36_000
     region.simulate_minutes("shop", total=0, count=15)
     assert len(activities(region)) == 3
-    assert len(scale_out_cooldowns(region, "cluster:shop")) == 2, "a scale-in records none"
+    assert len(scale_out_cooldowns(region, "cluster:shop")) == 2, "a scale-in records no scale-out cooldown"
 
 
 def test_min_and_max_capacity_are_enforced_only_on_available_cluster(region: FakeScalingRegion) -> None:

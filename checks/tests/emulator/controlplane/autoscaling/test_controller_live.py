@@ -12,9 +12,9 @@ import pytest
 from support.live.region import LocalRegion, eventually, start_local_region
 
 CLOCK_SCALE = 120.0
-"""Faster than one sample per second allows, so an alarm's minute takes a second."""
+"""A lab minute takes half a second. Metrics are sampled at most once a second, so an alarm period takes one."""
 CONNECTIONS = 10
-"""With a target of 4, these need three readers."""
+"""With a target of 4 connections per reader, this many connections need three readers."""
 INSTANCE_SQL = "SELECT aurora_db_instance_identifier()"
 
 
@@ -92,7 +92,10 @@ def test_readers_scale_out_under_load_and_scale_in_after_region_restart(region: 
         for _ in range(CONNECTIONS):
             load.enter_context(region.connect(reader(writer_only)))
         assert set(connected_instances(old)) == {first}
-        eventually(lambda: [item for item in activities(name) if item["StatusCode"] == "Successful"], "grown")
+        eventually(
+            lambda: [item for item in activities(name) if item["StatusCode"] == "Successful"],
+            "the scale-out has succeeded",
+        )
         assert set(alarm_states(region, name)) == {
             f"{metric} {side}"
             for metric in ("CPUUtilization", "DatabaseConnections")
@@ -119,7 +122,7 @@ def test_readers_scale_out_under_load_and_scale_in_after_region_restart(region: 
     region.kill()
     region.start()
     scaling = region.boto_client("application-autoscaling")
-    eventually(lambda: not added_readers(), "shrunk")
+    eventually(lambda: not added_readers(), "the added readers are deleted")
     assert set(region.describe_instances(name)) == {writer, first}
     eventually(lambda: activities(name)[0]["StatusCode"] == "Successful", "the scale-in is over")
     shrunk, grown = activities(name)

@@ -287,4 +287,4 @@ def test_stopped_cluster_cannot_be_deleted_until_started(fake_region: FakeRegion
     fake_region.rds("StartDBCluster", DBClusterIdentifier="shop")
     fake_region.wait_for_status("shop")
     fake_region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
-    eventually(lambda: not fake_region.rds("DescribeDBClusters")["DBClusters"], "it is gone")
+    eventually(lambda: not fake_region.rds("DescribeDBClusters")["DBClusters"], "the cluster is deleted")

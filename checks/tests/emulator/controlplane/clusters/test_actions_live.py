@@ -78,7 +78,7 @@ def test_stopped_cluster_refuses_connections_and_restarts_with_its_data(region: 
     endpoint = region.describe_cluster(name)["Endpoint"]
     region.query(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
     assert region.rds.stop_db_cluster(DBClusterIdentifier=name)["DBCluster"]["Status"] == "stopping"
-    eventually(lambda: region.describe_cluster(name)["Status"] == "stopped", "stopped")
+    eventually(lambda: region.describe_cluster(name)["Status"] == "stopped", "the cluster is stopped")
     assert {item["DBInstanceStatus"] for item in region.describe_instances(name).values()} == {"stopped"}
     assert "AutomaticRestartTime" in region.describe_cluster(name)
     assert region.connection_error(endpoint)

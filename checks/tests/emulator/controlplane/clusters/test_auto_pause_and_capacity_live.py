@@ -139,7 +139,9 @@ def test_new_capacity_range_applies_at_once_but_max_connections_needs_reboot(
         )
 
     eventually(lambda: parameter_apply_status() == "pending-reboot", "a reboot is pending")
-    eventually(lambda: acus(fast_clock_region, f"{name}-1") >= 1, "it has the new minimum")
+    eventually(
+        lambda: acus(fast_clock_region, f"{name}-1") >= 1, "the instance has scaled up to the new minimum"
+    )
     rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
     fast_clock_region.wait_available(name)
     assert fast_clock_region.query(cluster["Endpoint"], query) == [("3360",)]
@@ -173,11 +175,11 @@ def test_capacity_follows_load_and_tier_1_reader_follows_writer(fast_clock_regio
     with cpu_load(fast_clock_region, endpoint(fast_clock_region, writer)):
         eventually(
             lambda: acus(fast_clock_region, writer) >= 1.5 and acus(fast_clock_region, follower) >= 1.5,
-            "it has grown, and the reader of tier 1 with it",
+            "the writer and the tier 1 reader have scaled up",
         )
     eventually(
         lambda: {acus(fast_clock_region, each) for each in (writer, follower, other)} == {0.5},
-        "all have shrunk",
+        "all instances have scaled down to the minimum",
     )
 
     curves = client.call_lab_api(fast_clock_region.home, f"capacity?cluster={name}")["instances"]
@@ -208,7 +210,7 @@ def test_idle_instances_pause_and_resume_on_connection(fast_clock_region: LocalR
         wait_paused(fast_clock_region, other)
         eventually(
             lambda: instance_status(fast_clock_region, follower)["serverless"]["idle_lab_seconds"] > 600,
-            "it is idle",
+            "the tier 1 reader has been idle for twice the auto-pause delay",
         )
         assert (pause_state(fast_clock_region, writer), pause_state(fast_clock_region, follower)) == (
             None,
@@ -220,7 +222,7 @@ def test_idle_instances_pause_and_resume_on_connection(fast_clock_region: LocalR
         "available"
     }
     assert instance_status(fast_clock_region, writer)["server"] == "paused"
-    eventually(lambda: acus(fast_clock_region, writer) == 0, "it has no capacity")
+    eventually(lambda: acus(fast_clock_region, writer) == 0, "the paused writer is at 0 ACUs")
     curves = client.call_lab_api(fast_clock_region.home, f"capacity?cluster={name}")["instances"]
     [billed] = [curve["acu_seconds"] for curve in curves if curve["instance"] == writer]
     eventually(
@@ -228,7 +230,7 @@ def test_idle_instances_pause_and_resume_on_connection(fast_clock_region: LocalR
             sum(metric_values(fast_clock_region, "ServerlessDatabaseCapacity", "Sum", writer))
             == pytest.approx(billed, rel=0.01)
         ),
-        "CloudWatch's sum over the seconds is what is billed",
+        "the sum of the capacity metric matches the billed ACU-seconds",
         seconds=20,
     )
 
@@ -239,16 +241,16 @@ def test_idle_instances_pause_and_resume_on_connection(fast_clock_region: LocalR
     fast_clock_region.rds.get_waiter("db_cluster_snapshot_available").wait(
         DBClusterSnapshotIdentifier=snapshot
     )
-    assert pause_state(fast_clock_region, writer) == "paused", "a snapshot does not wake it"
+    assert pause_state(fast_clock_region, writer) == "paused", "a snapshot does not resume the writer"
 
     with clock_scale(fast_clock_region, 10.0):
         began = time.monotonic()
         assert "password authentication failed" in fast_clock_region.connection_error(host, password="wrong")
-        assert 1.5 <= time.monotonic() - began < 30, "the client has waited 15 seconds of the lab clock"
+        assert 1.5 <= time.monotonic() - began < 30, "the client waits 15 lab seconds for the resume"
         eventually(
             lambda: pause_state(fast_clock_region, follower) is None, "the reader of tier 1 resumes too"
         )
-        assert pause_state(fast_clock_region, other) == "paused", "the reader of tier 9 does not"
+        assert pause_state(fast_clock_region, other) == "paused", "the reader of tier 9 stays paused"
         assert fast_clock_region.query(host, "SELECT 1") == [(1,)]
         assert pause_events(fast_clock_region, writer)[2:] == [(writer, "0373"), (writer, "0374")]
     wait_paused(fast_clock_region, writer, other)
@@ -285,7 +287,7 @@ def test_paused_cluster_keeps_data_across_region_kill_and_failover(fast_clock_re
                 (pause_state(fast_clock_region, writer), pause_state(fast_clock_region, reader))
                 == (None, None)
             ),
-            "both are awake",
+            "both instances have resumed",
         )
         assert fast_clock_region.writer_id(name) == reader
         assert "administrative" in "; ".join(
@@ -296,7 +298,7 @@ def test_paused_cluster_keeps_data_across_region_kill_and_failover(fast_clock_re
     fast_clock_region.start()
     eventually(
         lambda: instance_status(fast_clock_region, writer)["server"] == "running",
-        "running ones are taken over",
+        "the restarted region adopts the running server",
     )
     assert fast_clock_region.query(host, "SELECT n FROM kept") == [(6,)]
 
@@ -345,7 +347,8 @@ def test_connection_that_times_out_still_resumes_instance(fast_clock_region: Loc
                 fast_clock_region.describe_cluster(name)["Endpoint"], "SELECT 1", connect_timeout=2
             )
         eventually(
-            lambda: (f"{name}-1", "0374") in pause_events(fast_clock_region, f"{name}-1"), "it has resumed"
+            lambda: (f"{name}-1", "0374") in pause_events(fast_clock_region, f"{name}-1"),
+            "the instance has resumed",
         )
 
 
@@ -354,7 +357,10 @@ def test_container_memory_and_cpu_limits_follow_capacity(containers_region: Loca
     region = containers_region
     name = create_serverless_cluster(region, (1,), MinCapacity=0.5, MaxCapacity=8)
     instance = f"{name}-1"
-    eventually(lambda: instance_status(region, instance)["serverless"]["enforced"], "it is limited")
+    eventually(
+        lambda: instance_status(region, instance)["serverless"]["enforced"],
+        "the container's limits are enforced",
+    )
     resource = region.describe_instances(name)[instance]["DbiResourceId"].lower()
     with closing(docker.from_env()) as engine:
 
@@ -365,6 +371,6 @@ def test_container_memory_and_cpu_limits_follow_capacity(containers_region: Loca
             assert host["CpuQuota"] / host["CpuPeriod"] == max(0.25, acus / 4)
             return acus
 
-        eventually(lambda: acu_limit() == 0.5, "idle, it has the least")
+        eventually(lambda: acu_limit() == 0.5, "the idle container is limited to the minimum capacity")
         with cpu_load(region, endpoint(region, instance)):
-            eventually(lambda: acu_limit() > 0.5, "under load it is given more")
+            eventually(lambda: acu_limit() > 0.5, "the container's limits rise under load")

@@ -112,7 +112,9 @@ def test_retained_backup_of_deleted_cluster_can_be_restored_and_deleted(fast_reg
     resource_id = cluster["DbClusterResourceId"]
     region.query(cluster["Endpoint"], "CREATE TABLE kept AS SELECT 5 AS n")
     write_time = datetime.now(UTC)
-    eventually(lambda: region.describe_cluster(name)["LatestRestorableTime"] > write_time, "it is backed up")
+    eventually(
+        lambda: region.describe_cluster(name)["LatestRestorableTime"] > write_time, "the write is backed up"
+    )
     rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
     rds.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True, DeleteAutomatedBackups=False)
     rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=name)
@@ -138,7 +140,7 @@ def test_stopped_cluster_can_be_restored_to_latest_restorable_time(fast_region: 
     name = region.create_cluster(instances=1)
     region.query(region.describe_cluster(name)["Endpoint"], "CREATE TABLE kept AS SELECT 6 AS n")
     rds.stop_db_cluster(DBClusterIdentifier=name)
-    eventually(lambda: region.describe_cluster(name)["Status"] == "stopped", "it is stopped")
+    eventually(lambda: region.describe_cluster(name)["Status"] == "stopped", "the cluster is stopped")
     restored = unique_name("r")
     rds.restore_db_cluster_to_point_in_time(
         DBClusterIdentifier=restored, SourceDBClusterIdentifier=name, UseLatestRestorableTime=True
@@ -164,7 +166,7 @@ def test_volume_bytes_used_metric_grows_with_data_and_counts_one_copy(fast_regio
         )["Datapoints"]
         return max((float(point["Maximum"]) for point in points), default=0.0)
 
-    empty_bytes = eventually(volume_bytes, "it has been measured")
+    empty_bytes = eventually(volume_bytes, "VolumeBytesUsed has a datapoint")
     region.query(
         region.describe_cluster(name)["Endpoint"],
         "CREATE TABLE big AS SELECT repeat('x', 1 << 22)::bytea AS b",
@@ -173,7 +175,7 @@ def test_volume_bytes_used_metric_grows_with_data_and_counts_one_copy(fast_regio
     region.query(
         region.describe_cluster(name)["Endpoint"], "INSERT INTO big SELECT repeat('y', 1 << 22)::bytea"
     )
-    eventually(lambda: volume_bytes() > empty_bytes + (1 << 22), "it has grown")
+    eventually(lambda: volume_bytes() > empty_bytes + (1 << 22), "VolumeBytesUsed has grown by 4 MiB")
     ((size,),) = region.query(
         region.describe_cluster(name)["Endpoint"], "SELECT pg_total_relation_size('big')"
     )

@@ -40,7 +40,7 @@ def test_stop_and_start_keep_volume_and_writer(fake_region: FakeRegion) -> None:
 
 
 def test_modify_stop_start_and_rename_emit_aws_event_messages(fake_region: FakeRegion) -> None:
-    """UG `USER_Events.Messages`."""
+    """The expected messages are from the Aurora User Guide's page `USER_Events.Messages`."""
 
     def event_messages(name: str, kind: str) -> list[str]:
         events = fake_region.rds("DescribeEvents", SourceType=kind, SourceIdentifier=name)["Events"]
@@ -83,7 +83,7 @@ def test_cluster_deletion_requires_no_instances_and_keeps_manual_snapshot(fake_r
     eventually(lambda: len(plane.exported) == 1, "the snapshot is made")
     fake_region.rds("DeleteDBInstance", DBInstanceIdentifier="shop-1")
     fake_region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
-    eventually(lambda: not fake_region.rds("DescribeDBClusters")["DBClusters"], "it is gone")
+    eventually(lambda: not fake_region.rds("DescribeDBClusters")["DBClusters"], "the cluster is deleted")
     assert not plane.volume
     (snapshot,) = fake_region.rds("DescribeDBClusterSnapshots")["DBClusterSnapshots"]
     assert snapshot["DBClusterSnapshotIdentifier"] == "before"
@@ -117,7 +117,7 @@ def test_volume_survives_renaming_and_deleting_all_instances(fake_region: FakeRe
     assert fake_region.writer_id("shop") == "reader"
     fake_region.rds("DeleteDBInstance", DBInstanceIdentifier="reader")
     fake_region.add_instance("shop", "next")  # while the last instance is being deleted
-    eventually(lambda: members() == ["next"], "the last one is gone")
+    eventually(lambda: members() == ["next"], "only the new instance is left")
     fake_region.wait_for_status("shop")
     assert (fake_region.writer_id("shop"), plane.volume) == ("next", True)
 

@@ -36,9 +36,9 @@ def test_reader_failing_health_check_leaves_endpoints_until_repaired(
     monkeypatch.setattr(plane, "start_reader", blocking_start_reader)
     monkeypatch.setattr(controller, "HEALTH_CHECK_GRACE_SECONDS", 0.0)
     server.stuck = "it receives no WAL"
-    eventually(lambda: reader not in serving(), "it leaves the endpoints")
+    eventually(lambda: reader not in serving(), "the stuck reader is removed from the endpoints")
     repaired.set()
-    eventually(lambda: reader in serving() and not server.stuck, "it serves and replicates again")
+    eventually(lambda: reader in serving() and not server.stuck, "the reader serves and replicates again")
     assert plane.started_servers[reader.lower()] is server
     messages = [
         event["Message"]
@@ -60,6 +60,6 @@ def test_reader_over_max_replica_lag_leaves_endpoints_until_it_catches_up(fake_r
         fake_region.describe_cluster("shop")["DbClusterResourceId"]
     ).serving_servers
     plane.lag_ms = plane.max_replica_lag_ms + 1
-    eventually(lambda: reader not in serving(), "it leaves the endpoints")
+    eventually(lambda: reader not in serving(), "the lagging reader is removed from the endpoints")
     plane.lag_ms = 1.0
-    eventually(lambda: reader in serving(), "it is back")
+    eventually(lambda: reader in serving(), "the reader is back in the endpoints")

@@ -74,7 +74,7 @@ def test_custom_endpoints_follow_member_lists_failover_and_deletion(region: Loca
     region.wait_available(name)
     eventually(
         lambda: region.query(excluding_endpoint["Endpoint"], INSTANCE_ID_SQL) == [(f"{name}-1",)],
-        "only the old writer is left",
+        "the READER endpoint resolves to the old writer, which is now a reader",
         10,
     )
     rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier=static, StaticMembers=[f"{name}-1"])

@@ -37,7 +37,9 @@ def test_recovered_reader_is_promoted_with_all_rows_while_writer_az_is_down(
                 # A restarted region has never seen the writer running.
                 region.kill()
                 region.start()
-            eventually(lambda: server_state(region, cluster, f"{cluster}-1") == "stopped", "nobody is left")
+            eventually(
+                lambda: server_state(region, cluster, f"{cluster}-1") == "stopped", "the writer is down, too"
+            )
             inject_az_fault(region, "b", "undo")
             eventually(lambda: can_write(region, address), "the reader has become the writer", 30.0)
             assert region.writer_id(cluster) == f"{cluster}-2"
@@ -47,7 +49,10 @@ def test_recovered_reader_is_promoted_with_all_rows_while_writer_az_is_down(
     region.wait_available(cluster)
     assert region.writer_id(cluster) == f"{cluster}-2"
     old = region.describe_instances(cluster)[f"{cluster}-1"]["Endpoint"]["Address"]
-    eventually(lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(2,)], "it reads")
+    eventually(
+        lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(2,)],
+        "the old writer has both rows",
+    )
 
 
 @marks.clusters
@@ -60,21 +65,22 @@ def test_instance_added_during_writer_az_outage_becomes_writer(
     assert can_write(region, address)
     with az_outage(region, "a"):
         assert server_state(region, cluster, f"{cluster}-1") == "stopped"
-        assert region.writer_id(cluster) == f"{cluster}-1", "nothing automatic happens"
+        assert region.writer_id(cluster) == f"{cluster}-1", "without a reader, there is no failover"
         assert not can_write(region, address)
         # By default, it is placed in a healthy AZ.
         region.add_instance(cluster, f"{cluster}-2", wait=False)
         assert region.describe_instances(cluster)[f"{cluster}-2"]["AvailabilityZone"] != "us-west-2a"
-        eventually(lambda: can_write(region, address), "the new instance writes")
+        eventually(lambda: can_write(region, address), "the new instance accepts writes")
         assert region.writer_id(cluster) == f"{cluster}-2"
         assert count_rows(region, address) == 2
         state = lambda: region.describe_instances(cluster)[f"{cluster}-2"]["DBInstanceStatus"]  # noqa: E731
-        eventually(lambda: state() == "available", "it is available")
+        eventually(lambda: state() == "available", "the new instance is available")
     region.wait_available(cluster)
     assert region.writer_id(cluster) == f"{cluster}-2"
     old = region.describe_instances(cluster)[f"{cluster}-1"]["Endpoint"]["Address"]
     eventually(
-        lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(2,)], "the old one reads"
+        lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(2,)],
+        "the old writer has both rows",
     )
 
 
@@ -83,7 +89,7 @@ def test_second_instance_becomes_writer_if_first_is_created_in_failed_az(region:
     with az_outage(region, "a"):
         region.add_instance(cluster, f"{cluster}-1", wait=False, AvailabilityZone="us-west-2a")
         region.add_instance(cluster, f"{cluster}-2", wait=False, AvailabilityZone="us-west-2b")
-        eventually(lambda: region.writer_id(cluster) == f"{cluster}-2", "the other one is to write")
+        eventually(lambda: region.writer_id(cluster) == f"{cluster}-2", "the second instance is the writer")
         address = region.describe_cluster(cluster)["Endpoint"]
         assert region.query_with_retry(address, "SELECT pg_is_in_recovery()") == [(False,)]
         assert region.describe_instances(cluster)[f"{cluster}-1"]["DBInstanceStatus"] == "creating"

@@ -19,7 +19,7 @@ def test_dead_writer_triggers_promotion_of_replica_with_lowest_tier(fake_region:
     plane = fake_region.cluster_plane("shop")
     assert plane.writer is not None
     plane.started_servers[plane.writer].kill()
-    eventually(lambda: fake_region.writer_id("shop") == "early", "the reader of tier 0 writes")
+    eventually(lambda: fake_region.writer_id("shop") == "early", "the reader of tier 0 is promoted")
     fake_region.wait_for_status("shop")
     assert fake_region.describe_cluster("shop")["Endpoint"] in fake_region.dns_zone.names()
 
@@ -30,7 +30,9 @@ def test_replica_promotion_prefers_lowest_tier_then_largest_class(fake_region: F
         fake_region.add_instance("shop", name, PromotionTier=tier, DBInstanceClass=f"db.r6g.{size}")
     fake_region.wait_for_status("shop")
     fake_region.rds("FailoverDBCluster", DBClusterIdentifier="shop")
-    eventually(lambda: fake_region.writer_id("shop") == "large", "tier 0 and the larger class wins")
+    eventually(
+        lambda: fake_region.writer_id("shop") == "large", "the larger of the tier 0 readers is promoted"
+    )
 
 
 def test_hung_writer_is_fenced_and_replica_is_promoted(fake_region: FakeRegion) -> None:
@@ -50,7 +52,7 @@ def test_dead_writer_is_restarted_if_there_is_no_replica_to_promote(fake_region:
     dead.kill()
     eventually(
         lambda: plane.started_servers[str(plane.writer)] is not dead and plane.is_running(str(plane.writer)),
-        "it runs",
+        "the writer has been restarted",
     )
     assert fake_region.writer_id("shop") == "shop-1"
 
@@ -58,7 +60,7 @@ def test_dead_writer_is_restarted_if_there_is_no_replica_to_promote(fake_region:
 def test_requested_failover_promotes_target_replica(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop", instances=3)
     fake_region.rds("FailoverDBCluster", DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-3")
-    eventually(lambda: fake_region.writer_id("shop") == "shop-3", "the target writes")
+    eventually(lambda: fake_region.writer_id("shop") == "shop-3", "the target is promoted")
     fake_region.wait_for_status("shop")
     events = fake_region.rds("DescribeEvents", SourceType="db-cluster", SourceIdentifier="shop")["Events"]
     assert any("shop-3" in event["Message"] for event in events)
@@ -80,7 +82,9 @@ def test_replica_promotion_repoints_all_readers_before_waiting_for_any(
     )
     fake_region.rds("FailoverDBCluster", DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-3")
     fake_region.wait_for_status("shop")
-    assert calls == ["repoint shop-2", "repoint shop-4", "wait for shop-4"], "shop-2 already replicates"
+    assert calls == ["repoint shop-2", "repoint shop-4", "wait for shop-4"], (
+        "shop-2 already replicates from the new writer, so only shop-4 is waited for"
+    )
 
 
 def test_restarted_region_completes_pending_failover(tmp_path: Path) -> None:
@@ -91,5 +95,5 @@ def test_restarted_region_completes_pending_failover(tmp_path: Path) -> None:
         before.rds("FailoverDBCluster", DBClusterIdentifier="shop")
         assert before.describe_cluster("shop")["Status"] == "failing-over"
     with start_fake_region(tmp_path, before.planes) as after:
-        eventually(lambda: after.writer_id("shop") == "shop-2", "the reader writes")
+        eventually(lambda: after.writer_id("shop") == "shop-2", "the reader is promoted")
         after.wait_for_status("shop")

@@ -99,11 +99,11 @@ def test_replica_failure_serves_stale_data_until_it_ends(target: TargetCluster) 
     target.query(f"SELECT aurora_inject_replica_failure(100, {LONG_SECONDS}, '{reader}')")
     number = target.write()
     lag = "SELECT 1 FROM aurora_replica_status() WHERE replica_lag_in_msec > 1000"
-    eventually(lambda: target.query(lag), "its lag grows")
+    eventually(lambda: target.query(lag), "the reader's lag exceeds one second")
     assert not target.reader_has(number)
     began = monotonic()
     target.query("SELECT aurora_inject_replica_failure(100, 1, '')", writer=False)
-    eventually(lambda: target.reader_has(number), "it has caught up")
+    eventually(lambda: target.reader_has(number), "the reader has caught up")
     assert monotonic() - began > 1
 
 
@@ -161,7 +161,10 @@ def test_injected_faults_survive_region_kill_and_still_expire(target: TargetClus
     region.wait_available(target.name)
     sql = f"SELECT 1 FROM marks WHERE n = {number}"
     assert region.query_with_retry(target.host(writer=False), sql)
-    eventually(lambda: target.unsynced_nodes() == {"c2": "paused"}, "only the long failure goes on")
+    eventually(
+        lambda: target.unsynced_nodes() == {"c2": "paused"},
+        "only the node with the long, total failure is still paused",
+    )
     region.query_with_retry(
         target.host(writer=True),
         "SELECT aurora_inject_disk_failure(0, i, false, 0) FROM unnest('{3,5}'::int[]) i",

@@ -183,7 +183,9 @@ def test_cluster_monitoring_overrides_instances_and_conflicts_are_rejected(fake_
 def test_deletion_protection_blocks_cluster_but_not_its_last_instance(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop", DeletionProtection=True)
     fake_region.rds("DeleteDBInstance", DBInstanceIdentifier="shop-1")
-    eventually(lambda: not fake_region.describe_cluster("shop")["DBClusterMembers"], "it is gone")
+    eventually(
+        lambda: not fake_region.describe_cluster("shop")["DBClusterMembers"], "the instance is deleted"
+    )
     with pytest.raises(AwsError, match="Cannot delete protected Cluster"):
         fake_region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
 
@@ -224,7 +226,8 @@ def test_instance_class_change_waits_for_maintenance_window(fake_region: FakeReg
     # Moving the window to the present applies the change.
     modify_instance(fake_region, PreferredMaintenanceWindow=window_in(0))
     eventually(
-        lambda: describe_instance(fake_region)["DBInstanceClass"] == "db.r6g.xlarge", "the window is used"
+        lambda: describe_instance(fake_region)["DBInstanceClass"] == "db.r6g.xlarge",
+        "the pending class change is applied",
     )
     fake_region.wait_for_status("shop")
     after = describe_instance(fake_region)
@@ -256,7 +259,7 @@ def test_cluster_rename_waits_for_maintenance_window(fake_region: FakeRegion) ->
     fake_region.wait_for_status("shop")
     assert fake_region.describe_cluster("shop")["PendingModifiedValues"] == {"DBClusterIdentifier": "store"}
     modify_cluster(PreferredMaintenanceWindow=window_in(0))
-    eventually(lambda: fake_region.store.get("DBCluster", "store"), "it has its name")
+    eventually(lambda: fake_region.store.get("DBCluster", "store"), "the cluster is renamed")
     fake_region.wait_for_status("store")
     assert (
         fake_region.writer_id("store"),
@@ -273,7 +276,8 @@ def test_pending_rename_is_dropped_if_name_is_taken_meanwhile(fake_region: FakeR
     fake_region.create_cluster("store", instances=0)
     fake_region.rds("ModifyDBCluster", DBClusterIdentifier="shop", PreferredMaintenanceWindow=window_in(0))
     eventually(
-        lambda: fake_region.describe_cluster("shop")["PendingModifiedValues"] == {}, "the window is used"
+        lambda: fake_region.describe_cluster("shop")["PendingModifiedValues"] == {},
+        "the pending rename is dropped",
     )
     assert {item["DBClusterIdentifier"] for item in fake_region.rds("DescribeDBClusters")["DBClusters"]} == {
         "shop",

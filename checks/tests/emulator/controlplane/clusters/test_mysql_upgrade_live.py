@@ -142,13 +142,14 @@ def test_upgrade_fails_prechecks_then_succeeds_and_both_versions_are_restorable(
             query(region, name, reader_sql, endpoint="ReaderEndpoint")
             == [(1, aurora_version_number(DEFAULT_VERSION), 2)]
         ),
-        "the reader follows",
+        "the reader runs the new version and has both rows",
     )
 
     # The continuous backup has restarted, and the snapshot from before the upgrade has the old version.
     moment = datetime.now(UTC)
     eventually(
-        lambda: region.describe_cluster(name)["LatestRestorableTime"] > moment, "the backup has the row"
+        lambda: region.describe_cluster(name)["LatestRestorableTime"] > moment,
+        "the continuous backup includes the inserted row",
     )
     query(region, name, "DROP TABLE notes")
     region.rds.restore_db_cluster_to_point_in_time(
@@ -173,17 +174,18 @@ def test_upgrade_fails_prechecks_then_succeeds_and_both_versions_are_restorable(
 def test_failed_upgrade_keeps_old_version_and_interrupted_upgrade_resumes(region: LocalRegion) -> None:
     name = create_cluster(region, instances=2)
     start_upgrade(region, name)
-    eventually(lambda: upgrade_servers(region), "the new version works on its copy", 120)
+    eventually(lambda: upgrade_servers(region), "a server of the new version runs on a copy of the data", 120)
     upgrade_servers(region)[0].kill()
     assert wait_for_version(region, name) == VERSION_3
     assert "could not convert its data" in event_messages(region, name)
     query(region, name, INSERT_SQL)
     eventually(
-        lambda: query(region, name, SELECT_SQL, endpoint="ReaderEndpoint") == ROWS_AFTER, "the reader follows"
+        lambda: query(region, name, SELECT_SQL, endpoint="ReaderEndpoint") == ROWS_AFTER,
+        "the reader has the inserted row",
     )
 
     start_upgrade(region, name)
-    eventually(lambda: upgrade_servers(region), "the new version works on its copy", 120)
+    eventually(lambda: upgrade_servers(region), "a server of the new version runs on a copy of the data", 120)
     region.kill()
     region.start()
     assert wait_for_version(region, name) == DEFAULT_VERSION, event_messages(region, name)

@@ -76,7 +76,7 @@ def verify_and_delete(region: LocalRegion, accepted: list[str], label: str) -> N
         items = rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]
         return {item["DBClusterSnapshotIdentifier"]: item["Status"] for item in items}
 
-    eventually(lambda: set(snapshots().values()) <= {"available"}, f"snapshots are made: {label}")
+    eventually(lambda: set(snapshots().values()) <= {"available"}, f"all snapshots are available: {label}")
     assert {name for name in accepted if name.startswith("s-")} <= set(snapshots()), label
     clusters = [item["DBClusterIdentifier"] for item in rds.describe_db_clusters()["DBClusters"]]
     assert {name for name in accepted if not name.startswith("s-")} <= set(clusters), label

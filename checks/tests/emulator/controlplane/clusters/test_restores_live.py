@@ -25,7 +25,10 @@ def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> No
     eventually(lambda: datetime.now(UTC) - before > timedelta(seconds=1), "a second has passed")
     region.query(endpoint, "DROP TABLE orders")
     region.query(endpoint, "CREATE TABLE later AS SELECT 1 AS n")
-    eventually(lambda: region.describe_cluster(name)["LatestRestorableTime"] > before, "it can be restored")
+    eventually(
+        lambda: region.describe_cluster(name)["LatestRestorableTime"] > before,
+        "the time before the DROP TABLE is restorable",
+    )
     copy = unique_name("r")
     region.rds.restore_db_cluster_to_point_in_time(
         DBClusterIdentifier=copy, SourceDBClusterIdentifier=name, RestoreToTime=before
@@ -38,7 +41,10 @@ def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> No
     assert region.query(endpoint, "SELECT to_regclass('orders'), n FROM later") == [(None, 1)]
     region.add_instance(copy, f"{copy}-2")
     reader = region.describe_instances(copy)[f"{copy}-2"]["Endpoint"]["Address"]
-    eventually(lambda: region.query_with_retry(reader, "SELECT max(id) FROM orders") == [(1001,)], "it reads")
+    eventually(
+        lambda: region.query_with_retry(reader, "SELECT max(id) FROM orders") == [(1001,)],
+        "the new reader has the inserted row",
+    )
 
 
 @pytest.mark.ci("long scenes")
@@ -96,7 +102,9 @@ def volume_bytes(region: LocalRegion, cluster: str) -> int:
         volume: dict[str, Any] = status["volume"]
         return volume if volume["bytes_counted_to"] >= written else None
 
-    return int((eventually(counted_volume, "the volume is counted") or {})["bytes_used"])
+    return int(
+        (eventually(counted_volume, "the volume's size includes all writes so far") or {})["bytes_used"]
+    )
 
 
 @on_each_runtime
@@ -104,7 +112,8 @@ def volume_bytes(region: LocalRegion, cluster: str) -> int:
 def test_clone_is_independent_and_volume_size_counts_only_its_changes(region: LocalRegion) -> None:
     name = region.create_cluster(instances=1)
     endpoint = region.describe_cluster(name)["Endpoint"]
-    # The first read of new rows sets hint bits, which changes their pages. Autovacuum would do that.
+    # The first read of new rows sets hint bits, which changes their pages. Turn autovacuum off so that it doesn't
+    # read the rows and change pages during the test.
     region.query(endpoint, "CREATE TABLE big (i int PRIMARY KEY, t text) WITH (autovacuum_enabled = off)")
     region.query(endpoint, "INSERT INTO big SELECT i, repeat('x', 500) FROM generate_series(1, 8000) AS i")
     table_bytes = region.query(endpoint, "SELECT pg_table_size('big')")[0][0]
@@ -172,7 +181,10 @@ def test_deletion_cancels_stuck_restore_and_stuck_reader_creation(region: LocalR
         DBClusterIdentifier=restored, SnapshotIdentifier=snapshot, Engine="aurora-postgresql"
     )
     restore_folder = cluster_folder(region, restored)
-    eventually(lambda: list(processes.find_postmasters(restore_folder)), "a server replays")
+    eventually(
+        lambda: list(processes.find_postmasters(restore_folder)),
+        "a server has started to replay WAL for the restore",
+    )
     rds.delete_db_cluster(DBClusterIdentifier=restored, SkipFinalSnapshot=True, DeleteAutomatedBackups=False)
 
     def names(items: str, key: str, response: dict[str, Any]) -> set[str]:
@@ -188,7 +200,8 @@ def test_deletion_cancels_stuck_restore_and_stuck_reader_creation(region: LocalR
     assert restored not in names("DBClusterAutomatedBackups", "DBClusterIdentifier", backups)
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=snapshot)
 
-    # Force the reader to be copied from the writer, which waits for a checkpoint.
+    # Force the new reader's data to be copied from the writer. That copy waits for a checkpoint, so suspending the
+    # checkpointer blocks it.
     bootstrap_file = folder / "volume" / "birth.json"
     bootstrap_file.write_text(json.dumps({**json.loads(bootstrap_file.read_text()), "first_log": ""}))
     ((pid,),) = region.query(endpoint, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")

@@ -120,7 +120,10 @@ def test_cross_region_snapshot_copy_keeps_tags_and_can_be_restored(tmp_path: Pat
             "CopyDBClusterSnapshot", **params, CopyTags=True, SourceRegion=first_region.name
         )
         assert response["DBClusterSnapshot"]["Status"] == "copying"
-        eventually(lambda: describe_snapshots(other_region)[0]["Status"] == "available", "it is copied")
+        eventually(
+            lambda: describe_snapshots(other_region)[0]["Status"] == "available",
+            "the copy is available in the other Region",
+        )
         (copy,) = describe_snapshots(other_region, DBClusterSnapshotIdentifier="moved")
         assert copy["SourceDBClusterSnapshotArn"] == source
         assert copy["DBClusterSnapshotArn"] == other_region.arn("cluster-snapshot", "moved")

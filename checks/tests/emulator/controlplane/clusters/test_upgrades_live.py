@@ -180,7 +180,11 @@ def test_failed_precheck_keeps_version_and_reports_reasons_until_fixed(region: L
     assert region.query(host, "SELECT count(*) FROM calls") == [(1000,)]
 
     def try_upgrade() -> bool:
-        """A slot is migrated only if it has consumed all WAL. Autovacuum may write more in between."""
+        """Advance the slot and upgrade. Return whether the upgrade succeeded.
+
+        A slot is migrated only if it has consumed all WAL. Autovacuum may write more WAL before the upgrade starts,
+        so an attempt can fail.
+        """
         region.query(host, "SELECT pg_replication_slot_advance('subscriber', pg_current_wal_lsn())")
         start_upgrade(region, name, "18", **params)
         region.wait_available(name, UPGRADE_SECONDS)
@@ -236,7 +240,7 @@ def test_minor_version_no_longer_offered_is_patched_at_region_start(region: Loca
 @marks.upgrades
 @pytest.mark.parametrize("seconds", [0.0, 2.0, 6.0])
 def test_cluster_can_be_deleted_during_upgrade(region: LocalRegion, seconds: float) -> None:
-    """The delays hit the prechecks, the snapshot and the downtime."""
+    """The delays aim the deletion at three phases of the upgrade: the prechecks, the snapshot and the downtime."""
     name = region.create_cluster(2, EngineVersion="17")
     start_upgrade(region, name, "18", AllowMajorVersionUpgrade=True)
     time.sleep(seconds)  # The delay chooses the phase of the upgrade.

@@ -66,10 +66,14 @@ def test_writer_az_outage_fails_over_and_third_lost_node_blocks_commits(region: 
         inject_fault(region, "az", zone, "undo")
     region.wait_available(name)
     old = region.describe_instances(name)[writer]["Endpoint"]["Address"]
-    eventually(lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(3,)], "it has all rows")
+    eventually(
+        lambda: region.query_with_retry(old, "SELECT count(*) FROM kept") == [(3,)],
+        "the old writer has all rows",
+    )
     assert f"AZ {zone} is out (killed)." in region.event_messages(name)
     eventually(
-        lambda: all(node["state"] == "in-sync" for node in volume_status(region, name)["nodes"]), "six nodes"
+        lambda: all(node["state"] == "in-sync" for node in volume_status(region, name)["nodes"]),
+        "all six storage nodes are in sync",
     )
 
 
@@ -82,7 +86,7 @@ def test_lost_read_quorum_emits_event_and_delays_failover_but_reader_serves(regi
         lambda: (
             region.query_with_retry(reader, "SELECT count(*) FROM pg_class WHERE relname = 'kept'") == [(1,)]
         ),
-        "replicated",
+        "the reader has the table",
     )
     for node in ("a1", "a2", "b1", "b2"):
         inject_fault(region, "storage-node", node, "kill", cluster=name)
@@ -95,7 +99,10 @@ def test_lost_read_quorum_emits_event_and_delays_failover_but_reader_serves(regi
     assert region.query(reader, "SELECT n FROM kept") == [(1,)]
     assert region.describe_cluster(name)["Status"] == "failing-over"
     inject_fault(region, "storage-node", "a1", "undo", cluster=name)
-    eventually(lambda: region.writer_id(name) == f"{name}-2", "with three of six it opens")
+    eventually(
+        lambda: region.writer_id(name) == f"{name}-2",
+        "the reader is promoted once three of six storage nodes answer",
+    )
     inject_fault(region, "storage-node", "a2", "undo", cluster=name)
     assert region.query_with_retry(cluster["Endpoint"], "INSERT INTO kept VALUES (2) RETURNING n") == [(2,)]
     assert len([message for message in region.event_messages(name) if message.startswith(expected)]) == 1
@@ -112,7 +119,9 @@ def test_destroyed_storage_node_is_rebuilt_after_ten_lab_seconds(
         return [event["Date"] for event in events if text in event["Message"]]
 
     inject_fault(region, "storage-node", "b1", "destroy", cluster=name)
-    (rebuilt,) = eventually(lambda: event_times("Storage node b1 has been rebuilt from "), "it is rebuilt")
+    (rebuilt,) = eventually(
+        lambda: event_times("Storage node b1 has been rebuilt from "), "the storage node is rebuilt"
+    )
     (lost,) = event_times("Storage node b1 has been destroyed.")
     # Event times are rounded to milliseconds, and the loss is recorded just before its event.
     assert (rebuilt - lost).total_seconds() > 10 / region.scale - 0.2

@@ -120,7 +120,7 @@ def test_document_change_wakes_only_its_clusters_reconcile_loop(
     # Changing the document wakes the controller without an explicit call.
     fake_region.update_document("DBCluster", "shop", lambda cluster: cluster.update(CopyTagsToSnapshot=True))
     shop, bakery = (fake_region.describe_cluster(name)["DbClusterResourceId"] for name in ("shop", "bakery"))
-    eventually(lambda: reconciles.count[shop] > before[shop], "it is reconciled")
+    eventually(lambda: reconciles.count[shop] > before[shop], "the changed cluster is reconciled")
     reconciles.wait_until_others_sleep()
     assert reconciles.count[bakery] == before[bakery]
 

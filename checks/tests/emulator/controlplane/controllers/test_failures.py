@@ -33,7 +33,9 @@ def test_permanent_start_error_fails_without_retry_and_emits_one_event(
     if step == "start_writer":
         instance = {"DBInstanceIdentifier": "shop-1", "DBInstanceClass": "db.r6g.large", **MYSQL}
         fake_region.rds("CreateDBInstance", DBClusterIdentifier="shop", **instance)
-    eventually(lambda: "failed" in fake_region.statuses("shop"), "it has failed")
+    eventually(
+        lambda: "failed" in fake_region.statuses("shop"), "the cluster or its instance has the status failed"
+    )
     assert len(failure_events(fake_region)) == 1
 
 
@@ -48,7 +50,7 @@ def test_error_with_random_path_is_emitted_once_and_again_at_retry_limit(
     monkeypatch.setattr(steps, "INSTANCE_RETRY_LIMIT_SECONDS", 5.0)
     monkeypatch.setattr(FakePlane, "create_volume", fail)
     create_mysql_cluster(fake_region)
-    eventually(lambda: fake_region.statuses("shop") == {"failed"}, "it has failed")
+    eventually(lambda: fake_region.statuses("shop") == {"failed"}, "the cluster has the status failed")
     assert [
         message.startswith("The cluster could not be created") for message in failure_events(fake_region)
     ] == [

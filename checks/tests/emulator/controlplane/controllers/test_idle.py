@@ -33,7 +33,7 @@ class IdleSleepCounter:
 
     def wait_for_more_passes(self) -> None:
         enough = self.passes + 20
-        eventually(lambda: self.passes >= enough, "it is measured again and again")
+        eventually(lambda: self.passes >= enough, "the controller has made 20 more passes")
 
 
 @pytest.fixture
@@ -66,7 +66,7 @@ def counter(fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> IdleSle
         lambda region: region.controllers.mark_all_active(),
         lambda region: region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=True),
     ],
-    ids=["a client", "the lab's interface", "a request"],
+    ids=["client connection", "lab API call", "RDS API request"],
 )
 def test_idle_cluster_is_measured_on_connection_or_api_request(
     counter: IdleSleepCounter, activity: Callable[[FakeRegion], object]
@@ -75,10 +75,10 @@ def test_idle_cluster_is_measured_on_connection_or_api_request(
     for _ in range(3):
         before = counter.idle_sleeps
         counter.region.controllers.wake_all()
-        eventually(lambda: counter.idle_sleeps > before, "it is idle")  # noqa: B023
+        eventually(lambda: counter.idle_sleeps > before, "the controller starts an idle sleep")  # noqa: B023
         before = counter.passes
         activity(counter.region)
-        eventually(lambda: counter.passes > before, "it is measured")  # noqa: B023
+        eventually(lambda: counter.passes > before, "the activity wakes the controller")  # noqa: B023
         counter.region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=False)
 
 
@@ -88,13 +88,15 @@ def test_idle_rds_instance_sleeps_until_connection_arrives(counter: IdleSleepCou
         region.create_rds_instance("pg", MultiAZ=True)
         (plane,) = region.planes.values()
         plane.lag_ms = 0.0
-        eventually(lambda: counter.idle_sleeps, "it is idle")
+        eventually(lambda: counter.idle_sleeps, "the controller starts an idle sleep")
         before = counter.passes
         region.paused_instances.request_connection("pg")
-        eventually(lambda: counter.passes > before, "it is measured")
+        eventually(lambda: counter.passes > before, "the connection wakes the controller")
 
 
-@pytest.mark.parametrize("measurement", [{"connections": 1}, {"lag_ms": 5.0}], ids=["a client", "lag"])
+@pytest.mark.parametrize(
+    "measurement", [{"connections": 1}, {"lag_ms": 5.0}], ids=["open connection", "replica lag"]
+)
 def test_cluster_with_connections_or_replica_lag_is_never_idle(
     counter: IdleSleepCounter, monkeypatch: pytest.MonkeyPatch, measurement: dict[str, Any]
 ) -> None:

@@ -48,11 +48,16 @@ def test_cpu_connections_and_replica_lag_are_published_per_instance(fast_clock_r
             held.execute(BURN_CPU_SQL)
             return max_cpu(DBInstanceIdentifier=writer)
 
-        eventually(lambda: burn() > 5, "the writer's CPU is seen")
+        eventually(lambda: burn() > 5, "the writer's CPUUtilization exceeds 5%")
         assert max_cpu(DBClusterIdentifier=name, Role="WRITER") > 5
-        eventually(lambda: connections(DBInstanceIdentifier=writer)[-1:] == [2.0], "and its connections")
+        eventually(
+            lambda: connections(DBInstanceIdentifier=writer)[-1:] == [2.0],
+            "the writer reports two connections",
+        )
         assert max(connections(DBClusterIdentifier=name, Role="READER")) == 0
-    eventually(lambda: connections(DBInstanceIdentifier=writer)[-1:] == [0.0], "they are gone")
+    eventually(
+        lambda: connections(DBInstanceIdentifier=writer)[-1:] == [0.0], "the writer reports no connections"
+    )
     assert metric_values(region, "AuroraReplicaLag", "Maximum", DBInstanceIdentifier=reader)
     assert not metric_values(region, "AuroraReplicaLag", "Maximum", DBInstanceIdentifier=writer)
 
@@ -71,14 +76,15 @@ def test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart(
         return int((cluster["volume"] or {}).get(f"billed_{kind}", 0))
 
     eventually(
-        lambda: metric_values(region, "VolumeWriteIOPs", "Sum", DBClusterIdentifier=name), "it is counted"
+        lambda: metric_values(region, "VolumeWriteIOPs", "Sum", DBClusterIdentifier=name),
+        "VolumeWriteIOPs has a data point",
     )
     writes = billed_ios("writes")
     region.query(endpoint, "CREATE TABLE big (i int, filling text)")
     with region.connect(endpoint) as connection:
         for number in range(200):
             connection.execute("INSERT INTO big VALUES (%s, '')", (number,))
-    eventually(lambda: billed_ios("writes") >= writes + 200, "each small commit is a unit of its own")
+    eventually(lambda: billed_ios("writes") >= writes + 200, "each small commit is billed as one write")
 
     writes = billed_ios("writes")
     wal = "SELECT wal_bytes FROM pg_stat_wal"
@@ -95,11 +101,13 @@ def test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart(
     reads = billed_ios("reads")
     pages = 40000 // 15
     region.query(endpoint, "SELECT sum(length(filling)) FROM big")
-    eventually(lambda: billed_ios("reads") > reads + pages * 0.4, "what did not fit the memory was read")
+    eventually(
+        lambda: billed_ios("reads") > reads + pages * 0.4, "pages that were not cached are billed as reads"
+    )
     total = billed_ios("writes")
     eventually(
         lambda: sum(metric_values(region, "VolumeWriteIOPs", "Sum", DBClusterIdentifier=name)) >= total * 0.9,
-        "CloudWatch has what was billed",
+        "VolumeWriteIOPs sums to at least 90% of the billed writes",
     )
 
     client.stop_region(region.home)

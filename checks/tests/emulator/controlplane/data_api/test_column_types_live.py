@@ -20,7 +20,7 @@ COLUMNS = {
     "doc jsonb": (1111, "jsonb", 1, 2147483647, 0, False, True),
     "feeling mood": (1111, "mood", 1, 2147483647, 0, False, True),
 }
-"""type, typeName, nullable, precision, scale, isSigned and isCaseSensitive by declaration."""
+"""For each column definition, the expected type, typeName, nullable, precision, scale, isSigned and isCaseSensitive."""
 UNSUPPORTED_TYPES = {
     "'r'::\"char\"": '"CHAR"',
     "'1 day'::interval": "INTERVAL",
@@ -76,7 +76,8 @@ def test_column_metadata_matches_aws_and_unsupported_types_are_rejected(
             lambda value=value: execute(f"select {value}"), "UnsupportedResultException"
         )
         assert f"The result contains the unsupported data type {type_name}." in message
-    # An unsupported type is no error without rows. A statement with a rejected result still takes effect.
+    # An unsupported type causes no error if the result has no rows. A statement whose result is rejected still takes
+    # effect.
     assert execute("select '1 day'::interval where false")["records"] == []
     expect_aws_error(
         lambda: execute("insert into thing (name) values ('tea') returning interval '1 day'"),

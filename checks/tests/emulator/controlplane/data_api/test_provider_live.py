@@ -241,7 +241,9 @@ def test_idle_transaction_is_rolled_back_after_timeout(
 def test_empty_result_with_iam_authentication_returns_metadata_without_hanging(
     fast_clock_region: LocalRegion,
 ) -> None:
-    """With IAM authentication, the region forwards the connection, so waiting for the server must not block it."""
+    """With IAM authentication, the region's own process forwards the connection. The Data API must not block that
+    forwarding while it waits for the server.
+    """
     cluster = fast_clock_region.create_cluster(EnableHttpEndpoint=True, EnableIAMDatabaseAuthentication=True)
     text = json.dumps({"username": MASTER_USERNAME, "password": PASSWORD})
     arn = fast_clock_region.boto_client("secretsmanager").create_secret(

@@ -226,4 +226,6 @@ def test_lesson_reset_deletes_linked_clusters_in_both_regions(
     linked.apis[HOME_REGION].create_cluster(multiRegionProperties=WITNESS_PROPERTIES)
     checkpoint.delete_dsql_clusters(linked.apis[HOME_REGION], lambda _message: None)
     for api in linked.apis.values():
-        eventually(lambda api=api: not api.list_clusters()["clusters"], "nothing is left")
+        eventually(
+            lambda api=api: not api.list_clusters()["clusters"], "the Region has no DSQL clusters left"
+        )

@@ -51,7 +51,7 @@ def test_recovery_restores_deleted_rows_and_deleted_cluster(cluster: DsqlCluster
     assert {cluster.identifier, restored.identifier} <= set(listed)
     deleted = cluster.api.get_cluster(identifier=restored.identifier, includeDeleted=True)
     assert deleted["status"] == "DELETED"
-    # A day is 2.4 hours on the lab clock.
+    # The lab clock runs ten times faster than real time, so the recovery period of one day lasts 2.4 real hours.
     assert deleted["recoveryDetails"]["recoverableUntil"] - deleted["deletionTime"] == timedelta(hours=2.4)
     restored_again = restore_cluster(cluster, deleted["deletionTime"], deleted["arn"])
     assert restored_again.query("SELECT number FROM seat ORDER BY 1") == [(1,), (2,), (4,)]

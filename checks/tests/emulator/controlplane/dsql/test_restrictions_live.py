@@ -62,7 +62,7 @@ def test_more_than_24_indexes_or_10_schemas_are_rejected(cluster: DsqlCluster) -
         "CREATE TABLE busy (id int PRIMARY KEY, n int)",
         *(f"CREATE INDEX ASYNC i{number} ON busy (n)" for number in range(23)),
     )
-    # The primary key's index is one of them.
+    # The primary key's index counts toward the limit of 24.
     assert cluster.expect_error("CREATE INDEX ASYNC one_more ON busy (n)") == (
         "54000",
         "more than 24 indexes per table are not allowed",

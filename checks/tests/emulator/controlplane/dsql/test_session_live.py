@@ -124,7 +124,7 @@ def test_concurrent_random_transfers_match_serial_execution(cluster: DsqlCluster
 
     with ThreadPoolExecutor(clients) as pool:
         confirmed = [transfer for done in pool.map(run_client, range(clients)) for transfer in done]
-    # The oracle: the same transfers one after another, in any order.
+    # Compute the expected balances by applying the same transfers one after another. Their order doesn't matter.
     balances = dict.fromkeys(range(1, account_count + 1), 50)
     for source, target, amount in confirmed:
         balances[source] -= amount
@@ -309,7 +309,7 @@ def test_sigv4_verification_rejects_wrong_action_cluster_expiry_or_signature(clu
 
 
 def test_sigv4_verification_accepts_token_parameters_in_any_order(cluster: DsqlCluster) -> None:
-    """Go and JavaScript sort the parameters, so that the signature is not the last one."""
+    """The AWS SDKs for Go and JavaScript sort a token's parameters, so the signature is not the last one."""
     address, _, query = cluster.auth_token().partition("?")
     for order in (sorted, lambda items: sorted(items, reverse=True)):
         token = f"{address}?{'&'.join(order(query.split('&')))}"

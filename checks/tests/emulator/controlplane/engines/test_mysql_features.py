@@ -1,4 +1,4 @@
-"""Tests of the features around an Aurora MySQL cluster. Those that need PostgreSQL are rejected."""
+"""Tests of other RDS features with an Aurora MySQL cluster. Features that need PostgreSQL reject the cluster."""
 
 from __future__ import annotations
 

@@ -197,7 +197,7 @@ def test_aws_wrapper_driver_reconnects_to_new_writer_after_failover(region: Loca
         cursor = connection.cursor()
         cursor.execute("SELECT @@aurora_server_id, @@innodb_read_only")
         ((writer, read_only),) = cursor.fetchall()
-    release_resources()  # otherwise, its threads keep this process alive
+    release_resources()  # otherwise, the AWS wrapper's threads keep this process alive
     assert writer != old_writer
     assert not read_only
     region.wait_available(shop)
@@ -233,7 +233,8 @@ def test_snapshot_point_in_time_and_clone_restores_have_expected_rows(region: Lo
         "clone": count + 1,
     }
     eventually(
-        lambda: region.describe_cluster(shop)["LatestRestorableTime"] > moment, "the moment is in the backup"
+        lambda: region.describe_cluster(shop)["LatestRestorableTime"] > moment,
+        "the target time is restorable",
     )
     region.rds.restore_db_cluster_from_snapshot(
         DBClusterIdentifier="of-snapshot", SnapshotIdentifier=snapshot, Engine="aurora-mysql"
@@ -252,7 +253,7 @@ def test_snapshot_point_in_time_and_clone_restores_have_expected_rows(region: Lo
 def test_backtrack_restores_deleted_rows_on_writer_and_reader(region: LocalRegion, shop: str) -> None:
     query(region, shop, INSERT_SQL)
     before, moment = query(region, shop, COUNT_SQL), datetime.now(UTC)
-    eventually(lambda: datetime.now(UTC) > moment + timedelta(milliseconds=5), "a moment has passed")
+    eventually(lambda: datetime.now(UTC) > moment + timedelta(milliseconds=5), "5 ms have passed")
     query(region, shop, "DELETE FROM notes")
     response = region.rds.backtrack_db_cluster(DBClusterIdentifier=shop, BacktrackTo=moment)
     assert response["Status"] == "applying"
@@ -286,7 +287,8 @@ def test_data_survives_region_kill_and_cluster_stop(region: LocalRegion, shop: s
     assert query(region, shop, COUNT_SQL) == before
     region.rds.stop_db_cluster(DBClusterIdentifier=shop)
     eventually(lambda: region.describe_cluster(shop)["Status"] == "stopped", "the cluster is stopped")
-    # The same error as from a lost machine, which makes AWS's drivers search for another writer.
+    # A stopped cluster gives the same error as a lost machine. That error makes AWS's drivers search for another
+    # writer.
     with pytest.raises(pymysql.err.OperationalError, match="Lost connection"):
         query(region, shop, COUNT_SQL)
     region.rds.start_db_cluster(DBClusterIdentifier=shop)

@@ -25,7 +25,7 @@ def regions(tmp_path: Path) -> Iterator[tuple[FakeRegion, FakeRegion]]:
 
 
 def create_global_cluster(region: FakeRegion, **params: Any) -> dict[str, Any]:
-    """Create the global database `create_global_cluster` from the cluster `shop`."""
+    """Create the global database `world` from the cluster `shop`."""
     arn = region.describe_cluster("shop")["DBClusterArn"]
     global_cluster: dict[str, Any] = region.rds(
         "CreateGlobalCluster", GlobalClusterIdentifier="world", SourceDBClusterIdentifier=arn, **params

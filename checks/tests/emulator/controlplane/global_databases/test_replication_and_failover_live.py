@@ -57,7 +57,7 @@ def test_secondary_replicates_reports_lag_and_rejects_writes(lab: LocalRegion) -
         database.rds("mars-1").describe_db_clusters()
     assert (
         database.rds("us-east-1").describe_db_clusters()["DBClusters"] == []
-    )  # the Region of most tutorials
+    )  # most tutorials use us-east-1, so that Region must work
 
 
 @pytest.mark.ci("servers and regions killed at random moments")
@@ -83,7 +83,7 @@ def test_region_killed_during_switchover_loses_no_acknowledged_write(lab: LocalR
                     lambda target_region=target_region: (
                         database.is_in_sync() and database.primary_region() == target_region
                     ),
-                    f"{target_region} writes",
+                    f"{target_region} is the primary Region",
                 )
         checker.wait_for_commits()
     assert checker.find_violations() == []
@@ -200,7 +200,7 @@ def test_removed_secondary_becomes_standalone_writable_cluster(lab: LocalRegion)
         GlobalClusterIdentifier=database.name, DbClusterIdentifier=arns[OTHER_REGION]
     )
     other_rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=database.name)
-    # For a moment, its endpoint is still a secondary's.
+    # For a moment, the endpoint still rejects connections as a secondary cluster's does, so retry.
     lab.query_with_retry(
         database.describe_cluster(OTHER_REGION)["Endpoint"], "INSERT INTO paid VALUES (1) RETURNING 1"
     )

@@ -183,7 +183,9 @@ def test_token_session_supports_bulk_copy_and_query_cancellation(iam: IamCluster
         with ThreadPoolExecutor(1) as pool:
             waiting = pool.submit(session.execute, "SELECT pg_sleep(30)")
             sleepers_sql = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%'"
-            eventually(lambda: iam.region.query(iam.host, sleepers_sql) == [(1,)], "it sleeps")
+            eventually(
+                lambda: iam.region.query(iam.host, sleepers_sql) == [(1,)], "the pg_sleep query is running"
+            )
             session.cancel_safe(timeout=10)
             with pytest.raises(psycopg.errors.QueryCanceled):
                 waiting.result(20)
@@ -213,7 +215,8 @@ def test_new_writer_accepts_tokens_after_failover(iam: IamCluster) -> None:
     iam.region.wait_available(iam.cluster)
     # For one TTL, the endpoint may still resolve to the old writer.
     eventually(
-        lambda: iam.query_as_jane("SELECT pg_is_in_recovery()") == [(False,)], "the new writer takes a token"
+        lambda: iam.query_as_jane("SELECT pg_is_in_recovery()") == [(False,)],
+        "the new writer accepts a token",
     )
 
 
@@ -281,7 +284,7 @@ def test_aws_wrapper_logs_in_with_iam_and_secrets_manager_plugins(iam: IamCluste
 
 @pytest.mark.ci("other drivers")
 def test_aws_cli_token_works_with_psql_as_in_user_guide(iam: IamCluster) -> None:
-    """UG `UsingWithRDS.IAMDBAuth.Connecting.AWSCLI.PostgreSQL`."""
+    """Follows the AWS User Guide's page `UsingWithRDS.IAMDBAuth.Connecting.AWSCLI.PostgreSQL`."""
     script = f"""
         export RDSHOST={iam.host}
         export PGPASSWORD="$(aws rds generate-db-auth-token --hostname $RDSHOST --port 5432 --region us-west-2 \\

@@ -41,7 +41,8 @@ def test_password_is_restored_after_crash_unless_changed_during_lease(
     with PasswordLeases(store).lease_password("cluster", "jane", connect_as_admin):
         cluster.query(cluster.one, "ALTER USER jane PASSWORD 'a-new-one-9'")
     assert can_log_in("a-new-one-9"), "a password that was set during the lease is kept"
-    # The crashed lease is only suspended. End it now, or it would end after the store is closed.
+    # The crash was simulated by not leaving the lease's context manager. Leave it now, or its cleanup would run after
+    # the store is closed.
     crashed_lease.__exit__(None, None, None)
     assert can_log_in("a-new-one-9"), "a password is not restored twice"
     store.close()

@@ -95,7 +95,7 @@ def test_lock_wait_appears_in_db_load_by_statement_and_wait_event(region: LocalR
             "db.wait_event.name": "transactionid",
             "db.wait_event.type": "Lock",
         }
-        eventually(lambda: expected in load_dimensions(), "the session that waits is seen")
+        eventually(lambda: expected in load_dimensions(), "the DB load includes the lock wait")
         holder.execute("commit")
         update.join(10)
     total, *by_wait = pi.get_resource_metrics(**params, MetricQueries=queries, PeriodInSeconds=1)[

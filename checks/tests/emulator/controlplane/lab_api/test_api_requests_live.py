@@ -33,14 +33,14 @@ def test_replica_lag_setting_survives_region_restart() -> None:
     with start_local_region() as region:
         name = region.create_cluster(instances=2)
         reader, query = region.describe_cluster(name)["ReaderEndpoint"], "SHOW recovery_min_apply_delay"
-        eventually(lambda: region.query(reader, query) == [("20ms",)], "the reader lags as on Aurora")
+        eventually(lambda: region.query(reader, query) == [("20ms",)], "the reader has the default lag")
         client.call_lab_api(region.home, "replica-lag", {"milliseconds": 700})
-        eventually(lambda: region.query(reader, query) == [("700ms",)], "the reader takes it up")
+        eventually(lambda: region.query(reader, query) == [("700ms",)], "the reader applies the new lag")
         client.stop_region(region.home)
         region.start()
         region.wait_available(name)
         assert client.region_status(region.home)["replica_lag_ms"] == 700
-        eventually(lambda: region.query(reader, query) == [("700ms",)], "it lags again")
+        eventually(lambda: region.query(reader, query) == [("700ms",)], "the lag survives the restart")
 
 
 def test_call_with_wrong_token_is_rejected(region: LocalRegion) -> None:
@@ -74,7 +74,7 @@ def test_fault_key_permits_fault_injection_only(region: LocalRegion) -> None:
 def test_az_faults_succeed_while_clusters_are_being_deleted(region: LocalRegion) -> None:
     rds = region.rds
     folders = region.home.data / "clusters"
-    # A DSQL cluster may stay for other tests.
+    # A DSQL cluster that other tests share may still exist, so expect its folder to remain.
     others = set(folders.glob("dsql-*"))
     names = [region.create_cluster(instances=0) for _ in range(3)]
     for name in names:
@@ -92,4 +92,4 @@ def test_az_faults_succeed_while_clusters_are_being_deleted(region: LocalRegion)
         return not rds.describe_db_clusters()["DBClusters"]
 
     eventually(inject_faults_and_check_deleted, "the clusters are deleted")
-    eventually(lambda: set(folders.iterdir()) == others, "nothing of them is left on the disk")
+    eventually(lambda: set(folders.iterdir()) == others, "the clusters' folders are deleted")

@@ -118,7 +118,7 @@ def test_aurora_event_texts_match_aws_wording() -> None:
     assert texts["0373"] == "Initiated resume for the DB instance."
     assert texts["0374"] == "Successfully resumed the DB instance."
     assert texts["0397"].startswith("Aurora finished changing the DNS name")
-    assert "0049" not in texts, "an RDS Multi-AZ event, not Aurora's (FACTS 7.2)"
+    assert "0049" not in texts, "0049 is an RDS Multi-AZ event, not an Aurora event (FACTS 7.2)"
     assert {AURORA_EVENTS[f"RDS-EVENT-00{n}"].categories for n in (69, 70, 71, 72, 73)} == {("failover",)}
 
 

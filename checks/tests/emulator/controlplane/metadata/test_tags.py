@@ -93,7 +93,11 @@ def test_default_groups_have_empty_tag_lists(call_rds: BareRegionClient, bare_re
 def test_invalid_duplicate_or_more_than_fifty_tags_are_rejected(
     call_rds: BareRegionClient, bare_region: BareRegion
 ) -> None:
-    """API `Tag`: keys have 1–128 characters and values up to 256, from a limited set, without `aws:` or `rds:`."""
+    """The limits are those of `Tag` in the API reference.
+
+    Keys have 1–128 characters and values up to 256. Both use a limited set of characters, and may not start with
+    `aws:` or `rds:`.
+    """
     arn = store_instance(bare_region)["DBInstanceArn"]
 
     def add(key: str, value: str = "v") -> None:

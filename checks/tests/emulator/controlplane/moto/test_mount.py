@@ -247,7 +247,7 @@ def create_topic_with_queue(server: HttpServer, name: str) -> tuple[str, str]:
 
 
 def test_sqs_long_poll_does_not_block_publish_and_returns_on_message() -> None:
-    # Long polls are tied to the process's newest server, so this test starts one.
+    # Long polling works only on the server that this process started last, so this test starts its own.
     with serve_providers({}) as server, ThreadPoolExecutor(1) as pool:
         topic, queue = create_topic_with_queue(server, "long-poll")
         started = time.monotonic()

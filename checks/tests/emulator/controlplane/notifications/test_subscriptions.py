@@ -21,7 +21,7 @@ def event_messages(notifications: list[dict[str, Any]]) -> list[str]:
 
 
 def test_subscription_is_read_back_after_create_modify_and_delete(served_region: ServedRegion) -> None:
-    """The calls of Terraform's `aws_db_event_subscription`, in its provider's order."""
+    """Make the same calls, in the same order, as Terraform's provider does for `aws_db_event_subscription`."""
     rds, (topic, _) = served_region.rds, served_region.create_subscribed_topic("terraform")
     other, _ = served_region.create_subscribed_topic("terraform-2")
     for name in ("tf-1", "tf-2"):
@@ -175,7 +175,7 @@ def test_failover_subscription_receives_started_and_completed_events(served_regi
     greeting, *notifications = served_region.receive_messages(queue, 3)
     assert "RDS will attempt" in greeting["Message"]
     events = [json.loads(notification["Message"])["Event ID"][-4:] for notification in notifications]
-    assert events == ["0073", "0071"], "to another AZ, and completed"
+    assert events == ["0073", "0071"], "a cross-AZ failover started (0073) and completed (0071)"
 
 
 def test_every_event_source_type_has_console_page_eventbridge_type_and_kind() -> None:

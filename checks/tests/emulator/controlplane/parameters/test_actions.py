@@ -30,7 +30,7 @@ def create_group(call: BareRegionClient, level: str, name: str = "Mine", **extra
 
 
 def modify_group(call: BareRegionClient, level: str, name: str, **values: str | tuple[str, str]) -> Any:
-    """Set parameters: a value, or a value with its apply method (`__` stands for a dot)."""
+    """Set parameters, each to a value or to a pair of value and apply method. `__` in a name stands for a dot."""
     parameters = []
     for parameter, setting in values.items():
         value, method = setting if isinstance(setting, tuple) else (setting, "pending-reboot")
@@ -51,7 +51,7 @@ def test_group_is_created_described_and_deleted(
     assert "_lab" not in group
 
     groups = call_rds(f"DescribeDB{level}ParameterGroups")[f"DB{level}ParameterGroups"]
-    # RDS for PostgreSQL has no cluster parameter groups here.
+    # The emulator has no cluster parameter groups for RDS for PostgreSQL.
     defaults = [DEFAULT_GROUP] if level else [DEFAULT_GROUP, "default.postgres17"]
     assert [item[name_field(level)] for item in groups] == [*defaults, "mine"]
     only = call_rds(f"DescribeDB{level}ParameterGroups", **{name_field(level): "MINE"})
@@ -325,7 +325,7 @@ def test_reset_clears_named_or_all_parameters_but_rejects_both(
 def test_reset_without_arguments_clears_instance_group_but_fails_for_cluster_group(
     call_rds: BareRegionClient, cluster_parameter_group: str, instance_parameter_group: str
 ) -> None:
-    """API `ResetDBParameterGroup.ResetAllParameters`: an instance's group resets all by default."""
+    """An instance parameter group resets all parameters by default (API `ResetDBParameterGroup.ResetAllParameters`)."""
     modify_group(call_rds, "", instance_parameter_group, work_mem="8192")
     call_rds("ResetDBParameterGroup", DBParameterGroupName=instance_parameter_group)
     assert call_rds.describe_parameters(instance_parameter_group, "", Source="user") == {}
@@ -364,6 +364,6 @@ def test_rds_postgresql_group_has_own_parameters_and_no_cluster_level(
         call_rds("ListTagsForResource", ResourceName=bare_region.arn("pg", "default.postgres17"))["TagList"]
         == []
     )
-    # There are no Multi-AZ DB clusters of RDS here.
+    # The emulator has no RDS Multi-AZ DB clusters, so this family has no cluster parameter groups.
     cluster = {"DBClusterParameterGroupName": "no", **params}
     assert expect_error(call_rds, "CreateDBClusterParameterGroup", **cluster)[0] == "InvalidParameterValue"

@@ -178,7 +178,9 @@ def _bounds(text: str) -> tuple[int, int]:
 def test_unknown_string_setting_is_hidden_but_unknown_integer_is_offered(
     call_rds: BareRegionClient, bare_region: BareRegion
 ) -> None:
-    """An arbitrary string could keep a later PostgreSQL from starting, whereas a number has a known range."""
+    """A later PostgreSQL may add settings. An arbitrary value for a string setting could keep the server from
+    starting, whereas a number has a known range.
+    """
     text, number = (
         {**row, "name": f"brand_new_{row['vartype']}", "context": "user", "category": "Query Tuning"}
         for row in PG_SETTINGS

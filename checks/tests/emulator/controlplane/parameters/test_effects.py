@@ -271,7 +271,9 @@ def test_locks_per_transaction_shrink_as_max_connections_grows(
     locks = {name: settings(DBInstanceClass=name) for name in ("db.t4g.medium", "db.r8g.48xlarge")}
     for effective in locks.values():
         per_transaction = int(effective["max_locks_per_transaction"])
-        assert per_transaction * int(effective["max_connections"]) >= 6400, "the total of stock PostgreSQL"
+        assert per_transaction * int(effective["max_connections"]) >= 6400, (
+            "fewer locks in total than default PostgreSQL"
+        )
         assert per_transaction == int(effective["max_pred_locks_per_transaction"])
     assert locks["db.r8g.48xlarge"]["max_locks_per_transaction"] == "10"
     set_values(

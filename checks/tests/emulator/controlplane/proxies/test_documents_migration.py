@@ -27,7 +27,7 @@ def test_duplicate_proxy_documents_from_switchover_are_merged_on_open(tmp_path: 
         region.create_cluster("green")
         green = region.rds("DescribeDBClusters")["DBClusters"][0]["DbClusterResourceId"]
         with region.store.transaction():
-            for name in ("door", "till"):  # `prx-…` sorts between these names
+            for name in ("door", "till"):  # the `prx-…` keys sort after `door` and before `till`
                 region.store.put(PROXY, f"prx-{name}", proxy_document(name, "blue"))
                 region.store.put(PROXY, name, proxy_document(name, green))
             region.store.put(

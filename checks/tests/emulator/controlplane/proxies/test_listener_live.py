@@ -165,12 +165,13 @@ def test_proxy_emits_events_for_its_changes_and_those_of_its_cluster(region: Loc
         assert event_messages()[1].startswith("RDS created endpoint e-")
         assert event_messages()[2:] == ["RDS modified DB proxy NAME."]
         region.add_instance(cluster, f"{cluster}-2")
-        eventually(lambda: len(event_messages()) == 4, "it has seen the new instance")
+        eventually(lambda: len(event_messages()) == 4, "the proxy emits an event for the new instance")
         for instance in region.describe_instances(cluster):
             rds.delete_db_instance(DBInstanceIdentifier=instance)
         rds.delete_db_cluster(DBClusterIdentifier=cluster, SkipFinalSnapshot=True)
         eventually(
-            lambda: "deletion of DB cluster" in event_messages()[-1], "it has seen that the cluster is gone"
+            lambda: "deletion of DB cluster" in event_messages()[-1],
+            "the proxy emits an event for the cluster's deletion",
         )
         assert rds.describe_db_proxy_targets(DBProxyName=name)["Targets"] == []
         # Another cluster can be registered now.

@@ -76,7 +76,8 @@ def test_proxy_forwards_copy_and_errors_but_ignores_cancel_requests(
             client.execute("select * from nowhere")
         with pytest.raises(psycopg.errors.DivisionByZero):
             client.execute("select %s / 0", [1])
-        # RDS Proxy ignores cancel requests (UG `rds-proxy`, limitations). Newer versions of libpq encrypt them.
+        # RDS Proxy ignores cancel requests (UG `rds-proxy`, limitations). Try both kinds: `cancel` sends the request
+        # unencrypted, and `cancel_safe` encrypts it with newer versions of libpq.
         for cancel in (client.cancel, client.cancel_safe):
             threading.Timer(0.2, cancel).start()
             assert client.execute("select 1 from pg_sleep(0.6)").fetchall() == [(1,)]
@@ -111,7 +112,8 @@ def test_read_only_endpoint_reaches_reader_and_full_pool_times_out(
     endpoints = rds.describe_db_proxy_endpoints(DBProxyName=name)["DBProxyEndpoints"]
     assert [item["IsDefault"] for item in endpoints] == [True, False]
     eventually(
-        lambda: region.query(endpoint["Endpoint"], "select pg_is_in_recovery()") == [(True,)], "it reads"
+        lambda: region.query(endpoint["Endpoint"], "select pg_is_in_recovery()") == [(True,)],
+        "the read-only endpoint reaches the reader",
     )
     assert region.query(host, "select pg_is_in_recovery()") == [(False,)]
     with pytest.raises(

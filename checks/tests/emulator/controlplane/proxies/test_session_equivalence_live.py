@@ -48,14 +48,14 @@ PINNING = (
     "listen news",
     "select '" + "x" * 17_000 + "'",
 )
-"""The statements that AWS documents for PostgreSQL (UG `rds-proxy-pinning`)."""
+"""The statements that pin a PostgreSQL session, according to AWS (UG `rds-proxy-pinning`)."""
 DEPENDENT = (
     "insert into own values (1)",
     "select count(*) from own",
     "fetch 2 from rows",
     "select 'anything'",
 )
-"""Statements that rely on the state of a pinning one, but don't pin."""
+"""Statements that use session state left by a pinning statement, but don't pin the session themselves."""
 PINS = {*PINNING, "execute greeting"}
 
 steps = st.tuples(
@@ -133,7 +133,8 @@ def test_random_statements_give_same_results_as_direct_connection(
             shared = backend_pid(newcomer)
             for pair in pairs:
                 has_separate_backend = backend_pid(pair.proxied) != shared
-                # psycopg sends DEALLOCATE ALL after a ROLLBACK if it has prepared statements.
+                # psycopg sends DEALLOCATE ALL after a ROLLBACK if it has prepared statements, which may pin the
+                # session too.
                 assert has_separate_backend == pair.pinned or (
                     has_separate_backend and prepares is not None
                 ), pair.history

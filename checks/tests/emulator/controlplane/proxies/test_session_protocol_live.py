@@ -117,7 +117,7 @@ def test_terminated_backend_disconnects_only_client_in_transaction(
                 ).fetchall()
                 == [(0,)]
             ),
-            "both have ended",
+            "both backends have exited",
         )
     for client in clients[1:]:
         assert client.execute("select 1").fetchall() == [(1,)]

@@ -85,12 +85,12 @@ def test_read_replica_has_no_drift_after_modify_and_replica_promotion(
         ]
         return groups[0]["ParameterApplyStatus"]
 
-    eventually(lambda: parameter_status() == "in-sync", "its parameters are applied")
+    eventually(lambda: parameter_status() == "in-sync", "the replica's parameters are applied")
     rds("PromoteReadReplica", **replica, BackupRetentionPeriod=2)
     promoted = {**expected, **FOLLOW_UP_PARAMS, "SourceDBInstanceIdentifier": None}
     eventually(
         lambda: find_drift(read_back_region.wait_available("DBInstance", replica), promoted) == {},
-        "it is promoted",
+        "the replica is promoted",
     )
     assert read_back_region.unexpected_statuses() == set()
 
@@ -172,7 +172,7 @@ def test_proxy_pool_config_and_target_are_read_back(read_back_region: ReadBackRe
     rds("DeleteDBProxy", DBProxyName="px")
     eventually(
         lambda: read_back_region.is_deleted("DBProxy", {"DBProxyName": "px"}, "DBProxyNotFoundFault"),
-        "it is gone",
+        "the proxy is deleted",
         10.0,
     )
     assert (

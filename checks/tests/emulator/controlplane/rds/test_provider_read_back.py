@@ -172,7 +172,8 @@ CASES: dict[str, tuple[str, Params, list[Params], str]] = {
     "cluster": ("DBCluster", CLUSTER, CLUSTER_CHANGES, "DBClusterNotFoundFault"),
     "member": ("DBInstance", MEMBER, MEMBER_CHANGES, "DBInstanceNotFound"),
     "rds instance": ("DBInstance", RDS_INSTANCE, RDS_INSTANCE_CHANGES, "DBInstanceNotFound"),
-    # RDS allows one storage change in six hours. CloudFormation always sends the size with it.
+    # RDS allows one storage change in six hours, so each change is a separate case. CloudFormation always sends
+    # AllocatedStorage together with Iops.
     "iops": ("DBInstance", PROVISIONED, [{"AllocatedStorage": 100, "Iops": 2000}], "DBInstanceNotFound"),
     "larger": ("DBInstance", PROVISIONED, [{"AllocatedStorage": 120, "Iops": 1200}], "DBInstanceNotFound"),
     "gp2": (
@@ -290,15 +291,15 @@ def test_resource_has_no_drift_through_create_modify_tag_and_delete(
         rds(f"Modify{kind}", **identifier, DeletionProtection=False)
         assert find_drift(read_back_region.wait_available(kind, identifier), expected) == {}
     rds(f"Delete{kind}", **identifier, **delete_params)
-    # A second deletion during the first returns an error that these tools tolerate.
+    # A second deletion during the first returns an error that Terraform and CloudFormation tolerate.
     code, _ = read_back_region.rds.expect_error(f"Delete{kind}", **identifier, **delete_params)
     assert f"{kind}NotFound" in code or f"Invalid{kind}State" in code
-    eventually(lambda: read_back_region.is_deleted(kind, identifier, fault), "it is gone")
+    eventually(lambda: read_back_region.is_deleted(kind, identifier, fault), "the resource is deleted")
     assert read_back_region.unexpected_statuses() == set()
 
 
 def test_failover_causes_no_drift(read_back_region: ReadBackRegion) -> None:
-    """The writer role is a read-only attribute."""
+    """A failover changes which instance is the writer, but that attribute is read-only and so is not drift."""
     names = [("DBCluster", "shop"), ("DBInstance", "shop-1"), ("DBInstance", "shop-2")]
 
     def read_back() -> list[Params]:

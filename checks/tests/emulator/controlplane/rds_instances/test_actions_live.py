@@ -61,7 +61,9 @@ def test_aurora_reader_and_replica_are_read_only_but_only_reader_is_failover_tar
         (instance_host(region, database), instance_host(region, replica)),
     ):
         region.query(writer, "CREATE TABLE kept AS SELECT 7 AS n")
-        eventually(lambda reader=reader: read_rows(region, reader) == [(7,)], "both can be read")
+        eventually(
+            lambda reader=reader: read_rows(region, reader) == [(7,)], "the reader or replica has the row"
+        )
         with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
             region.query(reader, "CREATE TABLE t ()")
     # An Aurora reader is a failover target, and a read replica is not (FACTS 4.7).
@@ -84,7 +86,7 @@ def test_replica_promotion_creates_independent_writable_instance(region: LocalRe
     assert describe_rds_instance(region, replica)["ReadReplicaSourceDBInstanceIdentifier"] == name
     assert describe_rds_instance(region, replica)["StatusInfos"][0]["Status"] == "replicating"
     region.query(instance_host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
-    eventually(lambda: read_rows(region, instance_host(region, replica)) == [(1,)], "replicated")
+    eventually(lambda: read_rows(region, instance_host(region, replica)) == [(1,)], "the replica has the row")
     region.rds.promote_read_replica(DBInstanceIdentifier=replica)
     eventually(
         lambda: "ReadReplicaSourceDBInstanceIdentifier" not in describe_rds_instance(region, replica),
@@ -99,7 +101,7 @@ def test_replica_promotion_creates_independent_writable_instance(region: LocalRe
     assert region.query(instance_host(region, replica), "SELECT n FROM kept ORDER BY n") == [(1,), (2,)]
     assert region.query(instance_host(region, name), "SELECT n FROM kept ORDER BY n") == [(1,), (3,)]
     assert describe_rds_instance(region, name)["ReadReplicaDBInstanceIdentifiers"] == []
-    # It can be the source of replicas itself, and outlives its former source.
+    # The promoted instance can be the source of replicas itself, and outlives its former source.
     region.rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
     second = create_read_replica(region, replica)
     assert region.query(instance_host(region, second), "SELECT count(*) FROM kept") == [(2,)]

@@ -89,11 +89,11 @@ def test_automated_snapshot_is_deleted_after_retention_period(region: FakeRdsReg
             [item["DBSnapshotIdentifier"] for item in automated_snapshots(region)]
             == [snapshot["DBSnapshotIdentifier"]]
         ),
-        "the old one is removed",
+        "the expired snapshot is deleted",
         10.0,
     )
     region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", BackupRetentionPeriod=0, ApplyImmediately=True)
-    eventually(lambda: not automated_snapshots(region), "without backups there is none")
+    eventually(lambda: not automated_snapshots(region), "disabling backups deletes the automated snapshots")
 
 
 @marks.rds_instances
@@ -113,7 +113,9 @@ def test_automated_snapshot_is_due_once_per_backup_window(region: FakeRdsRegion)
     assert not is_automated_snapshot_due(real_time_region, created, closed_window, [opened - 60])  # type: ignore[arg-type]
     future = datetime.now(UTC) + timedelta(days=7)
     ahead = [opened - 60, future.timestamp()]
-    assert is_automated_snapshot_due(real_time_region, created, window, ahead), "the clock was ahead"  # type: ignore[arg-type]
+    assert is_automated_snapshot_due(real_time_region, created, window, ahead), (
+        "a snapshot dated in the future is ignored"
+    )  # type: ignore[arg-type]
     assert is_automated_snapshot_due(region, iso_timestamp(future), closed_window, ahead[1:])
     assert is_automated_snapshot_due(real_time_region, created, closed_window, [opened - DAY_SECONDS])  # type: ignore[arg-type]
 

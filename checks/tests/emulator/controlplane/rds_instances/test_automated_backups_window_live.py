@@ -44,7 +44,10 @@ def event_messages(region: LocalRegion, name: str) -> list[str]:
 
 def stop_instance(region: LocalRegion, name: str) -> None:
     region.rds.stop_db_instance(DBInstanceIdentifier=name)
-    eventually(lambda: describe_rds_instance(region, name)["DBInstanceStatus"] == "stopped", "it has stopped")
+    eventually(
+        lambda: describe_rds_instance(region, name)["DBInstanceStatus"] == "stopped",
+        "the instance is stopped",
+    )
 
 
 def test_restore_of_stopped_instance_includes_last_commit(embedded_region: LocalRegion) -> None:
@@ -63,7 +66,10 @@ def test_promoted_replica_restores_with_writes_made_after_promotion(embedded_reg
     region.query(instance_host(region, source), "CREATE TABLE kept AS SELECT 1 AS n")
     name = create_read_replica(region, source)
     region.rds.promote_read_replica(DBInstanceIdentifier=name, BackupRetentionPeriod=7)
-    eventually(lambda: "LatestRestorableTime" in describe_rds_instance(region, name), "it has a backup")
+    eventually(
+        lambda: "LatestRestorableTime" in describe_rds_instance(region, name),
+        "the promoted replica has a backup",
+    )
     wait_for_instance(region, name)
     region.query_with_retry(instance_host(region, name), "INSERT INTO kept VALUES (2) RETURNING n")
     stop_instance(region, name)

@@ -66,7 +66,7 @@ def test_primary_keeps_writing_and_never_fails_over_while_standby_az_is_down(reg
         # With the standby gone, a primary that dies starts again in place: a stale standby is never promoted.
         server_port = instance_lab_status(region, name)["server_port"]
         region.inject_fault(name, "kill")
-        eventually(lambda: can_write(region, address), "restarted in place")
+        eventually(lambda: can_write(region, address), "the primary has restarted and accepts writes")
         assert instance_lab_status(region, name)["server_port"] == server_port
     wait_for_sync_standby(region, name)
     assert count_rows(region, address) == 2
@@ -79,7 +79,7 @@ def test_multi_az_fails_over_when_primary_az_hangs(region: LocalRegion) -> None:
     address = instance_host(region, name)
     region.query(address, "CREATE TABLE kept (at timestamptz DEFAULT now())")
     with az_outage(region, "a", "pause"):
-        eventually(lambda: can_write(region, address), "the standby writes")
+        eventually(lambda: can_write(region, address), "the promoted standby accepts writes")
         assert describe_rds_instance(region, name)["AvailabilityZone"] == "us-west-2b"
     wait_for_sync_standby(region, name)
     assert count_rows(region, address) == 1
@@ -90,15 +90,19 @@ def test_replica_serves_reads_and_can_be_promoted_while_source_az_is_down(region
     name = create_rds_instance(region)
     replica = create_read_replica(region, name)
     region.query(instance_host(region, name), "CREATE TABLE kept (at timestamptz DEFAULT now())")
-    eventually(lambda: has_replicated(region, replica), "replicated")
+    eventually(lambda: has_replicated(region, replica), "the replica has the table")
     with az_outage(region, "a"):
         eventually(lambda: instance_lab_status(region, name)["server"] == "stopped", "the source is down")
         assert count_rows(region, instance_host(region, replica)) == 0
         # A replica is only promoted manually, and may lack the last commits.
         region.rds.promote_read_replica(DBInstanceIdentifier=replica)
-        eventually(lambda: can_write(region, instance_host(region, replica)), "promoted, it writes")
+        eventually(
+            lambda: can_write(region, instance_host(region, replica)), "the promoted replica accepts writes"
+        )
     wait_for_instance(region, name)
-    eventually(lambda: can_write(region, instance_host(region, name)), "the source is back, and on its own")
+    eventually(
+        lambda: can_write(region, instance_host(region, name)), "the former source accepts writes again"
+    )
     assert count_rows(region, instance_host(region, replica)) == 1
 
 

@@ -68,7 +68,7 @@ def test_commit_waits_for_standby_but_not_for_read_replica(region: LocalRegion) 
     admin_query(region, replica, "SELECT pg_wal_replay_resume()")
     eventually(
         lambda: region.query(instance_host(region, replica), "SELECT count(*) FROM kept") == [(1,)],
-        "caught up",
+        "the replica has caught up",
     )
     # A frozen standby blocks commits until the region stops waiting for it.
     client.call_lab_api(region.home, "fault", {"instance": name, "action": "freeze", "standby": True})
@@ -128,7 +128,7 @@ def test_killed_primary_fails_over_without_data_loss_and_replica_follows(region:
     )
     region.query(instance_host(region, name), "CREATE TABLE after_it AS SELECT 1 AS n")
     wait_for_sync_standby(region, name)
-    eventually(lambda: has_replicated(region, replica), "the replica follows")
+    eventually(lambda: has_replicated(region, replica), "the replica replicates from the new primary")
 
 
 def has_replicated(region: LocalRegion, replica: str) -> bool:
@@ -151,7 +151,10 @@ def test_killed_single_az_primary_restarts_in_place_without_data_loss(region: Lo
     assert checker.find_violations() == []
     assert instance_lab_status(region, name)["server_port"] == server_port
     # It accepts writes shortly before the event is emitted.
-    eventually(lambda: "DB instance restarted." in region.event_messages(name, "db-instance"), "the event")
+    eventually(
+        lambda: "DB instance restarted." in region.event_messages(name, "db-instance"),
+        "the restart event is emitted",
+    )
     assert STARTED not in region.event_messages(name, "db-instance")
 
 
@@ -159,7 +162,9 @@ def test_killed_single_az_primary_restarts_in_place_without_data_loss(region: Lo
 def test_frozen_primary_fails_over_to_standby(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     region.inject_fault(name, "freeze")
-    eventually(lambda: COMPLETED in region.event_messages(name, "db-instance"), "failed over", 30)
+    eventually(
+        lambda: COMPLETED in region.event_messages(name, "db-instance"), "the failover has completed", 30
+    )
     assert region.query_with_retry(instance_host(region, name), "SELECT pg_is_in_recovery()") == [(False,)]
     wait_for_sync_standby(region, name)
 
@@ -219,6 +224,9 @@ def test_multi_az_failover_completes_once_across_region_restart(shutdown: str) -
         assert region.query_with_retry(address, "SELECT pg_is_in_recovery()") == [(False,)]
         region.query(address, "CREATE TABLE kept AS SELECT 1 AS n")
         wait_for_sync_standby(region, name)
-        eventually(lambda: read_rows(region, instance_host(region, replica)) == [(1,)], "the replica follows")
+        eventually(
+            lambda: read_rows(region, instance_host(region, replica)) == [(1,)],
+            "the replica replicates from the new primary",
+        )
         assert region.event_messages(name, "db-instance").count(COMPLETED) == 1
         delete_rds_instances(region)

@@ -26,7 +26,7 @@ def test_snapshots_of_primary_and_replica_restore_their_rows(embedded_region: Lo
         "CREATE TABLE kept AS SELECT generate_series(1, 5000) AS n",
         dbname="shop",
     )
-    eventually(lambda: _count_rows(region, replica) == 5000, "the replica has it")
+    eventually(lambda: _count_rows(region, replica) == 5000, "the replica has all rows")
     for source in (name, replica):
         snapshot, restored = unique_name("snap"), unique_name("again")
         rds.create_db_snapshot(DBSnapshotIdentifier=snapshot, DBInstanceIdentifier=source)

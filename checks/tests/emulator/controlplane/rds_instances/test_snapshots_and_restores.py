@@ -148,7 +148,7 @@ def test_instance_restored_from_final_snapshot_keeps_its_settings(region: FakeRd
 def test_point_in_time_restore_validates_request_and_keeps_settings(region: FakeRdsRegion) -> None:
     region.create_rds_instance(DBName="shop")
     region.create_rds_instance("without", BackupRetentionPeriod=0)
-    eventually(lambda: "LatestRestorableTime" in region.describe_instance(), "it has a backup")
+    eventually(lambda: "LatestRestorableTime" in region.describe_instance(), "the instance has a backup")
     assert "LatestRestorableTime" not in region.describe_instance("without")
     latest = {"SourceDBInstanceIdentifier": "pg", "UseLatestRestorableTime": True}
 
@@ -234,7 +234,7 @@ def test_class_change_password_reset_stop_and_start_emit_events(region: FakeRdsR
 
 @marks.rds_instances
 def test_storage_multi_az_and_backup_changes_emit_events(region: FakeRdsRegion) -> None:
-    """RUG `USER_Events.Messages`."""
+    """The messages are those on the page `USER_Events.Messages` of the RDS User Guide."""
     region.create_rds_instance(BackupRetentionPeriod=0)
     for params in (
         {"AllocatedStorage": 30},
@@ -244,7 +244,10 @@ def test_storage_multi_az_and_backup_changes_emit_events(region: FakeRdsRegion) 
     ):
         region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", ApplyImmediately=True, **params)
         region.wait_for_instance()
-    eventually(lambda: region.event_messages("pg")[-1] == "Finished DB instance backup.", "it is backed up")
+    eventually(
+        lambda: region.event_messages("pg")[-1] == "Finished DB instance backup.",
+        "the first backup has finished",
+    )
     region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", ApplyImmediately=True, BackupRetentionPeriod=0)
     region.wait_for_instance()
     assert region.event_messages("pg") == [
@@ -268,7 +271,7 @@ def test_instance_publishes_database_connections_metric(region: FakeRdsRegion) -
     dimensions = {"DBInstanceIdentifier": "pg"}
     eventually(
         lambda: region.metrics.recent_samples("DatabaseConnections", **dimensions),
-        "its connections are counted",
+        "DatabaseConnections has a sample",
         10.0,
     )
 
@@ -297,16 +300,17 @@ def test_dynamic_parameters_apply_immediately_and_static_ones_after_reboot(regio
 
     set_parameters("immediate", work_mem="8192", checkpoint_timeout="120")
     eventually(
-        lambda: region.server_parameters().get("work_mem") == "8192", "a dynamic parameter is read at once"
+        lambda: region.server_parameters().get("work_mem") == "8192",
+        "a dynamic parameter is applied without a reboot",
     )
     assert region.server_parameters()["checkpoint_timeout"] == "120"
     set_parameters("pending-reboot", max_connections="77")
-    eventually(lambda: apply_status() == "pending-reboot", "a static one waits for a reboot")
+    eventually(lambda: apply_status() == "pending-reboot", "a static parameter waits for a reboot")
     assert region.server_parameters()["max_connections"] == "112"
     region.rds("RebootDBInstance", DBInstanceIdentifier="pg")
     region.wait_for_instance()
     assert region.server_parameters()["max_connections"] == "77"
-    eventually(lambda: apply_status() == "in-sync", "and then it is in sync")
+    eventually(lambda: apply_status() == "in-sync", "the parameter group is in sync after the reboot")
     change = {"DBInstanceIdentifier": "pg", "DBParameterGroupName": "default.postgres17"}
     region.rds("ModifyDBInstance", **change)
     assert apply_status() == "pending-reboot"

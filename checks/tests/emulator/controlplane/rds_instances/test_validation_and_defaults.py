@@ -147,7 +147,8 @@ def test_second_storage_change_within_six_hours_is_rejected(region: FakeRdsRegio
     region.clock.scale = 10.0  # Slow enough that a busy machine doesn't miss the status.
     region.rds("ModifyDBInstance", **grow, AllocatedStorage=30)
     eventually(
-        lambda: region.describe_instance()["DBInstanceStatus"] == "storage-optimization", "it is optimized"
+        lambda: region.describe_instance()["DBInstanceStatus"] == "storage-optimization",
+        "storage optimization has started",
     )
     region.clock.scale = 300.0
     # Other modifications are allowed during storage optimization.
@@ -197,7 +198,11 @@ def test_disruptive_modifications_stay_pending_until_apply_immediately(region: F
         ({"BackupRetentionPeriod": 0}, "BackupRetentionPeriod", 0),
         ({"DBInstanceClass": "db.t4g.small"}, "DBInstanceClass", "db.t4g.small"),
         ({"NewDBInstanceIdentifier": "other"}, "DBInstanceIdentifier", "other"),
-        ({"AllocatedStorage": 21}, "AllocatedStorage", 22),  # At least a tenth more (API).
+        (
+            {"AllocatedStorage": 21},
+            "AllocatedStorage",
+            22,
+        ),  # Rounded up to an increase of 10% (API reference).
     ):
         instance = region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", **params)["DBInstance"]
         assert instance["PendingModifiedValues"][name] == value

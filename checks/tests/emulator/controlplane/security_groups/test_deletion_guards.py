@@ -51,7 +51,7 @@ def test_security_group_cannot_be_deleted_while_cluster_proxy_or_rule_uses_it(se
         lambda: rds.describe_db_proxies()["DBProxies"][0]["Status"] == "available", "the proxy is available"
     )
     rds.modify_db_proxy(DBProxyName="px", SecurityGroups=[other])
-    # A rule of another group refers to it.
+    # The group can't be deleted either while a rule of another group refers to it.
     rule = {"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "UserIdGroupPairs": [{"GroupId": group}]}
     ec2.authorize_security_group_ingress(GroupId=other, IpPermissions=[rule])
     assert expect_client_error(ec2.delete_security_group, GroupId=group) == violation
@@ -100,7 +100,7 @@ def test_default_security_group_is_only_deleted_with_its_vpc(served: ServedRegio
 
 
 def test_subnet_group_takes_vpc_and_zones_from_ec2_subnets(served: ServedRegion) -> None:
-    """API `DBSubnetGroup`, and the errors of `CreateDBSubnetGroup`."""
+    """Follows the API reference for `DBSubnetGroup` and for the errors of `CreateDBSubnetGroup`."""
     ec2, rds = served.boto_client("ec2"), served.rds
     vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
     first, same_zone, third = (

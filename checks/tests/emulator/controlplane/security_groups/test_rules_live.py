@@ -71,7 +71,7 @@ def test_client_times_out_unless_group_has_ingress_rule_for_port(
         return str(status["instances"][0]["problem"])
 
     assert f"--group-id {group} --protocol tcp --port 5432" in problem()
-    # Failed checks report the same problem.
+    # An exercise's check that fails reports the same problem to the learner.
     assert RegionView.from_home(region.home).security_group_problems() == [problem()]
     targets = rds.describe_db_proxy_targets(DBProxyName=proxy.partition(".")[0])["Targets"]
     instances = [item for item in targets if item["Type"] == "RDS_INSTANCE"]
@@ -83,7 +83,7 @@ def test_client_times_out_unless_group_has_ingress_rule_for_port(
         GroupId=group,
         IpPermissions=[{"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "UserIdGroupPairs": [pair]}],
     )
-    eventually(lambda: problem() == "", "the rule counts")
+    eventually(lambda: problem() == "", "the new ingress rule takes effect")
     assert region.query(host, "select 1") == [(1,)] == region.query(proxy, "select 1")
     ec2.revoke_security_group_ingress(
         GroupId=group,

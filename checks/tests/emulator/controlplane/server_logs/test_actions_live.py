@@ -31,7 +31,9 @@ def test_sql_errors_appear_in_log_files_and_once_in_cloudwatch(region: LocalRegi
         )
 
     # The server logs an error after sending it to the client.
-    eventually(lambda: 'relation "nowhere_2" does not exist' in download_log(), "it is written")
+    eventually(
+        lambda: 'relation "nowhere_2" does not exist' in download_log(), "the last error is in the log"
+    )
     (*_, newest) = rds.describe_db_log_files(DBInstanceIdentifier=instance)["DescribeDBLogFiles"]
     tail = rds.download_db_log_file_portion(
         DBInstanceIdentifier=instance, LogFileName=newest["LogFileName"], NumberOfLines=2

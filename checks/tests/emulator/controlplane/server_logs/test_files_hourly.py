@@ -117,7 +117,7 @@ def test_repeated_listing_reads_only_appended_bytes(tmp_path: Path) -> None:
     log = HourlyLogIndex(path)
     for _ in opened:
         log.list_files(include_csv=True)
-    # Once for the hourly files, and once for their CSV versions.
+    # New bytes are read twice: once for the hourly files, and once for their CSV versions.
     assert [file.count - FINGERPRINT_BYTES for file in opened] == [2 * len(first), 0, 2 * len(appended)]
 
 

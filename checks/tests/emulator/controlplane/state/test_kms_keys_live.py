@@ -68,7 +68,7 @@ def test_cluster_with_disabled_key_is_inaccessible_until_key_is_enabled(region: 
     kms.schedule_key_deletion(KeyId=key)
     wait_for_status(region, name, RECOVERABLE)
     assert "AutomaticRestartTime" not in region.describe_cluster(name)
-    # Deleting the writer meanwhile loses no data.
+    # Deleting the writer while the cluster is inaccessible loses no data.
     rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
     eventually(lambda: len(region.describe_instances(name)) == 1, "the writer is deleted")
     kms.cancel_key_deletion(KeyId=key)
@@ -133,7 +133,7 @@ def test_snapshot_copied_or_restored_with_new_key_survives_loss_of_old_key(regio
 
 @pytest.mark.ci("long scenes")
 def test_cluster_without_key_for_seven_days_can_only_be_restored_from_backup() -> None:
-    # Seven days take twelve seconds. A learner can't set the clock this fast.
+    # At this scale, seven lab days take twelve real seconds. A learner can't set the clock this fast.
     with start_local_region(scale=50_000.0) as region:
         rds, kms, key = region.rds, region.boto_client("kms"), create_key(region)
         name = region.create_cluster(KmsKeyId=key, DeletionProtection=True, BackupRetentionPeriod=35)

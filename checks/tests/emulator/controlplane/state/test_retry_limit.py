@@ -1,6 +1,7 @@
 """Tests of the retry limit of failing steps.
 
-A step that keeps failing ends, emits its cause, and leaves a resource that can be used or deleted.
+The controller gives up on a step that keeps failing, and emits an event with the cause. Afterwards the resource can
+still be used or deleted.
 """
 
 from __future__ import annotations
@@ -149,7 +150,7 @@ def test_cluster_can_be_deleted_while_step_is_being_retried(
         region.rds("StopDBCluster", DBClusterIdentifier="shop")
         region.wait_for_status("shop", "stopped")
         region.rds("StartDBCluster", DBClusterIdentifier="shop")
-    eventually(lambda: ERROR_MESSAGE in event_text(region, "shop"), "the cause is named")
+    eventually(lambda: ERROR_MESSAGE in event_text(region, "shop"), "an event reports the step's error")
     delete_cluster(region, "shop")
 
 
@@ -178,7 +179,7 @@ def test_password_change_is_applied_after_writer_recovers(
     region.rds("ModifyDBCluster", MasterUserPassword="battery-staple-9", **params)
     eventually(lambda: ERROR_MESSAGE in event_text(region, "shop"), "the writer does not start")
     monkeypatch.setattr(FakePlane, "start_writer", start)
-    eventually(lambda: plane.passwords["teacher"] == "battery-staple-9", "it is set")
+    eventually(lambda: plane.passwords["teacher"] == "battery-staple-9", "the new password is set")
     eventually(lambda: not region.describe_cluster("shop").get("PendingModifiedValues"), "nothing is pending")
 
 
@@ -193,7 +194,7 @@ def test_full_disk_is_retried_without_marking_instance_failed(
 
     monkeypatch.setattr(FakePlane, "start_reader", raise_disk_full)
     region.add_instance("shop", "shop-2")
-    eventually(lambda: "The disk is full" in event_text(region, "shop"), "the cause is named")
+    eventually(lambda: "The disk is full" in event_text(region, "shop"), "an event reports the full disk")
     assert "failed" not in region.statuses("shop")
     monkeypatch.setattr(FakePlane, "start_reader", start)
     region.wait_for_status("shop")
@@ -221,7 +222,7 @@ def test_deleting_cluster_aborts_its_running_restore(
     restore = EndlessRestore(monkeypatch)
     source = {"SourceDBClusterIdentifier": "shop", "UseLatestRestorableTime": True}
     region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="again", **source)
-    eventually(restore.started.is_set, "it is being restored")
+    eventually(restore.started.is_set, "the restore has started")
     delete_cluster(region, "again")
     assert "could not" not in event_text(region, "again")
 
@@ -237,7 +238,7 @@ def test_deleting_rds_instance_aborts_its_running_restore(
         region.rds(
             "RestoreDBInstanceFromDBSnapshot", DBInstanceIdentifier="again", DBSnapshotIdentifier="kept"
         )
-        eventually(restore.started.is_set, "it is being restored")
+        eventually(restore.started.is_set, "the restore has started")
         region.rds("DeleteDBInstance", DBInstanceIdentifier="again", SkipFinalSnapshot=True)
         region.wait_until_deleted("again")
         assert not [message for message in region.event_messages("again") if "could not" in message]

@@ -117,7 +117,7 @@ def test_removing_last_instance_keeps_data_for_next_writer(mysql_cluster: MySqlC
 
 
 @marks.mysql
-@pytest.mark.parametrize("has_hard_links", [True, False], ids=["hard links", "none"])
+@pytest.mark.parametrize("has_hard_links", [True, False], ids=["hard links", "no hard links"])
 def test_point_in_time_restore_works_with_and_without_hard_links(
     mysql_cluster: MySqlCluster,
     mysql_cluster_factory: ClusterFactory,
@@ -133,7 +133,7 @@ def test_point_in_time_restore_works_with_and_without_hard_links(
         if has_hard_links and number == 2:
             mysql_cluster.plane.backup.create_base_backup(
                 mysql_cluster.one.name
-            )  # It has the rows so far. The others are replayed.
+            )  # This base backup has the rows so far. Later rows are replayed from the binlog.
     before = time.time()
     mysql_cluster.query(mysql_cluster.one, "DELETE FROM acknowledged")
     past_image, latest_image = (
@@ -180,7 +180,7 @@ def test_backtrack_moves_volume_back_and_forward_within_backup_window(mysql_clus
     for moment, databases in (
         (time.time(), []),
         (earliest, [("shop",)]),
-    ):  # `earliest` is before the first instance.
+    ):  # `earliest` is a time before the first instance started.
         mysql_cluster.plane.backtrack(moment, MASTER, DATABASE)
         mysql_cluster.plane.start_writer(mysql_cluster.one)
         assert (
@@ -223,7 +223,8 @@ def test_readers_and_restores_keep_all_rows_after_binlog_reset(
             )
             plane.backup.archive_commits(None)
             if number == 2:
-                plane.kill(mysql_cluster.three.resource_id)  # It misses transactions that the reset discards.
+                # This reader misses transactions that the binlog reset discards.
+                plane.kill(mysql_cluster.three.resource_id)
                 mysql_cluster.query(mysql_cluster.one, "DELETE FROM acknowledged LIMIT 1")
                 mysql_cluster.query(mysql_cluster.one, INSERT_SQL)
                 eventually(

@@ -93,7 +93,7 @@ def test_scheduled_events_keep_definition_and_status_after_backtrack(mysql_clust
     run("SET time_zone = 'Asia/Tokyo'", f"CREATE EVENT Größe {YEARLY} DO DO 'é'", charset="latin1")
     eventually(
         lambda: mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM acknowledged"),
-        "`once` has run",
+        "the scheduled event `once` has run",
     )
     before = mysql_cluster.query(mysql_cluster.one, EVENTS_SQL)
     mysql_cluster.plane.backtrack(time.time(), MASTER)
@@ -110,7 +110,7 @@ def test_scheduled_events_keep_definition_and_status_after_backtrack(mysql_clust
     ticks = mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM ticks")
     eventually(
         lambda: mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM ticks") > ticks,
-        "`tick` runs",
+        "the scheduled event `tick` still runs after the backtrack",
     )
     assert mysql_cluster.query_value(mysql_cluster.one, "SELECT COUNT(*) FROM acknowledged") == 1
 

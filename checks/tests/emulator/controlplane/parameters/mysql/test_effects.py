@@ -102,7 +102,9 @@ def test_server_gets_only_changed_parameters_and_instance_group_wins(
 def test_parameters_of_common_terraform_module_are_accepted_and_applied(
     call_rds: BareRegionClient, bare_region: BareRegion, group: str
 ) -> None:
-    """The groups of terraform-aws-modules/rds-aurora's example, and what logical replication needs."""
+    """Use the parameters from the example of terraform-aws-modules/rds-aurora, and those that logical replication
+    needs.
+    """
     cluster = {
         "connect_timeout": "120",
         "log_output": "FILE",
