@@ -39,7 +39,7 @@ class EndpointResolver:
         return self._fallback(address or host, port, *args, **kwargs)
 
     def _redirect_port(self, name: str, port: Any) -> Any:
-        """Return the dedicated port of an endpoint that shares its address, or else `port`.
+        """Return `port`, or the endpoint's dedicated port where all endpoints share one IP address, as on macOS.
 
         The result isn't cached, because a recreated cluster gets different ports.
         """

@@ -106,6 +106,6 @@ def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
 
 
 def _utc_offset_minutes(region: RegionView, cluster: str) -> int:
-    """Return today's UTC offset of the depot's time zone, which is negative."""
+    """Return the current offset of `TIME_ZONE` from UTC in minutes, such as -480."""
     query = """select extract(epoch from now() at time zone %s - now() at time zone 'UTC')::int / 60"""
     return int(query_writer(region, cluster, query, TIME_ZONE)[0][0])

@@ -94,7 +94,7 @@ class RealAws:
     ) -> None:
         """Raise RealAwsError if the session's keys must not be sent to the endpoint.
 
-        If `endpoint_url` is given, requests go to the lab's region there instead of to AWS. `regions` are the Regions
+        If `endpoint_url` is given, requests go to the emulator at that URL, not to AWS. `regions` are the AWS Regions
         to search for resources; the default is all. If `is_profile_explicit` is false, the account is only the shell's
         default, and may not be the one that the user means.
         """

@@ -1,4 +1,4 @@
-"""Identifies this release of aurora-lab by a digest of its source, and records which releases have run on a home.
+"""Identifies this release of aurora-lab by a digest of its source, and records which releases used a home folder.
 
 No version number has to be bumped by hand. A checkout, an installed wheel and a plain copy of one commit have the
 same digest.
@@ -61,11 +61,11 @@ def _source_digest(*folders: str) -> str:
 
 
 def record_release(store: Store) -> None:
-    """Record that this release is running on the home of `store`."""
+    """Record in `store` that this release has used it."""
     earlier = [digest for digest in recorded_releases(store) if digest != region_code_digest()]
     store.put(REGION, "releases", {"ran": [*earlier, region_code_digest()][-MAX_RECORDED_RELEASES:]})
 
 
 def recorded_releases(store: Store) -> list[str]:
-    """Return the digests of the releases that have run on this home, the most recent last."""
+    """Return the digests of the releases that have used this store, the most recent last."""
     return list((store.get_uncached(REGION, "releases") or {}).get("ran", []))

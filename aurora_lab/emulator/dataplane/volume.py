@@ -278,7 +278,7 @@ def _try_password(servers: PostgreSqlServers, writer: str, password: str) -> Adm
 def _create_initial_objects(
     connection: AdminConnection, master: MasterUser, database: str | None, passwords: Mapping[str, str]
 ) -> None:
-    """Create the master user (TLS: FACTS 3.27) and the first database, and finally set the lab's passwords."""
+    """Create the master user and the first database, then set the passwords of the lab's own users."""
 
     def run(text: str, *names: str, password: str | None = None) -> None:
         values: list[sql.Composable] = [sql.Identifier(name) for name in names]

@@ -189,7 +189,8 @@ def _parse_exercise_id(text: str, get_max_points: MaxPointsLookup) -> tuple[str,
         return lesson, ""
     if match[1] != lesson and f"{lesson}.{exercise}0" in exercises:
         raise ValueError(
-            f"“{text}” may be {lesson}.{exercise} or {lesson}.{exercise}0. Write `exercise {lesson}.…`."
+            f"“{text}” may be {lesson}.{exercise} or {lesson}.{exercise}0, because spreadsheets drop zeros. "
+            f"Write `exercise {lesson}.{exercise}` or `exercise {lesson}.{exercise}0`."
         )
     if f"{lesson}.{exercise}" not in exercises:
         raise ValueError(

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.course`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 cell_matching.py  test_answers.py grader/test_shift.py grader/submissions/test_discovery.py
 checkpoint.py     test_standalone_exercise.py emulator/controlplane/dsql/test_multi_region_live.py

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.testing`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 cluster.py           testing/drill/test_binlog.py testing/fixtures/test_aurora.py
                      platforms/test_region_image_entrypoint.py

@@ -57,7 +57,7 @@ WITH RECURSIVE above (role) AS (
   UNION
     SELECT m.roleid FROM above JOIN pg_catalog.pg_authid r ON r.oid = above.role
     JOIN pg_catalog.pg_auth_members m ON m.member = r.oid
-    -- It may grant rds_iam, and its members still sign in with a password.
+    -- Skip rds_superuser: it has rds_iam only in order to grant it, and its members still use passwords.
     WHERE r.rolname <> 'rds_superuser' AND (m.inherit_option OR m.set_option)
 )
 SELECT EXISTS (

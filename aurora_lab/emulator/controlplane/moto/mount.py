@@ -61,9 +61,9 @@ class MotoMount:
         after_hooks: Mapping[str, Callable[[Any], None]] | None = None,
         long_poll_slots: LongPollSlots | None = None,
     ) -> None:
-        """Create the mount of one Region.
+        """Set up moto for one AWS Region.
 
-        `metrics` and `alarms` are the region's own, and are published before each CloudWatch request. `before_hooks`
+        `metrics` and `alarms` come from the emulator, and are copied into moto before each CloudWatch request. `before_hooks`
         and `after_hooks` map a service to a function that is called with moto's backend around each request.
 
         `share_lock_with` is another Region's mount, because moto serves one request at a time in all Regions.

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.cli.region`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 bill_tables.py    test_bill.py course/views/test_cluster_bill_live.py
 connect.py        test_status_tables_rds_instances.py cli/test_commands_live.py cli/test_main.py

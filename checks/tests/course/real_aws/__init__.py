@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.course.real_aws`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 api.py             test_cell_magic.py test_session.py test_free_plan.py
 errors.py          test_cell_magic.py test_session.py cli/region/test_aws.py

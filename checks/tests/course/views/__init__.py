@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.course.views`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 bill_picture.py  cli/region/test_bill.py
 map_changes.py   test_cluster_map.py

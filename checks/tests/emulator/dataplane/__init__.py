@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.dataplane`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 cluster_servers.py      test_postgresql_plane.py test_parameters.py emulator/dataplane/mysql/test_plane.py
 connections.py          test_health_check.py test_template_roles.py test_postgresql_plane.py

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.endpoints`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 addresses.py          test_router.py testing/test_port_redirects.py
 client_hello.py       test_handshake_fuzz.py test_handshake.py

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.grader.submissions`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 csv_tables.py         test_roster.py test_run.py test_grade_files.py
 gradebook_columns.py  test_gradebook.py test_grade_files.py

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.controlplane.clusters`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 auto_pause.py           test_auto_pause_and_capacity_live.py emulator/controlplane/test_branches_live.py
 deletion.py             test_deletion_repeated.py test_actions.py test_backups_live.py

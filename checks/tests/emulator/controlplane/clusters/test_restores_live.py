@@ -144,7 +144,7 @@ def test_clone_is_independent_and_volume_size_counts_only_its_changes(region: Lo
 
 @on_each_runtime
 def test_snapshot_after_failover_becomes_available(region: LocalRegion) -> None:
-    """In containers, tools see only the folders that are mounted, and the backup is in a separate one."""
+    """A snapshot runs PostgreSQL's tools on the backup's folder, so in a container that folder must be mounted."""
     cluster = region.create_cluster(instances=2)
     region.rds.failover_db_cluster(DBClusterIdentifier=cluster)
     region.wait_available(cluster)

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.controlplane.dsql`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 controller.py           test_recovery_live.py test_multi_region_live.py test_session_live.py
 locking_reads.py        test_transaction_isolation_live.py test_statements.py test_session_live.py

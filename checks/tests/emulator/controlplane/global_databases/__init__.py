@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.controlplane.global_databases`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 failover_actions.py  test_actions.py test_replication_and_failover_live.py
 lag_monitor.py       test_replication_and_failover_live.py

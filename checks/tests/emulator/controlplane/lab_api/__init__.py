@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.controlplane.lab_api`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 api.py        test_api_requests_live.py
 faults.py     test_api_requests_live.py emulator/controlplane/clusters/test_failover_az_outage_live.py

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.controlplane.pgwire`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 listener.py  emulator/controlplane/proxies/test_listener_live.py
              emulator/controlplane/iam_authentication/test_auth_tokens_live.py

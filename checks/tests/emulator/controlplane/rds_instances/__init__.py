@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.controlplane.rds_instances`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 backup_steps.py      test_restores_data_live.py test_automated_backups_window_live.py test_automated_backups_live.py
 controller.py        test_az_outage_live.py test_multi_az_live.py test_actions_live.py

@@ -1,6 +1,7 @@
 """Tests of `aurora_lab.emulator.controlplane.api.codec`.
 
-These modules are tested in files with other names. A path with a folder starts at `checks/tests/`.
+The modules below have no `test_<module>.py`. Their tests are in the files on the right. A bare file name is in
+this folder, and any other path is relative to `checks/tests/`.
 
 base.py             test_botocore_round_trip.py emulator/controlplane/api/test_application.py
 error_responses.py  test_botocore_round_trip.py emulator/controlplane/api/test_server.py
