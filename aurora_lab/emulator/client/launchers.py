@@ -42,9 +42,9 @@ PLUGINS_SECTION = f"""\
 aurora_lab = {AWS_CLI_PLUGIN}
 """
 LEGACY_PLUGIN_ENTRY = re.compile(
-    r"^(# Keeps version 1 .*\n)?aurora_lab *= *aurora_lab\.region\.aws_cli\b.*\n?", re.MULTILINE
+    r"^(# Keeps version 1 .*\n)?aurora_lab *= *aurora_lab\.region\.(outside\.)?aws_cli\b.*\n?", re.MULTILINE
 )
-"""The entry that earlier releases wrote. It must be removed, because AWS clients reject duplicate keys."""
+"""The entries that earlier releases wrote. They must be removed, because AWS clients reject duplicate keys."""
 DEFAULT_PROFILE_SECTION = f"""\
 [default]
 # For programs that select this profile explicitly, which makes them ignore the keys in the environment.

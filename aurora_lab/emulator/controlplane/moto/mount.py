@@ -63,8 +63,9 @@ class MotoMount:
     ) -> None:
         """Set up moto for one AWS Region.
 
-        `metrics` and `alarms` come from the emulator, and are copied into moto before each CloudWatch request. `before_hooks`
-        and `after_hooks` map a service to a function that is called with moto's backend around each request.
+        `metrics` and `alarms` come from the emulator, and are copied into moto before each CloudWatch request.
+        `before_hooks` and `after_hooks` map a service to a function that is called with moto's backend around each
+        request.
 
         `share_lock_with` is another Region's mount, because moto serves one request at a time in all Regions.
         `long_poll_slots` limits how many long polls may wait for a message at once.

@@ -8,6 +8,7 @@ import re
 import sys
 from pathlib import Path
 
+import botocore.configloader
 import botocore.session
 import pytest
 
@@ -124,3 +125,14 @@ def test_configure_shell_clients_preserves_aws_config_and_is_idempotent(tmp_path
     configure_shell_clients(home, INFO, {})
     assert file.read_text() == after
     assert [path.name for path in tmp_path.glob("aws-config*")] == [file.name]
+
+
+@pytest.mark.parametrize("module", ["aurora_lab.region.aws_cli", "aurora_lab.region.outside.aws_cli"])
+def test_configure_shell_clients_replaces_plugin_entry_of_earlier_release(
+    tmp_path: Path, module: str
+) -> None:
+    home = Home(tmp_path)
+    file = Path(home.environment(INFO)["AWS_CONFIG_FILE"])
+    file.write_text(f"[plugins]\n# Keeps version 1 of the AWS CLI in the lab.\naurora_lab = {module}\n")
+    configure_shell_clients(home, INFO, {})
+    assert botocore.configloader.load_config(file)["plugins"] == {"aurora_lab": AWS_CLI_PLUGIN}
