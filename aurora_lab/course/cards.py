@@ -108,7 +108,7 @@ def with_checkpoint_notice(card: Card) -> Card:
 def build_unchecked_card(exercise: str, title: str) -> Card:
     """Return the placeholder under a check that hasn't run. It says when to run it and what a pass looks like."""
     goal = (
-        f"Run this cell after your answer. Once the exercise is solved, it shows `{Status.PASS.value[0]} "
+        f"Run this cell after your answer. Solved, it says `{Status.PASS.value[0]} "
         f"{format_passed_title(exercise, title)}`."
     )
     return Card(Status.PENDING, f"{exercise} {title}: not checked yet", (("", goal),))

@@ -46,9 +46,9 @@ def test_doctor_recognizes_port_5432_held_by_region(home: Home, region: StubLabA
 
 def test_sandbox_description_suggests_root_only_to_other_users(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("os.geteuid", lambda: 1000)
-    assert "or root, would" in ProcessSandbox(None, namespaces=False).description
+    assert "a container engine, or root)" in ProcessSandbox(None, namespaces=False).description
     monkeypatch.setattr("os.geteuid", lambda: 0)
-    assert "every user may read, would" in ProcessSandbox(None, namespaces=False).description
+    assert "folders that every user may read)" in ProcessSandbox(None, namespaces=False).description
 
 
 @pytest.mark.parametrize("command", ["notes", "build"])
