@@ -104,7 +104,13 @@ class ClusterDeletionActions(Actions):
                     f"Cannot create a snapshot because the database cluster {cluster['DBClusterIdentifier']} is not "
                     f"currently in the available state: it is {cluster['Status']}.",
                 )
-            if cluster["Status"] not in DELETABLE_STATUSES and not failure_cause(region, cluster):
+            # Deleting the instances of a cluster that couldn't start clears the failure before it ends `starting`.
+            has_nothing_to_start = cluster["Status"] == "starting" and not DeleteDBInstances
+            if not (
+                cluster["Status"] in DELETABLE_STATUSES
+                or has_nothing_to_start
+                or failure_cause(region, cluster)
+            ):
                 raise cluster_state_error(cluster)
             if FinalDBSnapshotIdentifier is not None:
                 name = normalize_identifier(FinalDBSnapshotIdentifier, "FinalDBSnapshotIdentifier", 255)
