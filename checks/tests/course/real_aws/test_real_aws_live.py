@@ -305,7 +305,7 @@ def test_aws_check_plan_and_teardown_commands_work_with_on_lab(
     assert code == 0, text
     assert "Account 123456789012" in text
     assert "us-west-2 (the local lab, not AWS)" in text
-    assert "aurora-postgresql: version 17." in text
+    assert "aurora-postgresql: the current default version is 17." in text
     assert f"DB cluster {name} in us-west-2 (" in text
     assert "lesson 05, expires in 2.0 h" in text
     code, text = run("plan", "05")
@@ -325,4 +325,4 @@ def test_aws_check_plan_and_teardown_commands_work_with_on_lab(
         "with nothing to remove, teardown asks for no confirmation"
     )
     code, text = run("check")
-    assert (code, "Nothing tagged made-by=aurora-lab is there." in text) == (0, True)
+    assert (code, "Nothing tagged made-by=aurora-lab was found." in text) == (0, True)

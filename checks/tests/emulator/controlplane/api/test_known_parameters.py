@@ -6,15 +6,14 @@ import json
 import tomllib
 from collections.abc import Iterator
 from importlib.metadata import version
-from pathlib import Path
 from typing import Any
 
 import pytest
 from botocore.exceptions import ClientError
 
-import aurora_lab
 from aurora_lab.emulator.controlplane.api import dispatch, known_parameters
 from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
+from support import TESTS_FOLDER
 from support.fakes.region import MASTER_LOGIN
 from support.fakes.served_region import ServedRegion, start_served_region
 
@@ -53,7 +52,7 @@ def newer_client(served: ServedRegion, service: str, fields: dict[str, Any]) -> 
 
 
 def test_known_parameters_file_matches_pinned_botocore() -> None:
-    project = tomllib.loads((Path(aurora_lab.__file__).parents[1] / "pyproject.toml").read_text())
+    project = tomllib.loads((TESTS_FOLDER.parents[1] / "pyproject.toml").read_text())
     text = dispatch.KNOWN_PARAMETERS_FILE.read_text()
     listed_version = text.partition("\n")[0].removeprefix("# botocore ")
     assert f"botocore=={listed_version}" in project["tool"]["uv"]["constraint-dependencies"]

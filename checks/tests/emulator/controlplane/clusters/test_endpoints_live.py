@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import closing
 
 import psutil
 import pytest
@@ -107,11 +108,13 @@ def test_psql_connects_by_endpoint_name_with_tls(region: LocalRegion, mode: str)
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has a forwarder process")
 def test_region_reports_status_and_accepts_connections_after_forwarder_dies(region: LocalRegion) -> None:
     name = region.create_cluster(instances=1)
-    children = psutil.Process(region.info.pid).children()
-    (forwarder,) = [
-        process for process in children if "endpoints.forwarder_process" in " ".join(process.cmdline())
-    ]
-    forwarder.kill()
+    # The forwarder runs only while there are connections to forward.
+    with closing(region.connect(region.describe_cluster(name)["Endpoint"])):
+        children = psutil.Process(region.info.pid).children()
+        (forwarder,) = [
+            process for process in children if "endpoints.forwarder_process" in " ".join(process.cmdline())
+        ]
+        forwarder.kill()
     eventually(
         lambda: forwarder.status() == psutil.STATUS_ZOMBIE, "the forwarder has exited and is not reaped yet"
     )
