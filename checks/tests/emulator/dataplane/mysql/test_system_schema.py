@@ -23,7 +23,7 @@ from support.live.mysql_cluster import MASTER, MySqlCluster, make_mysql_cluster_
 from support.waiting import eventually
 
 GUIDE = tomllib.loads(Path(__file__).with_name("aws_guide.toml").read_text(encoding="utf-8"))
-README = Path(__file__).resolve().parents[5] / "aurora_lab/README.md"
+DIFFERENCES_PAGE = Path(__file__).resolve().parents[5] / "docs/reference/differences/aurora-mysql.md"
 VERSION_3 = next(iter(MYSQL_VERSIONS))
 pytestmark = [
     marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/"),
@@ -86,14 +86,14 @@ def test_global_variables_match_aws_guide(default_cluster: MySqlCluster) -> None
         assert {name: variables[name] for name in expected} == expected
 
 
-def test_stored_procedures_match_aws_guide_and_readme_lists_missing_ones(
+def test_stored_procedures_match_aws_guide_and_docs_list_missing_ones(
     default_cluster: MySqlCluster,
 ) -> None:
     procedures = {row[1] for row in run(default_cluster, "SHOW PROCEDURE STATUS WHERE db = 'mysql'")}
     assert procedures == set(GUIDE["procedures"]["here"])
-    readme = " ".join(README.read_text(encoding="utf-8").split())
+    page = " ".join(DIFFERENCES_PAGE.read_text(encoding="utf-8").split())
     for name in GUIDE["procedures"]["missing"]:
-        assert name in readme
+        assert name in page
 
 
 def test_master_user_auth_plugin_and_tls_requirement_match_aws_guide(default_cluster: MySqlCluster) -> None:
