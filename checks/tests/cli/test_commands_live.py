@@ -29,10 +29,13 @@ pytestmark = [marks.isolated_cli, pytest.mark.user]
 
 ROOT = Path(__file__).resolve().parents[3]
 TIMEOUT_SECONDS = 120.0
+PAGE_TIMEOUT_SECONDS = 600.0
+UV_RUN_STUB = 'uv() { [ "$1" = run ] && shift && "$@"; }\n'
+"""Replaces `uv run`, which could change the environment that the tests are running in."""
 
 
 def bash(
-    script: str, home: Home, *, check: bool = True, **variables: str
+    script: str, home: Home, *, check: bool = True, timeout: float = TIMEOUT_SECONDS, **variables: str
 ) -> subprocess.CompletedProcess[str]:
     """Run `script` in a bash that has `aurora-lab` on its PATH and a user's own AWS settings."""
     environ = {
@@ -44,7 +47,7 @@ def bash(
         **variables,
     }
     result = run_command(
-        ["bash", "--norc", "-eu", "-o", "pipefail", "-c", script], env=environ, timeout=TIMEOUT_SECONDS
+        ["bash", "--norc", "-eu", "-o", "pipefail", "-c", script], env=environ, timeout=timeout
     )
     assert not check or result.returncode == 0, f"{script}\n{result.stdout}\n{result.stderr}"
     return result
@@ -57,11 +60,19 @@ def live_region() -> Iterator[LocalRegion]:
         yield local_region
 
 
-def readme_session() -> str:
-    """The commands that the lessons' README has a learner type in a terminal."""
-    text = (ROOT / "lessons" / "README.md").read_text(encoding="utf-8")
-    (session,) = re.findall(r"^```bash\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
-    return str(session)
+def page_script(page: str) -> str:
+    """Return the `bash` and `sql` blocks of a learners' page as one script.
+
+    `sh` blocks are left out: they install uv, or run JupyterLab until Ctrl-C.
+    """
+    text = (ROOT / "docs" / "learners" / page).read_text(encoding="utf-8")
+    blocks = re.findall(r"^```(\w*)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+    assert {language for language, _ in blocks} <= {"bash", "sql", "sh"}
+    return UV_RUN_STUB + "".join(
+        code if language == "bash" else f"psql -h \"$WRITER\" -v ON_ERROR_STOP=1 <<'SQL'\n{code}SQL\n"
+        for language, code in blocks
+        if language != "sh"
+    )
 
 
 @pytest.mark.ci("long scenes")
@@ -83,19 +94,39 @@ def test_region_started_by_jupyterlab_can_be_restarted_from_shell(tmp_path: Path
         shutil.rmtree(folder)
 
 
-@pytest.mark.ci("everything that the README has one type")
-def test_readme_terminal_session_works() -> None:
+@pytest.mark.ci(
+    "the commands in the learners' pages",
+    unless=("docs/learners/getting-started.md", "docs/learners/terminal.md", "docs/learners/cheat-sheet.md"),
+    every=1,
+)
+@pytest.mark.timeout(2 * PAGE_TIMEOUT_SECONDS)
+def test_commands_in_learner_pages_work_in_order() -> None:
     folder = make_short_temp_folder()
     home = Home(folder / "home")
+
+    def run(script: str) -> str:
+        workspace = str(folder / "workspace")
+        return bash(script, home, timeout=PAGE_TIMEOUT_SECONDS, AURORA_LAB_WORKSPACE=workspace).stdout
+
     try:
-        started = bash("aurora-lab start --runtime embedded; aurora-lab start", home)
-        assert started.stdout.count("The region us-west-2 is ready (embedded runtime)") == 2
-        result = bash('eval "$(aurora-lab env)"\n' + readme_session(), home)
-        assert re.search(r"shop-2 +\| tea", result.stdout), result.stdout
-        assert re.search(r"shop-1 +writer +available", result.stdout)
-        assert "Started" in result.stdout or "failover" in result.stdout.lower()
-        stopped = bash("aurora-lab stop; aurora-lab stop", home)
-        assert stopped.stdout.splitlines()[-1] == "The region is not running."
+        # The pages' own `start` finds the region running, so the runtime is the same with and without Docker.
+        start = "aurora-lab start --runtime embedded\n"
+        output = run(start + page_script("getting-started.md"))
+        assert output.count("The region us-west-2 is ready (embedded runtime)") == 2
+        assert client.find_running_region(home) is None
+
+        output = run(start + page_script("terminal.md"))
+        assert re.search(r"shop-2 +\| tea", output), output
+        assert re.search(r"shop-1 +writer +available", output)
+        assert "Started" in output or "failover" in output.lower()
+
+        connect = 'eval "$(aurora-lab env)"\n[[ $AWS_ENDPOINT_URL == http://127.* ]] || exit 1\n'
+        output = run(connect + page_script("cheat-sheet.md"))
+        assert "\norders-2\n" in output, "the reader endpoint reaches the reader"
+        assert "INSERT 0 1" in output, "the SQL blocks have run"
+        assert [cluster["id"] for cluster in client.region_status(home)["clusters"]] == ["shop"]
+
+        assert run("aurora-lab stop; aurora-lab stop").splitlines()[-1] == "The region is not running."
         assert bash("aurora-lab status", home, check=False).returncode == 1
     finally:
         client.stop_region(home)
