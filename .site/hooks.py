@@ -1,0 +1,55 @@
+"""MkDocs hooks that add the lessons and the navigation, and check the result."""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.structure.files import File, Files
+from mkdocs.structure.pages import Page
+
+from aurora_lab.cli.authoring.site.lessons import FACT_ROW, FACTS_PAGE, add_fact_anchors, build_lesson_files
+from aurora_lab.cli.authoring.site.links import find_link_problems
+from aurora_lab.cli.authoring.site.markdown import to_python_markdown
+from aurora_lab.cli.authoring.site.navigation import build_navigation
+
+LESSONS = Path(__file__).resolve().parents[1] / "lessons"
+
+# docs/index.md is also read on GitHub, where these targets don't exist.
+FRONT_PAGE_INSERT = """\
+[Get started](learners/getting-started.md){ .md-button .md-button--primary }
+[Read the lessons](lessons/index.md){ .md-button }
+
+![The live map of a cluster: an availability zone fails, and the reader in another one becomes the
+writer](lessons/pictures/failover.svg)"""
+
+log = logging.getLogger("mkdocs.hooks")  # a warning fails the strict build
+
+
+def on_files(files: Files, config: MkDocsConfig) -> Files:
+    facts = files.get_file_from_path(FACTS_PAGE)
+    fact_ids = set(FACT_ROW.findall(facts.content_string if facts else ""))
+    if not fact_ids:
+        log.warning("%s has no rows for the lessons' citations to link to.", FACTS_PAGE)
+    for path, content in build_lesson_files(LESSONS, fact_ids).items():
+        files.append(File.generated(config, path, content=content))
+    config.nav = build_navigation(file.src_uri for file in files.documentation_pages())
+    return files
+
+
+def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
+    if page.file.src_uri == FACTS_PAGE:
+        markdown = add_fact_anchors(markdown)
+    elif page.file.src_uri == "index.md":
+        title, first_paragraph, *rest = markdown.split("\n\n")
+        markdown = "\n\n".join([title, first_paragraph, FRONT_PAGE_INSERT, *rest])
+        page.title = "Home"
+        page.meta["hide"] = ["navigation", "toc"]
+    return to_python_markdown(markdown)
+
+
+def on_post_build(config: MkDocsConfig) -> None:
+    for problem in find_link_problems(Path(config.site_dir), urlsplit(config.site_url or "/").path):
+        log.warning(problem)

@@ -1,0 +1,212 @@
+"""Converts the learners' notebooks to pages of the site.
+
+These notebooks have no solutions, but their prose explains each prediction once the learner has seen the result. A
+reader of the site sees no result, so those explanations are collapsed.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass
+from itertools import groupby
+from pathlib import Path
+from textwrap import indent
+from typing import Any
+
+from aurora_lab.cli.authoring.site.markdown import CODE_SPAN, mark_fenced_lines
+from aurora_lab.course.places import CatalogEntry, read_catalog
+
+FACTS_PAGE = "reference/facts.md"
+FACT_ROW = re.compile(r"^\| (\d+\.\d+) \|", re.MULTILINE)
+
+HEADING = re.compile(r"#{1,6} ")
+QUESTION_START = "**Predict"
+REFERENCE = re.compile(
+    rf"{CODE_SPAN.pattern}"  # matched only to be skipped
+    r"|(?P<link>\[[^\]]*\]\()(?P<target>[^)\s]*)\)"
+    r"|\[(?P<fact>\d+\.\d+)\]"
+    r"|(?P<lessons>\b[Ll]essons?\s+\d\d(?:(?:,|,?\s+(?:and|or|to))\s+\d\d)*)\b(?!\.\d)"
+    r"|(?P<dollar>\\\$)",  # escaped for Jupyter's formulas
+    re.DOTALL,
+)
+CODE_TITLES = {
+    "answer": "Your answer to {exercise}",
+    "real-aws": "Optional: runs on AWS and costs money",
+}
+
+HOW_TO_RUN = """\
+!!! tip "How to run this lesson"
+
+    This page is for reading. To run the cells and have your answers checked,
+    [get the lab](../learners/getting-started.md), and type in its folder:
+
+    ```bash
+    uv run aurora-lab open {number}
+    ```
+
+    The explanations of the predictions are collapsed here.
+    <button type="button" class="expand-all">Expand them all</button>"""
+
+INDEX = """\
+# Lessons
+
+Each lesson is a Jupyter notebook. Here you can read them all, with their pictures and tasks, but without solutions.
+To run them, see [Getting started](../learners/getting-started.md).
+
+| Lesson | Minutes | Exercises |
+|---|--:|--:|
+{rows}
+"""
+
+
+@dataclass(frozen=True)
+class Block:
+    """A code cell, or the part of a Markdown cell up to the next heading or question."""
+
+    kind: str
+    """For Markdown: heading, question or prose. For code: the cell's role."""
+    text: str
+    exercise: str = ""
+
+
+def build_lesson_files(lessons: Path, fact_ids: Set[str]) -> dict[str, bytes]:
+    """Return the page of each notebook in `lessons`, their index and their pictures, by path in the site."""
+    catalog = read_catalog(lessons)
+    pages = {entry.number: _page_name(entry) for entry in catalog}
+    files = {f"pictures/{path.name}": path.read_bytes() for path in lessons.glob("pictures/*.*")}
+    files["index.md"] = _format_index(catalog).encode()
+    for entry in catalog:
+        cells = json.loads(entry.path.read_text(encoding="utf-8"))["cells"]
+        files[pages[entry.number]] = _format_lesson(entry, cells, pages, fact_ids).encode()
+        for cell in cells:
+            for name, bundle in cell.get("attachments", {}).items():
+                files[f"pictures/{entry.number}/{name}"] = base64.b64decode("".join(bundle["image/png"]))
+    return {f"lessons/{name}": content for name, content in files.items()}
+
+
+def add_fact_anchors(markdown: str) -> str:
+    """Give each row of the fact table the anchor that the lessons' citations link to."""
+    return FACT_ROW.sub(r'| <span class="fact" id="fact-\1">\1</span> |', markdown)
+
+
+def _page_name(entry: CatalogEntry) -> str:
+    return f"{entry.path.stem.replace('_', '-')}.md"
+
+
+def _format_index(catalog: Sequence[CatalogEntry]) -> str:
+    rows = (
+        f"| [{entry.number} · {entry.title}]({_page_name(entry)}) | {entry.minutes} | {len(entry.exercises)} |"
+        for entry in catalog
+    )
+    return INDEX.format(rows="\n".join(rows))
+
+
+def _format_lesson(
+    entry: CatalogEntry, cells: Sequence[Any], pages: Mapping[str, str], fact_ids: Set[str]
+) -> str:
+    def format_block(block: Block) -> str:
+        if block.kind == "prediction":
+            return ""  # the cell only records the learner's letter
+        if block.kind not in {"heading", "question", "prose"}:
+            return _format_code(block)
+        return "\n".join(
+            text if is_fenced else _link_references(text, entry.number, pages, fact_ids)
+            for text, is_fenced in _split_at_fences(block.text)
+        )
+
+    blocks = [block for cell in cells for block in _split_cell(cell)]
+    parts = []
+    for exercise, group in groupby(
+        zip(blocks, _find_spoilers(blocks), strict=True), key=lambda pair: pair[1]
+    ):
+        text = "\n\n".join(format_block(block) for block, _ in group)
+        parts.append(
+            f'??? spoiler "Explanation of {exercise} (predict first)"\n\n{indent(text, "    ")}'
+            if exercise
+            else text
+        )
+    introduction, separator, rest = "\n\n".join(parts).partition("\n## ")
+    return f"{introduction}\n\n{HOW_TO_RUN.format(number=entry.number)}\n{separator}{rest}\n"
+
+
+def _split_cell(cell: Any) -> Iterator[Block]:
+    """Yield a cell's blocks. Outputs are left out."""
+    source = "".join(cell["source"])
+    if cell["cell_type"] == "code":
+        mark = cell["metadata"].get("aurora_lab", {})
+        yield Block(mark.get("role", "given"), source, mark.get("exercise", ""))
+        return
+    kind = "prose"
+    lines: list[str] = []
+    for line, is_fenced in mark_fenced_lines(source):
+        starts_paragraph = not lines or not lines[-1]
+        if not is_fenced and (HEADING.match(line) or (starts_paragraph and line.startswith(QUESTION_START))):
+            if any(lines):
+                yield Block(kind, "\n".join(lines).rstrip())
+            kind, lines = "heading" if HEADING.match(line) else "question", []
+        lines.append(line)
+    if any(lines):
+        yield Block(kind, "\n".join(lines).rstrip())
+
+
+def _find_spoilers(blocks: Sequence[Block]) -> list[str]:
+    """Return, for each block, the exercise whose prediction it may give away, or an empty string.
+
+    That is the prose after the prediction's experiment, with the given code in between, up to the first heading
+    after the exercise's check. Headings, questions and tasks always stay visible.
+    """
+    spoilers: list[str] = []
+    exercise, is_checked = "", False
+    for index, block in enumerate(blocks):
+        if block.kind == "prediction":
+            exercise, is_checked = block.exercise, False
+        elif block.kind == "check":
+            is_checked = True
+        elif block.kind == "heading" and is_checked:
+            exercise = ""
+        previous = blocks[index - 1].kind if index else ""
+        following = blocks[index + 1].kind if index + 1 < len(blocks) else ""
+        starts = block.kind == "prose" and previous in {"given", "check"}
+        continues = block.kind in {"prose", "given"} and index > 0 and bool(spoilers[-1])
+        is_task = block.kind == "prose" and (
+            following in {"answer", "prediction"} or QUESTION_START in block.text
+        )
+        spoilers.append(exercise if (starts or continues) and not is_task else "")
+    return spoilers
+
+
+def _format_code(block: Block) -> str:
+    language = "bash" if block.text.startswith("%%bash") else "ipython3"
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", block.text))])
+    title = CODE_TITLES.get(block.kind, "").format(exercise=block.exercise)
+    attributes = f".{language} .cell-{block.kind}" + (f' title="{title}"' if title else "")
+    return f"{fence} {{ {attributes} }}\n{block.text.rstrip()}\n{fence}"
+
+
+def _split_at_fences(text: str) -> Iterator[tuple[str, bool]]:
+    for is_fenced, lines in groupby(mark_fenced_lines(text), key=lambda pair: pair[1]):
+        yield "\n".join(line for line, _ in lines), is_fenced
+
+
+def _link_references(text: str, lesson: str, pages: Mapping[str, str], fact_ids: Set[str]) -> str:
+    """Link citations and mentions of other lessons, and point links to notebooks and attachments at the site."""
+
+    def link_lesson(number: re.Match[str]) -> str:
+        is_other_lesson = number[0] in pages and number[0] != lesson
+        return f"[{number[0]}]({pages[number[0]]})" if is_other_lesson else number[0]
+
+    def replace(match: re.Match[str]) -> str:
+        if match["link"]:
+            target = match["target"].replace("attachment:", f"pictures/{lesson}/")
+            target = re.sub(r"^(\d\d)_\w+\.ipynb", lambda name: pages.get(name[1], name[0]), target)
+            return f"{match['link']}{target})"
+        if match["fact"] in fact_ids:
+            return rf"[\[{match['fact']}\]](../{FACTS_PAGE}#fact-{match['fact']}){{ .citation }}"
+        if match["lessons"]:
+            return re.sub(r"\d\d", link_lesson, match[0])
+        return "$" if match["dollar"] else match[0]
+
+    return REFERENCE.sub(replace, text)

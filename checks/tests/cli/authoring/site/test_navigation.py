@@ -1,0 +1,30 @@
+"""Tests the order of the site's navigation."""
+
+from __future__ import annotations
+
+from aurora_lab.cli.authoring.site.navigation import build_navigation
+
+
+def test_new_pages_and_folders_follow_the_known_ones() -> None:
+    pages = [
+        "a-new-folder/page.md",
+        "reference/differences/dsql.md",
+        "reference/differences/index.md",
+        "reference/commands.md",
+        "lessons/20-tea.md",
+        "lessons/00-start.md",
+        "lessons/index.md",
+        "learners/a-new-page.md",
+        "learners/getting-started.md",
+        "index.md",
+    ]
+    differences = {
+        "Differences from AWS": ["reference/differences/index.md", "reference/differences/dsql.md"]
+    }
+    assert build_navigation(pages) == [
+        "index.md",
+        {"Learners": ["learners/getting-started.md", "learners/a-new-page.md"]},
+        {"Lessons": ["lessons/index.md", "lessons/00-start.md", "lessons/20-tea.md"]},
+        {"Reference": ["reference/commands.md", differences]},
+        {"A new folder": ["a-new-folder/page.md"]},
+    ]
