@@ -10,7 +10,7 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
-from aurora_lab.cli.authoring.site.lessons import FACT_ROW, FACTS_PAGE, add_fact_anchors, build_lesson_files
+from aurora_lab.cli.authoring.site.lessons import FACTS_PAGE, build_lesson_files, find_fact_ids
 from aurora_lab.cli.authoring.site.links import find_link_problems
 from aurora_lab.cli.authoring.site.markdown import to_python_markdown
 from aurora_lab.cli.authoring.site.navigation import build_navigation
@@ -30,9 +30,9 @@ log = logging.getLogger("mkdocs.hooks")  # a warning fails the strict build
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
     facts = files.get_file_from_path(FACTS_PAGE)
-    fact_ids = set(FACT_ROW.findall(facts.content_string if facts else ""))
+    fact_ids = find_fact_ids(facts.content_string if facts else "")
     if not fact_ids:
-        log.warning("%s has no rows for the lessons' citations to link to.", FACTS_PAGE)
+        log.warning("%s has no anchors for the lessons' citations to link to.", FACTS_PAGE)
     for path, content in build_lesson_files(LESSONS, fact_ids).items():
         files.append(File.generated(config, path, content=content))
     config.nav = build_navigation(file.src_uri for file in files.documentation_pages())
@@ -40,9 +40,7 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 
 
 def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
-    if page.file.src_uri == FACTS_PAGE:
-        markdown = add_fact_anchors(markdown)
-    elif page.file.src_uri == "index.md":
+    if page.file.src_uri == "index.md":
         title, first_paragraph, *rest = markdown.split("\n\n")
         markdown = "\n\n".join([title, first_paragraph, FRONT_PAGE_INSERT, *rest])
         page.title = "Home"

@@ -20,7 +20,7 @@ from aurora_lab.cli.authoring.site.markdown import CODE_SPAN, mark_fenced_lines
 from aurora_lab.course.places import CatalogEntry, read_catalog
 
 FACTS_PAGE = "reference/facts.md"
-FACT_ROW = re.compile(r"^\| (\d+\.\d+) \|", re.MULTILINE)
+FACT_ANCHOR = re.compile(r'id="fact-(\d+)-(\d+)"')
 
 HEADING = re.compile(r"#{1,6} ")
 QUESTION_START = "**Predict"
@@ -87,9 +87,9 @@ def build_lesson_files(lessons: Path, fact_ids: Set[str]) -> dict[str, bytes]:
     return {f"lessons/{name}": content for name, content in files.items()}
 
 
-def add_fact_anchors(markdown: str) -> str:
-    """Give each row of the fact table the anchor that the lessons' citations link to."""
-    return FACT_ROW.sub(r'| <span class="fact" id="fact-\1">\1</span> |', markdown)
+def find_fact_ids(facts_page: str) -> set[str]:
+    """Return the facts that have an anchor for the lessons' citations to link to."""
+    return {f"{section}.{number}" for section, number in FACT_ANCHOR.findall(facts_page)}
 
 
 def _page_name(entry: CatalogEntry) -> str:
@@ -204,7 +204,7 @@ def _link_references(text: str, lesson: str, pages: Mapping[str, str], fact_ids:
             target = re.sub(r"^(\d\d)_\w+\.ipynb", lambda name: pages.get(name[1], name[0]), target)
             return f"{match['link']}{target})"
         if match["fact"] in fact_ids:
-            return rf"[\[{match['fact']}\]](../{FACTS_PAGE}#fact-{match['fact']}){{ .citation }}"
+            return rf"[\[{match['fact']}\]](../{FACTS_PAGE}#fact-{match['fact'].replace('.', '-')}){{ .citation }}"
         if match["lessons"]:
             return re.sub(r"\d\d", link_lesson, match[0])
         return "$" if match["dollar"] else match[0]

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cli.authoring.site.lessons import FACT_ROW, add_fact_anchors, build_lesson_files
+from aurora_lab.cli.authoring.site.lessons import build_lesson_files, find_fact_ids
 from aurora_lab.course.places import read_catalog
 
 LESSONS = Path(__file__).resolve().parents[5] / "lessons"
@@ -63,7 +63,7 @@ def test_attachment_becomes_a_file(tmp_path: Path) -> None:
         ("Try lesson\n21.", "Try lesson\n[21](21-cake.md)."),
         ("Lessons 19, 20 and 21", "Lessons 19, 20 and [21](21-cake.md)"),
         ("[next](21_cake.ipynb#bake)", "[next](21-cake.md#bake)"),
-        ("True [1.26].", r"True [\[1.26\]](../reference/facts.md#fact-1.26){ .citation }."),
+        ("True [1.26].", r"True [\[1.26\]](../reference/facts.md#fact-1-26){ .citation }."),
         (r"\$5", "$5"),
     ],
 )
@@ -125,10 +125,8 @@ def test_only_explanations_of_a_prediction_are_collapsed(tmp_path: Path) -> None
         assert text in visible
 
 
-def test_fact_rows_get_the_anchors_that_citations_use() -> None:
-    table = "| # | Fact |\n|---|---|\n| 1.26 | It has 1.5 ACU. |\n"
-    assert FACT_ROW.findall(table) == ["1.26"]
-    assert add_fact_anchors(table).count('id="fact-1.26"') == 1
+def test_fact_ids_are_read_from_the_anchors() -> None:
+    assert find_fact_ids('- <a id="fact-1-26"></a>**1.26** It has 1.5 ACU.') == {"1.26"}
 
 
 def test_real_lessons_show_all_tasks_and_questions_but_no_solution() -> None:
