@@ -91,14 +91,14 @@ def keep_old_names(module: str, **names: str) -> None:
 
 class _Alias:
     def __init__(self, name: str) -> None:
-        self._name = name
+        self.name = name
         self.__doc__ = f"The old name of `{name}`."
 
     def __get__(self, instance: object, owner: type | None = None) -> object:
-        return getattr(owner, self._name, self) if instance is None else getattr(instance, self._name)
+        return getattr(owner, self.name, self) if instance is None else getattr(instance, self.name)
 
     def __set__(self, instance: object, value: object) -> None:
-        setattr(instance, self._name, value)
+        setattr(instance, self.name, value)
 
 
 def old_names(**names: str) -> Callable[[_Class], _Class]:
@@ -110,6 +110,16 @@ def old_names(**names: str) -> Callable[[_Class], _Class]:
         return cls
 
     return decorate
+
+
+def find_old_names(cls: type) -> dict[str, str]:
+    """Return the current name for each old name that `old_names` has added to a class or its bases."""
+    return {
+        old: alias.name
+        for base in reversed(cls.__mro__)
+        for old, alias in vars(base).items()
+        if isinstance(alias, _Alias)
+    }
 
 
 sys.meta_path.insert(0, MovedModuleFinder)

@@ -45,6 +45,7 @@ CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.logical_replication": "1"}, MYSQL: {"per
 VARIABLES_TABLE = "\n".join(f"{name:<24}{what}" for name, what in VARIABLE_HELP)
 HELP = f"""Inject faults into an Aurora cluster while your own program writes to it, and check how it recovers.
 
+\b
 aurora-lab drill -- python worker.py
 
 COMMAND is any program that keeps writing to a database, in any language. It gets a new cluster, with a writer and

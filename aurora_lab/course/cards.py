@@ -27,6 +27,7 @@ class Card:
     """A message to the learner. Jupyter shows it as HTML, and a terminal as text."""
 
     status: Status
+    """The kind of card, which determines its symbol and color."""
     title: str
     """If empty, the first row is shown in place of the title."""
     rows: tuple[tuple[str, str], ...] = ()
@@ -34,6 +35,7 @@ class Card:
     collapsed_rows: tuple[tuple[str, str], ...] = ()
     """Details that a notebook collapses, with the first row's text as the summary. A terminal shows them all."""
     passed: bool = False
+    """Whether the card reports a check that passed."""
 
     def __repr__(self) -> str:
         symbol = self.status.value[0]

@@ -1,7 +1,7 @@
 """The fact table, which gives the source and date of every claim that lessons make about Aurora.
 
 The table is `facts.md` in this folder. Lessons cite its rows, and the items of section 14's numbered lists, by a
-number such as [3.11].
+number such as [3.11]. `docs/reference/facts.md` is generated from it.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from pathlib import Path
 
 from aurora_lab.course.cards import Card, Status
 
+FACTS_FILE = Path(__file__).with_name("facts.md")
 _SECTION = re.compile(r"^## (\d+)\. (.+)$")
 _ROW = re.compile(r"^\| (\d+\.\d+) \|")
 _SOURCE_KEY = re.compile(r"^\| ([A-Z][A-Z0-9+-]*) \| (.+)")
@@ -119,9 +120,9 @@ class FactTable:
 
 @cache
 def load_facts() -> FactTable:
-    text = Path(__file__).with_name("facts.md").read_text(encoding="utf-8")
+    text = FACTS_FILE.read_text(encoding="utf-8")
     abbreviations = {
-        match[1]: _split_cells(line)[1] for line in text.splitlines() if (match := _SOURCE_KEY.match(line))
+        match[1]: split_cells(line)[1] for line in text.splitlines() if (match := _SOURCE_KEY.match(line))
     }
     return FactTable({fact.number: fact for fact in _parse_facts(text)}, abbreviations)
 
@@ -133,9 +134,9 @@ def _parse_facts(text: str) -> Iterator[Fact]:
         if match := _SECTION.match(line):
             number, section = match[1], match[2]
         elif line.startswith("| # |"):
-            header = [cell.lower() for cell in _split_cells(line)]
+            header = [cell.lower() for cell in split_cells(line)]
         elif _ROW.match(line):
-            yield _parse_row(section, dict(zip(header, _split_cells(line), strict=True)))
+            yield _parse_row(section, dict(zip(header, split_cells(line), strict=True)))
         elif number and (match := _LIST_ITEM.match(line)):
             yield Fact(f"{number}.{match[1]}", section, match[2], "", "", "")
 
@@ -164,6 +165,7 @@ def _strip_emphasis(text: str) -> str:
     return _EMPHASIS.sub(r"\2", _EMPHASIS.sub(r"\2", text))
 
 
-def _split_cells(line: str) -> list[str]:
+def split_cells(line: str) -> list[str]:
+    """Return the cells of a table row. A cell with only a dash is empty."""
     cells = (cell.strip().replace("\\|", "|") for cell in _CELL_SEPARATOR.split(line)[1:-1])
     return ["" if cell == "—" else cell for cell in cells]

@@ -109,6 +109,7 @@ class Lab(LabHelpers, MySqlHelpers):
         self._map_home = home
         """The home that maps read from. `map` replaces it with a copy whose `region` is the AWS Region to show."""
         self.real_aws = RealAwsMagic(run=_run_cell, print_line=print_line)
+        """The object behind the `%%real_aws` cell magic."""
 
     def __repr__(self) -> str:
         return (

@@ -36,21 +36,64 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--no-wrong-answers", action="store_true", help="with --prove: skip the known wrong answers"
     )
-    group.addoption("--grade-lesson", default="", help="the lesson's number, overriding the notebook's")
-    group.addoption("--grade-until", default="", help="the last exercise to grade, such as 05.2")
     group.addoption(
-        "--grade-without-solutions", action="store_true", help="never retry an answer from solutions/"
+        "--grade-lesson", metavar="LESSON", default="", help="the lesson's number, overriding the notebook's"
     )
-    group.addoption("--grade-report", type=Path, help="write the results to this file, as JSON")
-    group.addoption("--grade-scale", type=float, help="the lab clock's scale (default: 100)")
-    group.addoption("--grade-runtime", default="auto", help="auto, embedded or containers")
-    group.addoption("--grade-memory", type=int, default=2048, help="the memory limit per submission, in MiB")
     group.addoption(
-        "--grade-patience", type=float, default=1.0, help="multiply the timeouts of cells by this factor"
+        "--grade-until", metavar="EXERCISE", default="", help="the last exercise to grade, such as 05.2"
     )
-    group.addoption("--grade-templates", type=Path, help="a folder with a shared cluster template")
-    group.addoption("--grade-forkserver", type=Path, help="the socket of a fork server")
-    group.addoption("--grade-sandbox", default="auto", help="auto, container, user or limits")
+    group.addoption(
+        "--grade-without-solutions",
+        action="store_true",
+        help="don't retry a failed answer in a region that was prepared with the lesson's solutions",
+    )
+    group.addoption(
+        "--grade-report", metavar="FILE", type=Path, help="write the results to this file, as JSON"
+    )
+    group.addoption(
+        "--grade-scale",
+        metavar="FACTOR",
+        type=float,
+        help="how many times faster than on AWS the lab clock runs (default: 100 with --grade, 10 with nbval)",
+    )
+    group.addoption(
+        "--grade-runtime",
+        metavar="RUNTIME",
+        default="auto",
+        help="how to run the database servers: auto, embedded or containers",
+    )
+    group.addoption(
+        "--grade-memory",
+        metavar="MIB",
+        type=int,
+        default=2048,
+        help="the memory limit per submission, in MiB",
+    )
+    group.addoption(
+        "--grade-patience",
+        metavar="FACTOR",
+        type=float,
+        default=1.0,
+        help="multiply the timeouts of cells by this factor",
+    )
+    group.addoption(
+        "--grade-templates",
+        metavar="FOLDER",
+        type=Path,
+        help="a folder with a cluster template that several graders share",
+    )
+    group.addoption(
+        "--grade-forkserver",
+        metavar="SOCKET",
+        type=Path,
+        help="the socket of a fork server that several graders share",
+    )
+    group.addoption(
+        "--grade-sandbox",
+        metavar="SANDBOX",
+        default="auto",
+        help="how to isolate submissions: auto, container, user or limits",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:

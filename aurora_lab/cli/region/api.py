@@ -21,7 +21,7 @@ PARAMETER_GROUP_ACTIONS = ("ModifyDBClusterParameterGroup", "ModifyDBParameterGr
 @click.command("api")
 @click.argument("action", required=False)
 def api_command(action: str | None) -> None:
-    """List the AWS API actions that this region lacks, or show how it handles each member of ACTION.
+    """List the AWS API actions that this region lacks, or show how it handles each parameter of ACTION.
 
     Write ACTION as in AWS's API reference or in the AWS CLI: CreateDBCluster or create-db-cluster.
     """

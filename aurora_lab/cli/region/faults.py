@@ -26,7 +26,10 @@ FAULT_ACTIONS = ("kill", "pause", "cut", "destroy", "undo")
     "word", metavar="[kill|pause|cut|destroy|undo]", required=False, type=click.Choice(FAULT_ACTIONS)
 )
 @click.option(
-    "--kill", "action", flag_value="kill", help="Kill it immediately (the default, except for a network)."
+    "--kill",
+    "action",
+    flag_value="kill",
+    help="Kill it immediately (the default, except for network and dns).",
 )
 @click.option("--pause", "action", flag_value="pause", help="Make it hang.")
 @click.option(

@@ -346,7 +346,11 @@ def read_final_rows(target: TortureTarget, endpoint: str, table: str) -> list[in
 @click.command("torture")
 @click.option("--seed", type=int, help="Repeat the faults of this seed (default: a random seed).")
 @click.option("--minutes", type=click.FloatRange(0.1), help="How many minutes to run.")
-@click.option("--faults", type=click.IntRange(1), help=f"How many faults (default {DEFAULT_FAULTS}).")
+@click.option(
+    "--faults",
+    type=click.IntRange(1),
+    help=f"How many faults (default {DEFAULT_FAULTS}, or no limit with --minutes).",
+)
 @click.option(
     "--engine",
     type=click.Choice(list(TARGET_CLASSES)),

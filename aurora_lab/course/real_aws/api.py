@@ -115,6 +115,7 @@ class RealAws:
 
     @property
     def region(self) -> str:
+        """The AWS Region in which the cells create resources."""
         return str(self._session.region_name)
 
     @cached_property

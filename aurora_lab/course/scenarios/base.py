@@ -10,6 +10,7 @@ class Scenario:
 
     def __init__(self, cluster: LabCluster) -> None:
         self.cluster = cluster
+        """The cluster that the scenario runs on."""
 
     def __repr__(self) -> str:
         return f"{type(self).__name__} on the cluster {self.cluster.name}. help(...) lists its methods."

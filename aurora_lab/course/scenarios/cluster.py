@@ -51,8 +51,11 @@ class LabCluster:
     ) -> None:
         """`dns_ttl` and `fault` work as `lab.dns_ttl` and `lab.fault` do."""
         self.name = name
+        """The cluster's identifier."""
         self.region = region
+        """The cluster's AWS Region, or None for the default one."""
         self.dns_ttl = dns_ttl
+        """The same function as `lab.dns_ttl`."""
         self._fault = fault
 
     def __repr__(self) -> str:

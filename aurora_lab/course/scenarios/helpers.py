@@ -55,6 +55,7 @@ class BackgroundStatement(Thread):
         super().__init__(daemon=True)
         self._request = (host, statement, values)
         self.state = "still waiting"
+        """Either "still waiting", or a text that starts with "confirmed" or "failed"."""
         self._connected = Event()
         self.start()
         # Give the statement time to reach the server. The caller's next step may be a read that must happen while
@@ -70,6 +71,7 @@ class BackgroundStatement(Thread):
         return f"{first_line}: {self.state}"
 
     def run(self) -> None:
+        """Run the statement. The thread calls this, so you don't have to."""
         import psycopg  # noqa: PLC0415
 
         host, statement, values = self._request

@@ -1,4 +1,4 @@
-"""Tests that the README and `aurora-lab api` list exactly what the emulator doesn't support."""
+"""Tests that the reference and `aurora-lab api` list exactly what the emulator doesn't support."""
 
 from __future__ import annotations
 
@@ -14,19 +14,24 @@ from aurora_lab.emulator.controlplane.api_coverage import action_support
 from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
 from aurora_lab.emulator.runtime import rdsutils
 
-PACKAGE = Path(aurora_lab.__file__).parent
-UNSUPPORTED_SECTION = (
-    PACKAGE.joinpath("README.md")
-    .read_text(encoding="utf-8")
-    .split("### What is not there")[1]
-    .split("\n## ")[0]
-)
+REFERENCE = Path(aurora_lab.__file__).parents[1] / "docs" / "reference"
 
 
-def test_readme_lists_exactly_the_unsupported_rds_actions() -> None:
+@pytest.mark.parametrize("service", list(PROVIDERS))
+def test_reference_lists_each_action_as_supported_or_not(service: str) -> None:
+    page = (REFERENCE / "aws-operations.md").read_text(encoding="utf-8")
+    for heading, expected in (("Supported", True), ("Not supported", False)):
+        section = page.partition(f"### {heading} in `{service}`")[2].split("\n#")[0]
+        actions = {name for name, is_supported in action_support(service).items() if is_supported is expected}
+        assert set(re.findall(r"`(\w+)`", section)) == actions
+
+
+def test_differences_page_lists_exactly_the_unsupported_rds_actions() -> None:
+    page = (REFERENCE / "differences" / "rds-api.md").read_text(encoding="utf-8")
+    table = next(block for block in page.split("\n\n") if "`FromS3`" in block)
     stems = [
         name
-        for row in re.findall(r"^\| [^|`]+ \| (`.+) \|$", UNSUPPORTED_SECTION, re.MULTILINE)
+        for row in re.findall(r"^\| [^|`]+ \| (`.+) \|$", table, re.MULTILINE)
         for name in re.findall(r"`(\w+)`", row)
     ]
     # All Describe actions are supported, if only with an empty list.
@@ -42,10 +47,11 @@ def test_readme_lists_exactly_the_unsupported_rds_actions() -> None:
     assert [stem for stem in stems if not any(stem in name for name in listed)] == []
 
 
-def test_readme_lists_exactly_the_rejected_extensions() -> None:
+def test_reference_lists_exactly_the_rejected_extensions() -> None:
+    page = (REFERENCE / "differences" / "aurora-postgresql.md").read_text(encoding="utf-8")
     source = Path(rdsutils.__file__).with_name("rdsutils.c").read_text(encoding="utf-8")
     refused = set(re.findall(r'"([\w-]+)"', source.split("elsewhere[] = {")[1].split("};")[0]))
-    listed = re.findall(r"`([\w-]+)`", UNSUPPORTED_SECTION.split("does not have:")[1].split("\n\n")[0])
+    listed = re.findall(r"`([\w-]+)`", page.split("PostgreSQL does not have:")[1].split("\n\n")[0])
     assert set(listed) | {"uuid-ossp", "vector"} == refused
 
 

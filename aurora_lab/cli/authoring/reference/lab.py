@@ -1,0 +1,99 @@
+"""The page of the notebook API: `lab`, its cell magics, and the objects that it returns."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from importlib import import_module
+from pkgutil import iter_modules
+
+from aurora_lab.cli.authoring.reference.markdown import format_code, format_docstring
+from aurora_lab.cli.authoring.reference.members import render_members
+from aurora_lab.course import scenarios
+from aurora_lab.course.cards import Card
+from aurora_lab.course.lab import Lab
+from aurora_lab.course.real_aws.api import RealAws
+from aurora_lab.course.real_aws.plan import PLAN_EXAMPLE
+from aurora_lab.course.scenarios.attempts import Attempts
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.cluster import LabCluster
+from aurora_lab.course.scenarios.drill import DrillScenario
+from aurora_lab.course.scenarios.helpers import BackgroundStatement
+from aurora_lab.course.scenarios.old_names import RENAMED_METHODS, SCENARIO_METHODS
+
+RESULT_CLASSES = {Card: "card", BackgroundStatement: "statement", Attempts: "attempts"}
+"""Other classes that methods return, each with the variable name that stands for an instance."""
+
+
+def render() -> Iterator[str]:
+    yield "# The `lab` API"
+    yield format_code(
+        'from aurora_lab import lab\n\nlab.check("05.1")\nlab.cluster("shop").writer()', "python"
+    )
+    yield (
+        "The import connects a notebook to the local region, and starts the region if necessary. This page lists "
+        "[`lab` itself](#the-lab-object), the [cell magics](#cell-magics), [clusters](#clusters), "
+        "[scenarios](#scenarios), [other results](#other-results) and [`lab.aws`](#a-real-aws-account). "
+        "An *alias* is another name for the same thing. Many lessons use the aliases."
+    )
+    yield "## The lab object"
+    yield from render_members(Lab, "lab", 3)
+    yield from _render_magics()
+    yield "## Clusters"
+    yield format_code('cluster = lab.cluster("shop")', "python")
+    yield format_docstring(LabCluster.__doc__)
+    yield from render_members(LabCluster, "cluster", 3, _on_cluster(RENAMED_METHODS))
+    yield from _render_scenarios()
+    yield "## Other results"
+    yield "`lab.map` and `lab.bill` return objects that a notebook displays as a picture. Other methods return these."
+    for cls, receiver in RESULT_CLASSES.items():
+        yield f"### `{cls.__name__}`"
+        yield format_docstring(cls.__doc__)
+        yield from render_members(cls, receiver, 4)
+    yield "## A real AWS account"
+    yield "`lab.aws` is available after `lab.use_real_aws`. Read [Using a real account](../learners/real-aws.md) first."
+    yield from render_members(RealAws, "lab.aws", 3)
+
+
+def _render_magics() -> Iterator[str]:
+    yield "## Cell magics"
+    yield "### `%%drill`"
+    yield format_code("%%drill CLUSTER [INCIDENT]...")
+    yield "The rest of the cell is the program."
+    yield format_docstring(DrillScenario.run_drill.__doc__)
+    yield "### `%%real_aws`"
+    yield format_code("%%real_aws [PLAN]")
+    yield (
+        "Run the cell on a real AWS account. It is skipped unless you have called `lab.use_real_aws`. The plan has "
+        f"the lesson's number and the resources that its cells create, as in {PLAN_EXAMPLE}."
+    )
+
+
+def _render_scenarios() -> Iterator[str]:
+    yield "## Scenarios"
+    yield (
+        "A scenario has the workload and the faults that a lesson runs on a cluster. A method that has an alias "
+        "such as `cluster.bad_day` can also be called on the cluster, without creating the scenario."
+    )
+    for cls in _find_scenarios():
+        yield f"### `{cls.__name__}`"
+        yield format_docstring(cls.__doc__)
+        yield format_code(
+            f"from {cls.__module__} import {cls.__name__}\n\nscenario = {cls.__name__}(cluster)", "python"
+        )
+        aliases = SCENARIO_METHODS.get(f"{cls.__module__}:{cls.__name__}", {})
+        yield from render_members(cls, "scenario", 4, _on_cluster(aliases))
+
+
+def _find_scenarios() -> list[type[Scenario]]:
+    """Return the scenario classes, ordered by module."""
+    names = sorted(module.name for module in iter_modules(scenarios.__path__, f"{scenarios.__name__}."))
+    return [
+        value
+        for name in names
+        for value in vars(import_module(name)).values()
+        if value in Scenario.__subclasses__() and value.__module__ == name
+    ]
+
+
+def _on_cluster(aliases: dict[str, str]) -> dict[str, str]:
+    return {f"cluster.{old}": new for old, new in aliases.items()}
