@@ -21,6 +21,6 @@ c.DockerSpawner.remove = True
 # A learner's work is kept in a volume that outlives the container. See `docker volume ls`.
 c.DockerSpawner.volumes = {"aurora-workshop-{username}": "/home/learner"}
 
-# Limits per learner. README.md gives the typical usage.
+# Limits per learner. docs/instructors/hosting.md gives the typical usage.
 c.DockerSpawner.mem_limit = "2G"
 c.DockerSpawner.cpu_limit = 2
