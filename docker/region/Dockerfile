@@ -1,5 +1,5 @@
-# The region alone, for the tests of programs in any language; docker/README.md says how to use it. In the repository's
-# folder:
+# The region alone, for the tests of programs in any language; docs/applications/container.md says how to use it.
+# In the repository's folder:
 #
 #   docker build -t aurora-lab/region:0.1.0 -f docker/region/Dockerfile .
 #

@@ -1,4 +1,4 @@
-"""Tests of the region's Docker image, used as docker/README.md describes."""
+"""Tests of the region's Docker image, used as docs/applications/container.md describes."""
 
 from __future__ import annotations
 

@@ -115,7 +115,7 @@ def test_unknown_command_line_arguments_raise_usage_error(entrypoint: ModuleType
 
 def test_documented_image_tags_match_project_version() -> None:
     version = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"]
-    pages = [ROOT / "docker" / "README.md", *(ROOT / "docker" / "region").rglob("*.*")]
+    pages = [ROOT / "docs/applications/container.md", *(ROOT / "docker" / "region").rglob("*.*")]
     texts = [page.read_text(encoding="utf-8") for page in pages if page.suffix != ".pyc"]
     texts.append((ROOT / "docker" / "region" / "Dockerfile").read_text(encoding="utf-8"))
     tags = {
