@@ -99,7 +99,7 @@ def test_postgis_works_on_readers_and_after_failover_restores_and_upgrades(regio
     name = region.create_cluster(2, EngineVersion="17.10")
     host, readers = (region.describe_cluster(name)[each] for each in ("Endpoint", "ReaderEndpoint"))
     region.query(host, SETUP_SQL)
-    with pytest.raises(psycopg.Error, match="protobuf"):  # as the README says
+    with pytest.raises(psycopg.Error, match="protobuf"):  # as the docs say
         region.query(host, "SELECT ST_AsMVT(place) FROM place")
     eventually(lambda: region.query(readers, "SELECT to_regclass('place')")[0][0], "the reader has the table")
     assert query_results(region, readers) == EXPECTED_RESULTS
