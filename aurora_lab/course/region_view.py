@@ -349,6 +349,10 @@ class RegionView:
         except psycopg.Error as error:
             raise SqlError(error.sqlstate or "", str(error).strip().splitlines()[0]) from error
 
+    def token_login(self, host: str, user: str = "postgres", database: str = "postgres") -> Login:
+        """Return a login for `query` with a new IAM auth token. The defaults are those of express configuration."""
+        return Login(user, self._rds.generate_db_auth_token(host, self._endpoint_port(host), user), database)
+
     def can_log_in_to_mysql(self, host: str, login: Login) -> bool:
         """Return whether an Aurora MySQL endpoint accepts the login. Raise SqlError for any other failure."""
         import pymysql  # noqa: PLC0415 - slow to import, and only MySQL lessons need it

@@ -20,6 +20,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.controlplane.dsql.auth_tokens import generate_admin_token
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.iam_authentication.token_validation import generate_auth_token
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE, isolated_environment
 from aurora_lab.testing import mysql_client
@@ -63,7 +64,7 @@ def psql_command(
     Arguments after -- are passed to psql: aurora-lab psql my-cluster reader -- -c 'SELECT 1'
 
     psql asks for the password, unless PGPASSWORD or ~/.pgpass has it. For an Aurora DSQL cluster, give its
-    identifier; a token is generated for you.
+    identifier. Where there is no password, as in DSQL and with express configuration, a token is generated for you.
     """
     home = context.get_home(region)
     info = context.require_running_region(home)
@@ -85,6 +86,11 @@ def psql_command(
     if target in (state.get("dsql") or []) and username == target["master_username"]:
         with isolated_environment():
             environment["PGPASSWORD"] = generate_admin_token(host, info.region)
+    elif target.get("internet_gateway") or (
+        target.get("master_uses_iam") and username == target["master_username"]
+    ):
+        with isolated_environment():
+            environment["PGPASSWORD"] = generate_auth_token(host, target["port"], username, info.region)
     args = [
         "-h",
         host,

@@ -16,6 +16,8 @@ from aurora_lab.course.scenarios.global_database import Document, leave_global_d
 from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
 from aurora_lab.course.scenarios.old_names import OLD_NAMES, resolve_old_name
 from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending, query_with_retry, wait_while
+from aurora_lab.emulator.client.client import region_status
+from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 DEFAULT_INSTANCE_CLASS, SERVERLESS_CLASS, MYSQL_ENGINE = "db.t4g.medium", "db.serverless", "aurora-mysql"
@@ -124,6 +126,8 @@ class LabCluster:
                 "MasterUserPassword": "PGPASSWORD",
                 "DatabaseName": "PGDATABASE",
             }
+            if params.get("WithExpressConfiguration"):
+                del login["MasterUserPassword"]
             self.rds.create_db_cluster(
                 DBClusterIdentifier=self.name,
                 Engine="aurora-postgresql",
@@ -315,7 +319,8 @@ class LabCluster:
         """Run a query on the writer as `$PGUSER`. Return its rows, or None if the statement returns none.
 
         While the writer is unreachable, retry for up to 15 seconds without progress. The writer of a blue/green
-        deployment's green cluster is read-only.
+        deployment's green cluster is read-only. If the master user has no password, as with express configuration, the
+        query runs as that user, with a token.
         """
         cluster = self.describe()
         writer = {"host": cluster["Endpoint"], "target_session_attrs": "primary"}
@@ -323,9 +328,30 @@ class LabCluster:
         can_connect = cluster["DBClusterMembers"] and cluster["Engine"] != MYSQL_ENGINE
         seconds = QUERY_RETRY_SECONDS if can_connect else 0.0
         progress = cluster_progress_probe(self.rds, self.name)
-        return query_with_retry(
-            lambda: {**writer, **self.managed_password_params(cluster)}, query, values, seconds, progress
+        login_params = self._token_params if self._master_uses_iam(cluster) else self.managed_password_params
+        return query_with_retry(lambda: {**writer, **login_params(cluster)}, query, values, seconds, progress)
+
+    def _master_uses_iam(self, cluster: Document) -> bool:
+        if cluster.get("InternetAccessGatewayEnabled"):
+            return True
+        if not cluster.get("IAMDatabaseAuthenticationEnabled"):
+            return False
+        # DescribeDBClusters doesn't report the master user's authentication type, so ask the region.
+        home = Home(default_home())
+        home.region = self.rds.meta.region_name
+        return any(
+            item["id"] == cluster["DBClusterIdentifier"] and item.get("master_uses_iam")
+            for item in region_status(home)["clusters"]
         )
+
+    def _token_params(self, cluster: Document) -> dict[str, Any]:
+        user, port = cluster["MasterUsername"], cluster["Port"]
+        token = self.rds.generate_db_auth_token(cluster["Endpoint"], port, user)
+        params = {"user": user, "password": token, "port": port}
+        # If `$PGUSER` is another user, `$PGDATABASE` belongs to another cluster.
+        if os.environ.get("PGUSER") != user:
+            params["dbname"] = cluster.get("DatabaseName", "postgres")
+        return params
 
     def managed_password_params(self, cluster: Document) -> dict[str, Any]:
         """Return `{"password": …}` if RDS manages the password of `$PGUSER`.

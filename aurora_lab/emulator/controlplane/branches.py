@@ -182,6 +182,8 @@ class BranchController(ReconcilingComponent):
                 RestoreType=CLONE,
                 DBClusterParameterGroupName=source["DBClusterParameterGroup"],
                 EnableIAMDatabaseAuthentication=source["IAMDatabaseAuthenticationEnabled"],
+                EnableInternetAccessGateway=source.get("InternetAccessGatewayEnabled", False),
+                EnableVPCNetworking=source.get("VPCNetworkingEnabled", True),
                 ServerlessV2ScalingConfiguration={"MinCapacity": 0.0, **scaling},
             )
         elif cluster["Status"] in FAILED_STATUSES:

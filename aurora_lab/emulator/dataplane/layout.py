@@ -28,7 +28,7 @@ from __future__ import annotations
 import json
 import secrets
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -195,9 +195,7 @@ class ClusterLayout:
         )
 
     def set_bootstrap_record(self, bootstrap: BootstrapRecord) -> None:
-        master = (
-            [bootstrap.master.username, bootstrap.master.password] if bootstrap.master is not None else None
-        )
+        master = astuple(bootstrap.master) if bootstrap.master is not None else None
         text = format_json(
             {
                 "template": str(bootstrap.template),

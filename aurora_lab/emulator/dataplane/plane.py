@@ -314,6 +314,10 @@ class ClusterPlane(ABC):
     def set_password(self, writer_resource_id: str, username: str, password: str) -> None:
         """Change a user's password on the writer. Raise NotReachableError or ClusterError."""
 
+    def set_iam_login(self, writer_resource_id: str, username: str, enabled: bool) -> None:  # noqa: ARG002 - for subclasses
+        """Make a user sign in with auth tokens, or stop doing so. Raise NotReachableError or ClusterError."""
+        raise ClusterError("Only Aurora PostgreSQL has a master user with IAM authentication.")
+
     # Health checks and queries.
 
     @abstractmethod

@@ -204,6 +204,9 @@ class PostgreSqlPlane(ClusterPlane):
     def set_password(self, writer_resource_id: str, username: str, password: str) -> None:
         volume.set_password(self.servers, writer_resource_id.lower(), username, password)
 
+    def set_iam_login(self, writer_resource_id: str, username: str, enabled: bool) -> None:
+        volume.set_iam_login(self.servers, writer_resource_id.lower(), username, enabled)
+
     # Health checks and queries.
 
     def measure(self, resource_id: str, brief: bool = False) -> Measurement:

@@ -56,6 +56,8 @@ class MasterUser:
 
     username: str
     password: str = field(repr=False)
+    uses_iam: bool = False
+    """Whether it signs in with IAM auth tokens, and therefore doesn't get the password."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,6 +43,10 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 from aurora_lab.emulator.runtime.timeouts import POLL_SECONDS, StallTimeout
 
+IAM_GRANTORS_SQL = """
+SELECT pg_catalog.pg_get_userbyid(grantor) FROM pg_catalog.pg_auth_members
+WHERE roleid = 'rds_iam'::regrole AND pg_catalog.pg_get_userbyid(member) = %s
+"""
 PASSWORD_TIMEOUT_SECONDS = 5.0
 """How long a password change may wait for the write quorum."""
 RESERVED_USERNAMES = frozenset({ADMIN_USER, REPLICATION_USER, "public", "none"})
@@ -198,6 +202,31 @@ def set_password(servers: PostgreSqlServers, writer: str, username: str, passwor
         )
 
 
+def set_iam_login(servers: PostgreSqlServers, writer: str, username: str, enabled: bool) -> None:
+    """Grant `rds_iam` to a user and remove its password, or revoke `rds_iam`. Raise as `set_password` does."""
+    with (
+        servers.sessions.cached_connection(writer, PASSWORD_TIMEOUT_SECONDS) as connection,
+        connection.transaction(),
+    ):
+        connection.execute("SET LOCAL synchronous_commit = on")
+        if enabled:
+            _replace_password_with_iam(connection, username)
+            return
+        # Each grantor's grant has to be revoked separately.
+        for (grantor,) in connection.execute(IAM_GRANTORS_SQL, (username,)).fetchall():
+            connection.execute(
+                sql.SQL("REVOKE rds_iam FROM {} GRANTED BY {} CASCADE").format(
+                    sql.Identifier(username), sql.Identifier(grantor)
+                )
+            )
+
+
+def _replace_password_with_iam(connection: AdminConnection, username: str) -> None:
+    # With this grantor, the master user can revoke the membership, as on Aurora (FACTS 13.30).
+    for statement in ("GRANT rds_iam TO {} GRANTED BY rds_superuser", "ALTER ROLE {} PASSWORD NULL"):
+        connection.execute(sql.SQL(statement).format(sql.Identifier(username)))
+
+
 def _cancel_promotion(servers: PostgreSqlServers, successor: str) -> None:
     """Cancel an unfinished promotion. Raise NotTheWriterError if the successor has already been promoted.
 
@@ -302,6 +331,8 @@ def _create_initial_objects(
             password=scram_verifier(connection, master.username, master.password),
         )
         run("GRANT rds_superuser TO {} WITH ADMIN OPTION", master.username)
+        if master.uses_iam:
+            _replace_password_with_iam(connection, master.username)
         # As on Aurora, the master user owns a cluster's initial databases, except the administrator's.
         for name in initial_databases:
             run("ALTER DATABASE {} OWNER TO {}", name, master.username)

@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster, uses_or_awaits_gateway
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import (
@@ -190,6 +190,10 @@ class BlueGreenActions(Actions):
                 )
         if find_global_database(region, cluster) is not None:
             raise _unsupported_source_error(cluster, "it belongs to a global cluster")
+        if uses_or_awaits_gateway(cluster):
+            raise _unsupported_source_error(
+                cluster, "it uses an internet access gateway. Move it into a VPC first"
+            )
         if "MasterUserSecret" in cluster:
             raise _unsupported_source_error(cluster, "its master password is managed by Secrets Manager")
         writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")

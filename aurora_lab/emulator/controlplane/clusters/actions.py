@@ -18,7 +18,9 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,
     require_cluster_available,
 )
+from aurora_lab.emulator.controlplane.clusters.express import apply_express_presets, create_express_writer
 from aurora_lab.emulator.controlplane.clusters.failover import begin_failover, choose_failover_target
+from aurora_lab.emulator.controlplane.clusters.master_authentication import modify_master_authentication
 from aurora_lab.emulator.controlplane.clusters.modification import (
     apply_cluster_settings,
     change_cluster_port,
@@ -29,6 +31,11 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     resolve_insights_kms_key,
     set_enhanced_monitoring,
     set_performance_insights,
+)
+from aurora_lab.emulator.controlplane.clusters.network_access import (
+    apply_network_change,
+    extract_network_change,
+    validate_new_network_access,
 )
 from aurora_lab.emulator.controlplane.clusters.validation import (
     aurora_option_group_name,
@@ -82,15 +89,28 @@ class ClusterActions(Actions):
     """The API actions for Aurora DB clusters."""
 
     def create_db_cluster(self, *, DBClusterIdentifier: str, Engine: str, **params: Any) -> dict[str, Any]:
-        """Create a cluster with a volume and two endpoints, but no instances (FACTS 1.26)."""
+        """Create a cluster with a volume and two endpoints, but no instances (FACTS 1.26).
+
+        With express configuration, also create its writer.
+        """
         region = self.region
         identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
+        if is_express := params.get("WithExpressConfiguration"):
+            apply_express_presets(region, Engine, params)
+        validate_new_network_access(region, Engine, params, is_restore=False)
         validate_create_cluster(Engine, params)
         validate_new_cluster_settings(params)
         params["EngineVersion"] = resolve_engine_version(region, Engine, params.get("EngineVersion"))
         resolve_kms_key_param(region, params)
         resolve_insights_kms_key(region, params)
-        return {"DBCluster": format_cluster(region, store_new_cluster(region, identifier, params))}
+        if not is_express:
+            return {"DBCluster": format_cluster(region, store_new_cluster(region, identifier, params))}
+        with region.store.transaction():  # so that no cluster remains if its writer exceeds a quota
+            create_express_writer(region, store_new_cluster(region, identifier, params))
+            response = format_cluster(region, get_cluster(region, identifier))
+        region.publish_changes()
+        region.wake_cluster(identifier)
+        return {"DBCluster": response}
 
     def describe_db_clusters(
         self,
@@ -117,7 +137,7 @@ class ClusterActions(Actions):
         return {"DBClusters": [format_cluster(region, item) for item in find_clusters()]}
 
     def modify_db_cluster(self, *, DBClusterIdentifier: str, **params: Any) -> dict[str, Any]:
-        """Modify a cluster at once. Without ApplyImmediately, a new name or engine version stays pending.
+        """Modify a cluster at once. Without ApplyImmediately, a new name, version or network stays pending.
 
         See the API reference for `ModifyDBCluster` and `ClusterPendingModifiedValues`.
         """
@@ -153,7 +173,11 @@ class ClusterActions(Actions):
                     for name, value in params.items()
                     if name not in upgrades.PARAMETER_GROUP_PARAMS
                 }
+            extract_network_change(region, cluster, params)
+            if params.get("ApplyImmediately"):
+                apply_network_change(region, cluster)
             apply_cluster_settings(region, cluster, params)
+            modify_master_authentication(cluster, params)
             modify_password_management(region, cluster, params)
             if (port := params.get("Port")) is not None and port != cluster["Port"]:
                 listen_on_port(region, port)

@@ -131,6 +131,7 @@ def build_retained_backup(region: RegionState, cluster: Cluster) -> RetainedBack
     document["Status"] = "retained"
     document["_lab"] = {
         "master_password": cluster["_lab"]["master_password"],
+        "master_iam": cluster["_lab"].get("master_iam", False),
         "database": cluster.get("DatabaseName"),
         "retained_at": iso_timestamp(),
     }
@@ -144,9 +145,10 @@ def _backup_fields(region: RegionState, cluster: Cluster) -> Any:
             "DBClusterAutomatedBackupsArn": automated_backup_arn(region, cluster["DbClusterResourceId"]),
             "LicenseModel": get_engine(cluster).license,
             "Region": region.name,
-            "VpcId": resource_vpc_id(region, cluster),
         }
     )
+    if not cluster.get("InternetAccessGatewayEnabled"):
+        fields["VpcId"] = resource_vpc_id(region, cluster)
     return fields
 
 

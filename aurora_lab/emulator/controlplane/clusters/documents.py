@@ -15,6 +15,7 @@ from aurora_lab.emulator.controlplane.managed_passwords import secret_status
 from aurora_lab.emulator.controlplane.metadata.engines import DEFAULT_PLATFORM_VERSION
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
+    IAM_DB_AUTH,
     INSTANCE,
     TAGS,
     Cluster,
@@ -97,6 +98,12 @@ def build_cluster_document(region: RegionState, identifier: str, params: dict[st
             "next_order": 0,
         },
     }
+    if params.get("MasterUserAuthenticationType") == IAM_DB_AUTH:
+        document["_lab"]["master_iam"] = True
+    if params.get("EnableInternetAccessGateway"):
+        set_gateway_access(document)
+    elif params.get("EnableVPCNetworking"):
+        set_vpc_access(document, document["DBSubnetGroup"], params.get("VpcSecurityGroupIds"))
     if params.get("DatabaseName"):
         document["DatabaseName"] = params["DatabaseName"]
     if params.get("BacktrackWindow"):
@@ -107,6 +114,19 @@ def build_cluster_document(region: RegionState, identifier: str, params: dict[st
     if scaling := params.get("ServerlessV2ScalingConfiguration"):
         set_serverless_scaling(document, scaling)
     return document
+
+
+def set_gateway_access(document: Cluster) -> None:
+    """Give a cluster an internet access gateway, in place of its subnet group and security groups."""
+    document.update({"VPCNetworkingEnabled": False, "InternetAccessGatewayEnabled": True})
+    document["VpcSecurityGroups"] = []
+    document.pop("DBSubnetGroup", None)
+
+
+def set_vpc_access(document: Cluster, subnet_group: str, security_group_ids: list[str] | None) -> None:
+    document.update({"VPCNetworkingEnabled": True, "InternetAccessGatewayEnabled": False})
+    document["VpcSecurityGroups"] = format_security_groups(security_group_ids)
+    document["DBSubnetGroup"] = subnet_group
 
 
 def set_storage_type(region: RegionState, document: Cluster, storage_type: str) -> None:

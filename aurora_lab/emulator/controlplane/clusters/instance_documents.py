@@ -37,6 +37,7 @@ SHARED_CLUSTER_FIELDS = (
     "EngineVersion",
     "IAMDatabaseAuthenticationEnabled",
     "PreferredBackupWindow",
+    "VPCNetworkingEnabled",
     "VpcSecurityGroups",
 )
 """Fields that an instance always takes from its cluster. They can't be changed per instance."""
@@ -139,7 +140,8 @@ def format_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
     elif (cluster := region.store.get(CLUSTER, instance["DBClusterIdentifier"])) is not None:
         response |= pick_fields(cluster, SHARED_CLUSTER_FIELDS)
         response["StorageType"] = cluster.get("StorageType", "aurora")
-        response["DBSubnetGroup"] = public_fields(get_subnet_group(region, cluster["DBSubnetGroup"]))
+        if subnet_group := cluster.get("DBSubnetGroup"):
+            response["DBSubnetGroup"] = public_fields(get_subnet_group(region, subnet_group))
         response["OptionGroupMemberships"] = [
             {"OptionGroupName": aurora_option_group_name(cluster["EngineVersion"]), "Status": "in-sync"}
         ]

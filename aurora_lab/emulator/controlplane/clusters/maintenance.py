@@ -3,6 +3,7 @@
     window of       pending change                       → next status
     the cluster     identifier                           → available, under the new name
     the cluster     engine version                       → upgrading
+    the cluster     network access type                  → modifying
     an instance     class, identifier or certificate     → modifying, or unchanged
 
 Maintenance windows are times of day, so they use the real clock.
@@ -41,6 +42,9 @@ def apply_due_maintenance(controller: ClusterController, cluster: Cluster) -> bo
     if "EngineVersion" in cluster["PendingModifiedValues"] and _is_in_maintenance_window(cluster, now):
         _begin_pending_upgrade(controller)
         return True
+    if "network_later" in cluster["_lab"] and _is_in_maintenance_window(cluster, now):
+        _apply_pending_network_change(controller)
+        return True
     for instance in controller.instances(cluster):
         has_pending_changes = (
             instance["PendingModifiedValues"] and instance["DBInstanceStatus"] == "available"
@@ -74,6 +78,23 @@ def _apply_pending_rename(controller: ClusterController) -> None:
             controller.emit_event(
                 f"The cluster could not be renamed to {new_identifier}: {error.message}", "failure"
             )
+    region.publish_changes()
+
+
+def _apply_pending_network_change(controller: ClusterController) -> None:
+    """Move the cluster into or out of a VPC, unless its new subnet group has been deleted meanwhile."""
+    from aurora_lab.emulator.controlplane.clusters.network_access import apply_network_change  # noqa: PLC0415 - speeds up startup
+
+    region = controller.region
+    with region.store.transaction():
+        cluster = controller.load_cluster()
+        if cluster is None or cluster["Status"] != "available":
+            return
+        try:
+            apply_network_change(region, cluster)
+        except AwsError as error:
+            controller.emit_event(f"The cluster could not be moved into the VPC: {error.message}", "failure")
+        region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
     region.publish_changes()
 
 

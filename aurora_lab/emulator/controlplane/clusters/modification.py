@@ -69,7 +69,7 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
     version = cluster["EngineVersion"]
     if (subnet_group_name := params.get("DBSubnetGroupName")) is not None:
         cluster["DBSubnetGroup"] = str(get_subnet_group(region, subnet_group_name)["DBSubnetGroupName"])
-    validate_network_type(region, cluster["DBSubnetGroup"], params.get("NetworkType"))
+    validate_network_type(region, cluster.get("DBSubnetGroup"), params.get("NetworkType"))
     validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
     if (group := params.get("DBClusterParameterGroupName")) is not None:
         group = resolve_cluster_parameter_group(region, group, parameter_group_family(version))
@@ -83,7 +83,7 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
     if (iam_enabled := params.get("EnableIAMDatabaseAuthentication")) is not None:
         cluster["IAMDatabaseAuthenticationEnabled"] = iam_enabled
     _set_windows(cluster, params)
-    if params.get("VpcSecurityGroupIds") is not None:
+    if params.get("VpcSecurityGroupIds") is not None and "DBSubnetGroup" in cluster:
         cluster["VpcSecurityGroups"] = format_security_groups(params["VpcSecurityGroupIds"])
     if exports := params.get("CloudwatchLogsExportConfiguration"):
         cluster["EnabledCloudwatchLogsExports"] = merge_log_exports(cluster, exports)

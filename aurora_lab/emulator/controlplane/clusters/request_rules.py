@@ -16,15 +16,10 @@ PRODUCT = "Aurora"
 NO_OP_VALUES = {
     "BackupTarget": "region",
     "ClusterScalabilityType": "standard",
-    "EnableVPCNetworking": True,
     "MasterUserAuthenticationType": "password",
 }
 """Parameter values that match what the emulator does anyway, and are therefore ignored."""
 
-NO_MASTER_IAM_AUTH = (
-    "the master user always signs in with a password here; to let other users sign in with tokens, GRANT rds_iam "
-    "to them"
-)
 MULTI_AZ_CLUSTERS_ONLY = "it is for Multi-AZ DB clusters, and this is an Aurora cluster"
 NO_SERVERLESS_V1 = "Aurora Serverless v1 has been discontinued; use ServerlessV2ScalingConfiguration"
 NO_KERBEROS = "there is no Active Directory"
@@ -34,7 +29,6 @@ NO_LIMITLESS = "there is no Aurora Limitless Database"
 OTHER_ENGINES_ONLY = "it is for engines other than Aurora"
 RDS_INSTANCES_ONLY = "it is for RDS DB instances, and this is an Aurora instance"
 NO_OUTPOSTS = "there are no AWS Outposts"
-LOCAL_ENDPOINTS_ONLY = "all endpoints resolve to this machine"
 NO_DATA_GROUPS = "there are no data groups"
 
 REFUSED_FOR_CLUSTERS = {
@@ -44,12 +38,9 @@ REFUSED_FOR_CLUSTERS = {
     "Domain": NO_KERBEROS,
     "DomainIAMRoleName": NO_KERBEROS,
     "EnableGlobalWriteForwarding": NO_WRITE_FORWARDING,
-    "EnableInternetAccessGateway": LOCAL_ENDPOINTS_ONLY,
     "EnableLimitlessDatabase": NO_LIMITLESS,
     "EnableLocalWriteForwarding": NO_WRITE_FORWARDING,
-    "EnableVPCNetworking": LOCAL_ENDPOINTS_ONLY,
     "Iops": MULTI_AZ_CLUSTERS_ONLY,
-    "MasterUserAuthenticationType": NO_MASTER_IAM_AUTH,
     "ScalingConfiguration": NO_SERVERLESS_V1,
 }
 
@@ -61,7 +52,8 @@ CREATE_CLUSTER = RequestRules(
         GlobalClusterIdentifier KmsKeyId ManageMasterUserPassword MasterUsername MasterUserPassword
         MasterUserSecretKmsKeyId NetworkType OptionGroupName Port PreferredBackupWindow
         PreferredMaintenanceWindow ServerlessV2ScalingConfiguration StorageEncrypted StorageType
-        EnableCloudwatchLogsExports EnablePerformanceInsights VpcSecurityGroupIds""",
+        EnableCloudwatchLogsExports EnablePerformanceInsights VpcSecurityGroupIds
+        EnableInternetAccessGateway EnableVPCNetworking MasterUserAuthenticationType WithExpressConfiguration""",
     recorded="""AssociatedRoles AutoMinorVersionUpgrade DatabaseInsightsMode DBSubnetGroupName
         EngineLifecycleSupport MonitoringInterval
         MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Tags TagSpecifications""",
@@ -75,7 +67,6 @@ CREATE_CLUSTER = RequestRules(
         "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
         "ReplicationSourceIdentifier": "for a copy in another Region, specify GlobalClusterIdentifier",
         "SourceRegion": "a secondary cluster doesn't need it; specify GlobalClusterIdentifier",
-        "WithExpressConfiguration": "create the cluster, and then its instance",
     },
 )
 MODIFY_CLUSTER = RequestRules(
@@ -88,7 +79,7 @@ MODIFY_CLUSTER = RequestRules(
         NewDBClusterIdentifier OptionGroupName Port PreferredBackupWindow PreferredMaintenanceWindow
         ServerlessV2ScalingConfiguration StorageType
         CloudwatchLogsExportConfiguration DBInstanceParameterGroupName EnablePerformanceInsights
-        VpcSecurityGroupIds""",
+        VpcSecurityGroupIds EnableInternetAccessGateway EnableVPCNetworking MasterUserAuthenticationType""",
     # Aurora supports Enhanced Monitoring too (UG `USER_Monitoring.OS.Enabling`), although the API reference says
     # otherwise.
     recorded="""AutoMinorVersionUpgrade DatabaseInsightsMode DBSubnetGroupName
@@ -163,7 +154,7 @@ REFUSED_FOR_INSTANCES = {
     "DomainIAMRoleName": NO_KERBEROS,
     "DomainOu": NO_KERBEROS,
     "EnableCustomerOwnedIp": NO_OUTPOSTS,
-    "MasterUserAuthenticationType": NO_MASTER_IAM_AUTH,
+    "MasterUserAuthenticationType": BELONGS_TO_CLUSTER,
     "MultiAZ": "an Aurora cluster has readers in other zones instead",
     "MultiTenant": OTHER_ENGINES_ONLY,
     "ProcessorFeatures": RDS_INSTANCES_ONLY,
@@ -238,7 +229,7 @@ DELETE_ENDPOINT = RequestRules("DeleteDBClusterEndpoint", applied="DBClusterEndp
 
 _RESTORE_APPLIED = """
     BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot DBClusterIdentifier DBClusterParameterGroupName
-    DeletionProtection
+    DeletionProtection EnableInternetAccessGateway EnableVPCNetworking
     EnableIAMDatabaseAuthentication EngineMode KmsKeyId NetworkType OptionGroupName Port PreferredBackupWindow
     ServerlessV2ScalingConfiguration StorageType
 """
@@ -255,8 +246,6 @@ _RESTORE_REFUSED = {
             "DBClusterInstanceClass",
             "Domain",
             "DomainIAMRoleName",
-            "EnableInternetAccessGateway",
-            "EnableVPCNetworking",
             "Iops",
             "PubliclyAccessible",
             "ScalingConfiguration",

@@ -17,6 +17,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,
 )
 from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
+from aurora_lab.emulator.controlplane.clusters.network_access import validate_new_network_access
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
     RESTORE_FROM_SNAPSHOT,
     RESTORE_TO_POINT_IN_TIME,
@@ -30,6 +31,7 @@ from aurora_lab.emulator.controlplane.metadata.engines import require_aurora_eng
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
+    IAM_DB_AUTH,
     Cluster,
     ClusterSource,
     RetainedBackup,
@@ -80,9 +82,9 @@ class ClusterRestoreActions(Actions):
         database = snapshot["_lab"]["database"]
         if params.pop("DatabaseName", None) not in (None, database):
             raise validation.unsupported_error("A DatabaseName other than the snapshot's")
-        cluster_params = build_restore_params(
-            region, snapshot, {"Port": snapshot["Port"], **params}, database
-        )
+        if not params.get("EnableInternetAccessGateway"):
+            params.setdefault("Port", snapshot["Port"])
+        cluster_params = build_restore_params(region, snapshot, params, database)
         cluster = store_new_cluster(region, identifier, cluster_params, restore)
         return {"DBCluster": format_cluster(region, cluster)}
 
@@ -231,6 +233,7 @@ def build_restore_params(
     point-in-time restore. Encryption is inherited, and so is the KMS key unless the request names another
     (FACTS 11.13, 11.16).
     """
+    validate_new_network_access(region, source["Engine"], params, is_restore=True)
     cluster_params = {
         "BackupRetentionPeriod": source["BackupRetentionPeriod"],
         "PreferredBackupWindow": source.get("PreferredBackupWindow"),
@@ -238,6 +241,7 @@ def build_restore_params(
         **params,
         "MasterUsername": source["MasterUsername"],
         "MasterUserPassword": source["_lab"]["master_password"],
+        "MasterUserAuthenticationType": IAM_DB_AUTH if source["_lab"].get("master_iam") else None,
         "DatabaseName": database,
         "EngineVersion": _resolve_restore_version(
             region, source["EngineVersion"], params.get("EngineVersion")

@@ -45,15 +45,17 @@ def build_cluster_snapshot(
             "SnapshotCreateTime": region.now(),
             "SnapshotType": snapshot_type,
             "Status": "creating",
-            "VpcId": resource_vpc_id(region, cluster),
             "_lab": {
                 # Stored here because a volume that was never opened contains neither the password nor the database.
                 "master_password": cluster["_lab"]["master_password"],
+                "master_iam": cluster["_lab"].get("master_iam", False),
                 "database": cluster.get("DatabaseName"),
                 "shared_with": [],
             },
         }
     )
+    if not cluster.get("InternetAccessGatewayEnabled"):
+        document["VpcId"] = resource_vpc_id(region, cluster)
     return document
 
 

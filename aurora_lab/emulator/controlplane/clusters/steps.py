@@ -119,19 +119,24 @@ def _start_cluster(controller: ClusterController, cluster: Cluster) -> bool:
 
 
 def _apply_master_password(controller: ClusterController, cluster: Cluster) -> bool:
-    """Finish the status `modifying`: set the new master password, if there is one and the writer is running."""
+    """Finish the status `modifying`: set the master user's new password and authentication type, if a writer runs."""
     writer = controller.writer(cluster)
-    password = cluster["_lab"].get("new_password")
-    password_set = False
-    if password is not None and writer is not None and controller.plane.is_running(writer["DbiResourceId"]):
-        password_set = True
+    password, uses_iam = cluster["_lab"].get("new_password"), cluster["_lab"].get("new_master_iam")
+    password_set = iam_set = False
+    if _has_master_change(cluster) and writer and controller.plane.is_running(writer["DbiResourceId"]):
         try:
-            controller.plane.set_password(writer["DbiResourceId"], cluster["MasterUsername"], password)
+            if uses_iam is not None:
+                controller.plane.set_iam_login(writer["DbiResourceId"], cluster["MasterUsername"], uses_iam)
+                iam_set = True
+            if password is not None:
+                controller.plane.set_password(writer["DbiResourceId"], cluster["MasterUsername"], password)
+                password_set = True
         except Exception as error:
             if controller.failures.failing_seconds() < PASSWORD_RETRY_LIMIT_SECONDS:
                 raise
+            subject = "password" if password is not None else "user's authentication type"
             controller.emit_event(
-                f"The master password was not changed: {describe_failure(error, 'The writer')}", "failure"
+                f"The master {subject} was not changed: {describe_failure(error, 'The writer')}", "failure"
             )
             controller.update_cluster(_discard_new_password)
             return True
@@ -144,6 +149,8 @@ def _apply_master_password(controller: ClusterController, cluster: Cluster) -> b
         is_applied = password_set and item["_lab"].get("new_password") == password
         if is_applied:
             item["_lab"]["master_password"] = item["_lab"].pop("new_password")
+        if iam_set and item["_lab"].get("new_master_iam") == uses_iam:
+            item["_lab"]["master_iam"] = item["_lab"].pop("new_master_iam")
         if is_applied or writer is None:
             item["PendingModifiedValues"].pop("MasterUserPassword", None)
 
@@ -153,9 +160,13 @@ def _apply_master_password(controller: ClusterController, cluster: Cluster) -> b
     return True
 
 
+def _has_master_change(cluster: Cluster) -> bool:
+    return "new_password" in cluster["_lab"] or "new_master_iam" in cluster["_lab"]
+
+
 def _apply_deferred_password(controller: ClusterController, cluster: Cluster) -> bool:
-    """Set a master password that was requested while no writer was running."""
-    if cluster["Status"] != "available" or not cluster["_lab"].get("new_password"):
+    """Set a master password or authentication type that was requested while no writer was running."""
+    if cluster["Status"] != "available" or not _has_master_change(cluster):
         return False
     writer = controller.writer(cluster)
     if writer is None or writer["DBInstanceStatus"] != "available":
@@ -167,6 +178,7 @@ def _apply_deferred_password(controller: ClusterController, cluster: Cluster) ->
 
 def _discard_new_password(cluster: Cluster) -> None:
     cluster["_lab"].pop("new_password", None)
+    cluster["_lab"].pop("new_master_iam", None)
     cluster["PendingModifiedValues"].pop("MasterUserPassword", None)
     if cluster["Status"] == "modifying":
         complete_transition(cluster)
@@ -314,7 +326,7 @@ def _start_new_instance(controller: ClusterController, cluster: Cluster, instanc
                 as_postgresql_plane(controller.plane).servers, master, cluster.get("DatabaseName")
             )
         raise
-    if not _is_reader(cluster, instance) and "new_password" in cluster["_lab"]:
+    if not _is_reader(cluster, instance) and _has_master_change(cluster):
         _apply_master_password(controller, cluster)
     return True
 

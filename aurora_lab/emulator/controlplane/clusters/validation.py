@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.clusters.master_authentication import validate_master_authentication
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
     CLUSTER_LEVEL_CREATE_PARAMS,
     CLUSTER_LEVEL_MODIFY_PARAMS,
@@ -17,13 +18,14 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
 )
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAMES, ENGINES, get_engine
-from aurora_lab.emulator.controlplane.managed_passwords import generate_password_if_managed
+from aurora_lab.emulator.controlplane.managed_passwords import generate_password, generate_password_if_managed
 from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
 from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
 from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER_PARAMETER_GROUP,
+    IAM_DB_AUTH,
     INSTANCE_PARAMETER_GROUP,
     Cluster,
     Instance,
@@ -57,7 +59,11 @@ def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
             "the engine aurora-postgresql or aurora-mysql."
         )
     CREATE_CLUSTER.reject_unsupported(without_no_op_values(params))
+    validate_master_authentication(engine, params, bool(params.get("EnableIAMDatabaseAuthentication")))
     generate_password_if_managed(params)
+    if params.get("MasterUserAuthenticationType") == IAM_DB_AUTH:
+        # The database never gets this password. Secondary clusters and restores copy one from every cluster.
+        params["MasterUserPassword"] = generate_password()
     for name in ("MasterUsername", "MasterUserPassword"):
         if not params.get(name):
             raise rules.invalid_parameter_value(
@@ -231,8 +237,11 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
             f"Storage type {params['StorageType']} doesn't match the DB Cluster, which uses {storage_type}. "
             "Set the storage type for the DB Cluster."
         )
+    for name in ("DBSubnetGroupName", "PubliclyAccessible"):
+        if params.get(name):
+            validation.require_vpc_networking(cluster, name)
     subnet_group = params.get("DBSubnetGroupName")
-    validate_network_type(region, subnet_group or cluster["DBSubnetGroup"], params.get("NetworkType"))
+    validate_network_type(region, subnet_group or cluster.get("DBSubnetGroup"), params.get("NetworkType"))
     if subnet_group is not None and subnet_group.lower() != cluster["DBSubnetGroup"].lower():
         raise rules.invalid_parameter_combination(
             f"The DB subnet group {subnet_group} doesn't match the DB Cluster, which is in {cluster['DBSubnetGroup']}."

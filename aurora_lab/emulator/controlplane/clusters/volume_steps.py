@@ -75,7 +75,11 @@ def create_volume(controller: ClusterController, cluster: Cluster) -> bool:
 def _create_or_restore_volume(
     controller: ClusterController, cluster: Cluster, restore: Document | None
 ) -> None:
-    master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
+    master = MasterUser(
+        cluster["MasterUsername"],
+        cluster["_lab"]["master_password"],
+        cluster["_lab"].get("master_iam", False),
+    )
     if restore is None:
         controller.plane.create_volume(master, cluster.get("DatabaseName"))
     else:

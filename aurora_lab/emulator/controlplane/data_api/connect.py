@@ -6,6 +6,7 @@ from pkgutil import resolve_name
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
+from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.data_api.errors import SERVICE, validation_error
 from aurora_lab.emulator.controlplane.data_api.session import (
     STATEMENT_TIMEOUT_SECONDS,
@@ -50,6 +51,9 @@ def open_data_api_session(
     # address or port instead.
     if engine.server_speaks_first:
         host, port = region.router.socket_addresses()[cluster["Endpoint"]]
+    elif cluster.get("InternetAccessGatewayEnabled"):
+        # The gateway accepts no passwords, but the Data API doesn't go through it (FACTS 13.30).
+        host, port = "127.0.0.1", get_instance(region, cluster["_lab"]["writer"] or "")["_lab"]["port"]
     elif cluster["Port"] in region.router.ports():
         port = cluster["Port"]
     database = database or cluster.get("DatabaseName") or engine.default_database

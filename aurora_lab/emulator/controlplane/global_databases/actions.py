@@ -209,6 +209,7 @@ def _get_source_cluster(region: RegionState, identifier: str) -> Cluster:
     """Return the cluster that will become the primary. Raise DBClusterNotFoundFault or InvalidDBClusterStateFault."""
     cluster = get_cluster(region, identifier)
     get_engine(cluster).require_feature("GlobalClusterIdentifier")
+    validation.require_vpc_networking(cluster, "A global cluster")
     require_cluster_available(cluster)
     if find_global_database(region, cluster) is not None:
         raise aws_error(

@@ -6,7 +6,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, IAM_DB_AUTH, INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import major_version, public_fields, require_document
@@ -57,6 +57,7 @@ def prepare_global_join(
     Don't call this in a transaction. Raise GlobalClusterNotFoundFault, InvalidGlobalClusterStateFault,
     InvalidDBClusterStateFault or InvalidParameterCombination.
     """
+    _reject_gateway(params)
     global_database = get_global_database(region, name)
     require_global_available(global_database)
     if engine != global_database["Engine"]:
@@ -75,6 +76,10 @@ def prepare_global_join(
             raise rules.invalid_parameter_combination(
                 f"Cannot specify {setting} for cross region replication cluster"
             )
+    if params.get("MasterUserAuthenticationType") == IAM_DB_AUTH:
+        raise rules.invalid_parameter_combination(
+            "Cannot specify the master user authentication type for cross region replication cluster"
+        )
     if any(member_region is region for member_region, _ in clusters):
         raise aws_error(
             "InvalidGlobalClusterStateFault",
@@ -107,6 +112,14 @@ def prepare_global_join(
         )
     params["EngineVersion"] = version
     return global_database
+
+
+def _reject_gateway(params: dict[str, Any]) -> None:
+    for parameter in ("WithExpressConfiguration", "EnableInternetAccessGateway"):
+        if params.get(parameter):
+            raise rules.invalid_parameter_combination(
+                f"{parameter} can't be combined with GlobalClusterIdentifier: a global cluster requires VPC networking."
+            )
 
 
 def add_global_member(region: RegionState, global_database: GlobalDatabase, cluster: Cluster) -> None:

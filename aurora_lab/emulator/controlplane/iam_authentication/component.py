@@ -192,9 +192,21 @@ class IamAuthentication(Component):
         return "127.0.0.1", self._require_instance(resource_id)["_lab"]["port"]
 
     def _instance_rejection_reason(self, resource_id: str, token: str, user: str) -> str:
-        return self._token_rejection_reason(
-            resource_id, self._require_instance(resource_id).get("DBClusterIdentifier"), token, user
+        instance = self._require_instance(resource_id)
+        reason = self._token_rejection_reason(resource_id, instance.get("DBClusterIdentifier"), token, user)
+        if not self._has_gateway(instance):
+            return reason
+        with _translate_errors():
+            if reason or self._is_iam_member(instance, user):
+                return reason
+        return (
+            f"The internet access gateway admits only members of rds_iam, and {user} isn't one. GRANT rds_iam to the "
+            "user. For the master user, call ModifyDBCluster with MasterUserAuthenticationType iam-db-auth."
         )
+
+    def _has_gateway(self, instance: Instance) -> bool:
+        cluster = self.region.store.view(CLUSTER).get(instance.get("DBClusterIdentifier", ""))
+        return cluster is not None and bool(cluster.get("InternetAccessGatewayEnabled"))
 
     def _token_rejection_reason(self, resource_id: str, cluster_id: str | None, token: str, user: str) -> str:
         instance_names = {
@@ -224,6 +236,8 @@ class IamAuthentication(Component):
 
     def _needs_token(self, resource_id: str, user: str) -> bool:
         instance = self._require_instance(resource_id)
+        if self._has_gateway(instance):
+            return True
         with _translate_errors():
             # Endpoints still resolve to the listener for a moment after IAM authentication is disabled.
             if self._is_enabled(instance) and self._is_iam_member(instance, user):

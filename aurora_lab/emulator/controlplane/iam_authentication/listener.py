@@ -35,7 +35,7 @@ class InstanceCallbacks:
 
     get_server_address: Callable[[], Address]
     needs_token: Callable[[str], bool]
-    """Return whether a user is a member of `rds_iam`."""
+    """Return whether a user is a member of `rds_iam`, or the instance accepts no passwords at all."""
     token_rejection_reason: Callable[[str, str], str]
     """Given a token and a user, return why the token is rejected, or "" if it is valid."""
     lease_password: Callable[[str], AbstractContextManager[str]]

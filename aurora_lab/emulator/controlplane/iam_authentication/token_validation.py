@@ -6,7 +6,9 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from typing import Any
 
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.controlplane.pgwire.sigv4 import AuthToken, parse_auth_token
 from aurora_lab.emulator.controlplane.resources.documents import REGION
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -51,6 +53,16 @@ def expire_tokens(region: RegionState) -> None:
     end = int(time.time()) + 1
     region.store.put(REGION, EXPIRED_TOKENS_KEY, {"before": end})
     time.sleep(max(0.0, end - time.time()))
+
+
+def generate_auth_token(host: str, port: int, user: str, region: str) -> str:
+    """Return an auth token that is signed with the lab's key."""
+    import botocore.session  # noqa: PLC0415 - speeds up startup
+
+    client: Any = botocore.session.Session().create_client(
+        "rds", region_name=region, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET
+    )
+    return str(client.generate_db_auth_token(host, port, user))
 
 
 def token_rejection_reason(

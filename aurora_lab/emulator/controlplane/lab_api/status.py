@@ -22,6 +22,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     active_server_id,
     find_custom_endpoints,
     is_rds_instance,
+    master_uses_iam,
     replica_source,
 )
 from aurora_lab.emulator.controlplane.security_groups.rules import find_blocked_instances
@@ -95,6 +96,8 @@ def _summarize_cluster(
         "problem": disk_full_message(region.home.data) or failure_cause(region, cluster),
         "engine_version": cluster["EngineVersion"],
         "master_username": cluster["MasterUsername"],
+        "master_uses_iam": master_uses_iam(cluster) and cluster["IAMDatabaseAuthenticationEnabled"],
+        "internet_gateway": cluster.get("InternetAccessGatewayEnabled", False),
         "database": cluster.get("DatabaseName", get_engine(cluster).default_database),
         "endpoint": cluster["Endpoint"],
         "reader_endpoint": cluster["ReaderEndpoint"],

@@ -24,6 +24,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Cluster,
     Instance,
     Proxy,
+    is_cluster,
     is_rds_instance,
     resource_id,
 )
@@ -40,6 +41,7 @@ from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination, reject_filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import require_vpc_networking
 
 TRACKED_CLUSTER = "TRACKED_CLUSTER"
 AUTH_SQLSTATE_CLASS = "28"
@@ -70,6 +72,8 @@ class ProxyTargetActions(Actions):
                 else _require_rds_instance(region, identifiers[0])
             )
             get_engine(target).require_feature("RDS Proxy")
+            if is_cluster(target):
+                require_vpc_networking(target, "RDS Proxy")
             if proxy["_lab"]["target"] is not None:
                 raise aws_error(
                     "DBProxyTargetAlreadyRegisteredFault",

@@ -93,6 +93,12 @@ class ClusterPrivate(_GlobalField, total=False):
     master_password: str
     new_password: str
     """A new master password that has not been set yet."""
+    master_iam: bool
+    """Whether the master user signs in with IAM auth tokens. If so, `master_password` is random and unused."""
+    new_master_iam: bool
+    """A new value of `master_iam` that has not been applied to the database yet."""
+    network_later: dict[str, Any]
+    """A pending move: the subnet group and security groups in the VPC, or nothing for a move out of it."""
     restore: dict[str, Any]
     """The source that the volume is restored from."""
     clone_of: str
@@ -125,6 +131,23 @@ CLUSTER: Final = Kind[Cluster]("DBCluster")
 
 def is_cluster(document: object) -> TypeIs[Cluster]:
     return isinstance(document, dict) and "ReaderEndpoint" in document
+
+
+IAM_DB_AUTH = "iam-db-auth"
+"""The MasterUserAuthenticationType of a master user who signs in with auth tokens."""
+
+
+def master_uses_iam(cluster: Cluster) -> bool:
+    """Return whether the master user signs in with auth tokens, once a requested change has been applied."""
+    return cluster["_lab"].get("new_master_iam", cluster["_lab"].get("master_iam", False))
+
+
+def uses_or_awaits_gateway(cluster: Cluster) -> bool:
+    """Return whether a cluster has an internet access gateway, or gets one in its next maintenance window."""
+    return bool(
+        cluster.get("InternetAccessGatewayEnabled")
+        or cluster["PendingModifiedValues"].get("InternetAccessGatewayEnabled")
+    )
 
 
 def find_cluster(store: Store, cluster_resource_id: str | None) -> Cluster | None:
@@ -356,6 +379,7 @@ class SnapshotPrivate(TypedDict, total=False):
     at: float
     """The point in time that the snapshot captures, in seconds since the epoch."""
     master_password: str | None
+    master_iam: bool
     database: str | None
     shared_with: list[str]
 
@@ -381,6 +405,7 @@ class InstanceSnapshot(DBSnapshot):
 
 class RetainedPrivate(TypedDict, total=False):
     master_password: str
+    master_iam: bool
     database: str | None
     retained_at: str
 

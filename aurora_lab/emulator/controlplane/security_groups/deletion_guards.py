@@ -77,9 +77,11 @@ def install_deletion_guards(region: RegionState, backend: Any) -> None:
 
 def security_group_ids_in_use(region: RegionState) -> set[str]:
     """Return the ids of the security groups that databases and proxies use."""
+    # An Aurora instance has its cluster's groups, and its own document isn't updated when they change.
+    rds_instances = (item for item in region.store.all(INSTANCE) if is_rds_instance(item))
     database_group_ids = {
         group["VpcSecurityGroupId"]
-        for item in (*region.store.all(CLUSTER), *region.store.all(INSTANCE))
+        for item in (*region.store.all(CLUSTER), *rds_instances)
         for group in item.get("VpcSecurityGroups", ())
     }
     return database_group_ids | {

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.api.errors import (
     invalid_parameter_combination,
     invalid_parameter_value,
 )
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
+from aurora_lab.emulator.controlplane.resources.documents import Cluster, uses_or_awaits_gateway
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 
 IDENTIFIER_PATTERN = re.compile(r"[A-Za-z](?:-?[A-Za-z0-9])*")
@@ -32,6 +32,9 @@ MAX_ACUS = 384
 """The limit for the engine and platform versions that new clusters get here (FACTS 5.2)."""
 LIFECYCLE_SUPPORT_VALUES = ("open-source-rds-extended-support", "open-source-rds-extended-support-disabled")
 NETWORK_TYPES = ("IPV4", "DUAL")
+MOVE_INTO_VPC_ADVICE = (
+    "To use a VPC, set EnableVPCNetworking to true and EnableInternetAccessGateway to false."
+)
 EMPTY_VALUES: tuple[object, ...] = (None, "", [], {})
 """Values that count as "not specified". 0 and False are real settings."""
 MODIFY_OPTIONS = frozenset({"AllowMajorVersionUpgrade", "ApplyImmediately", "CertificateRotationRestart"})
@@ -87,6 +90,15 @@ def require_volume(cluster: Cluster, feature: str) -> None:
     """
     if secondary_storage_server(cluster) is not None:
         raise unsupported_error(f"{feature} of a secondary cluster of a global database")
+
+
+def require_vpc_networking(cluster: Cluster, feature: str) -> None:
+    """Raise InvalidParameterCombination for a cluster with an internet access gateway (FACTS 13.29)."""
+    if uses_or_awaits_gateway(cluster):
+        raise invalid_parameter_combination(
+            f"{feature} requires VPC networking, but DB cluster {cluster['DBClusterIdentifier']} uses an internet "
+            f"access gateway. {MOVE_INTO_VPC_ADVICE}"
+        )
 
 
 def validate_range(name: str, value: int | None, allowed: range) -> None:

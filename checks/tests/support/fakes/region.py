@@ -92,6 +92,7 @@ class FakePlane:
         self.lag_ms = 1.0
         self.writer: str | None = None
         self.passwords: dict[str, str] = {}
+        self.iam_users: set[str] = set()
         self.exported: list[Path] = []
         self.topology: Sequence[TopologyRow] = ()
         self.nodes = SimpleNamespace(
@@ -120,7 +121,10 @@ class FakePlane:
 
     def create_volume(self, master: MasterUser, _database: str | None = None) -> None:
         self.volume = True
-        self.passwords.setdefault(master.username, master.password)
+        if master.uses_iam:
+            self.iam_users.add(master.username)
+        else:
+            self.passwords.setdefault(master.username, master.password)
 
     def restore_volume(self, _source: RestoreSource, master: MasterUser, database: str | None = None) -> None:
         self.create_volume(master, database)
@@ -224,6 +228,13 @@ class FakePlane:
 
     def set_password(self, _writer: str, username: str, password: str) -> None:
         self.passwords[username] = password
+
+    def set_iam_login(self, _writer: str, username: str, enabled: bool) -> None:
+        if enabled:
+            self.iam_users.add(username)
+            self.passwords.pop(username, None)
+        else:
+            self.iam_users.discard(username)
 
     def set_replica_lag(self, milliseconds: int) -> None:
         self.servers.replica_lag_ms = milliseconds

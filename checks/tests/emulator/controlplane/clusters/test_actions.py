@@ -20,7 +20,7 @@ INVALID_PARAMS: list[tuple[dict[str, Any], str]] = [
     ({"BacktrackWindow": 3600}, f"{COMBINATION}Backtrack is not supported"),
     (
         {"MasterUserAuthenticationType": "iam-db-auth"},
-        f"{COMBINATION}MasterUserAuthenticationType .* GRANT rds_iam",
+        f"{COMBINATION}MasterUserAuthenticationType .* requires EnableIAMDatabaseAuthentication",
     ),
     ({"EnableLocalWriteForwarding": True}, f"{COMBINATION}EnableLocalWriteForwarding"),
     ({"ScalingConfiguration": {"MinCapacity": 2}}, f"{COMBINATION}ScalingConfiguration .* v1"),
