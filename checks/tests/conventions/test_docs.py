@@ -31,9 +31,10 @@ def without_code_blocks(text: str) -> str:
 
 
 def anchors(text: str) -> set[str]:
-    """Return the anchors that GitHub generates for the headings."""
+    """Return the explicit anchors, and those that GitHub generates for the headings."""
     headings = re.findall(r"^#+ (.+)$", without_code_blocks(text), re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    generated = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    return generated | set(re.findall(r'<a (?:id|name)="([^"]+)"', text))
 
 
 def relative_links(page: str) -> list[str]:
