@@ -10,11 +10,11 @@ from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, stor
 from aurora_lab.emulator.controlplane.notifications.messages import build_confirmation_message
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
 from aurora_lab.emulator.controlplane.notifications.subscriptions import (
-    KIND_BY_SOURCE_TYPE,
     SNS_TOPIC,
     SOURCE_TYPES,
     event_categories,
     format_subscription,
+    source_exists,
 )
 from aurora_lab.emulator.controlplane.resources.documents import SUBSCRIPTION
 from aurora_lab.emulator.controlplane.resources.shapes import EventSubscription, Tag
@@ -179,10 +179,7 @@ class SubscriptionActions(Actions):
         source_type = subscription["SourceType"]
         if source_type is None:
             raise invalid_parameter_combination("SourceType must be specified when SourceIds are specified.")
-        if (
-            source_type not in KIND_BY_SOURCE_TYPE
-            or self.region.store.get(KIND_BY_SOURCE_TYPE[source_type], source.lower()) is None
-        ):
+        if not source_exists(self.region, source_type, source.lower()):
             raise aws_error("SourceNotFoundFault", f"There is no {source_type} named {source}.")
         if source.lower() not in subscription["SourceIdsList"]:
             subscription["SourceIdsList"].append(source.lower())

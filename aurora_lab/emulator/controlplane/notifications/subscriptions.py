@@ -20,18 +20,28 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 SNS_TOPIC: Final = Kind[Document]("SnsTopic")
 """Stored by ARN."""
 EVENT_RULE: Final = Kind[Document]("EventRule")
+PROXY_SOURCE: Final = "db-proxy"
 KIND_BY_SOURCE_TYPE: Final[Mapping[str, Kind[Any]]] = {
     CLUSTER_SOURCE: Kind("DBCluster"),
     INSTANCE_SOURCE: Kind("DBInstance"),
     CLUSTER_SNAPSHOT_SOURCE: Kind("DBClusterSnapshot"),
     INSTANCE_SNAPSHOT_SOURCE: Kind("DBSnapshot"),
     PARAMETER_GROUP_SOURCE: Kind("DBParameterGroup"),
-    "db-proxy": Kind("DBProxy"),
+    PROXY_SOURCE: Kind("DBProxy"),
     "blue-green-deployment": Kind("BlueGreenDeployment"),
 }
 """The document kind of each source type. The emulator has no resources of the other types."""
 SOURCE_TYPES: Final = (*EVENT_CATEGORIES, "zero-etl", "custom-engine-version")
 """The valid values of `SourceType` in CreateEventSubscription, from the API reference."""
+
+
+def source_exists(region: RegionState, source_type: str, name: str) -> bool:
+    kind = KIND_BY_SOURCE_TYPE.get(source_type)
+    if kind is None:
+        return False
+    if source_type == PROXY_SOURCE:  # Proxies are stored by resource id, but their events have their names.
+        return any(proxy["DBProxyName"] == name for proxy in region.store.all(kind))
+    return region.store.get(kind, name) is not None
 
 
 def event_categories(source_type: str | None) -> set[str]:

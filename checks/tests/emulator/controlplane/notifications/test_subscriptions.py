@@ -13,6 +13,8 @@ from aurora_lab.emulator.controlplane.notifications.messages import CONSOLE_PAGE
 from aurora_lab.emulator.controlplane.notifications.subscriptions import KIND_BY_SOURCE_TYPE
 from aurora_lab.emulator.controlplane.state.events import AURORA_EVENTS, MULTI_AZ_EVENTS, RDS_INSTANCE_EVENTS
 from support.fakes.served_region import ServedRegion, start_served_region
+from support.live.proxies import PROXY_NETWORK_PARAMS
+from support.waiting import eventually
 
 
 def event_messages(notifications: list[dict[str, Any]]) -> list[str]:
@@ -176,6 +178,24 @@ def test_failover_subscription_receives_started_and_completed_events(served_regi
     assert "RDS will attempt" in greeting["Message"]
     events = [json.loads(notification["Message"])["Event ID"][-4:] for notification in notifications]
     assert events == ["0073", "0071"], "a cross-AZ failover started (0073) and completed (0071)"
+
+
+def test_subscription_for_named_proxy_receives_its_events(served_region: ServedRegion) -> None:
+    rds, (topic, queue) = served_region.rds, served_region.create_subscribed_topic("proxies")
+    auth = [{"SecretArn": "arn:aws:secretsmanager:us-west-2:123456789012:secret:app-AbCdEf"}]
+    proxy = rds.create_db_proxy(
+        DBProxyName="pool", EngineFamily="POSTGRESQL", Auth=auth, **PROXY_NETWORK_PARAMS
+    )
+    eventually(
+        lambda: rds.describe_db_proxies()["DBProxies"][0]["Status"] == "available", "the proxy is available"
+    )
+    params = {"SubscriptionName": "proxies", "SnsTopicArn": topic, "SourceType": "db-proxy"}
+    with pytest.raises(ClientError, match="There is no db-proxy named prx-"):
+        rds.create_event_subscription(**params, SourceIds=[proxy["DBProxy"]["DBProxyArn"].rpartition(":")[2]])
+    rds.create_event_subscription(**params, SourceIds=["Pool"], EventCategories=["deletion"])
+    rds.delete_db_proxy(DBProxyName="pool")
+    _greeting, *notifications = served_region.receive_messages(queue, 2)
+    assert event_messages(notifications) == ["RDS deleted DB proxy pool."]
 
 
 def test_every_event_source_type_has_console_page_eventbridge_type_and_kind() -> None:
