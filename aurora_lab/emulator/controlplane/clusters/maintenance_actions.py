@@ -11,6 +11,7 @@ from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters import upgrades
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.documents import require_cluster_available
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.metadata.tags import resource_exists
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
@@ -130,7 +131,7 @@ def _minor_upgrade_target(region: RegionState, cluster: Cluster) -> str | None:
     current = cluster["EngineVersion"]
     newer = [
         version
-        for version in region.engines.offered_versions()
+        for version in get_engine(cluster).offered_versions(region.engines)
         if major_version(version) == major_version(current)
         and parse_version(version) > parse_version(current)
     ]
@@ -143,7 +144,7 @@ def _format_pending_action(region: RegionState, cluster: Cluster) -> Document | 
         return None
     action: Document = {
         "Action": UPGRADE_ACTION,
-        "Description": f"Upgrade to Aurora PostgreSQL {target}",
+        "Description": f"Upgrade to {get_engine(cluster).display_name} {target}",
     }
     if cluster["Status"] == "upgrading":
         action["OptInStatus"] = IMMEDIATE

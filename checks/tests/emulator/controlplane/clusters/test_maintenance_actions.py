@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MAINTENANCE_ACTIONS, OPT_IN_TYPES
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, MYSQL_VERSIONS
 from support.fakes.bare_region import (
     BareRegion,
     BareRegionClient,
@@ -34,3 +35,17 @@ def test_newest_version_has_no_pending_maintenance_to_describe_or_apply(
     for member, known in (("ApplyAction", MAINTENANCE_ACTIONS), ("OptInType", OPT_IN_TYPES)):
         text = parameter_documentation(call_rds, "ApplyPendingMaintenanceAction", member)
         assert all(value in text for value in known)
+
+
+def test_mysql_cluster_is_offered_only_a_newer_minor_version(
+    call_rds: BareRegionClient, bare_region: BareRegion
+) -> None:
+    fields = {"Engine": "aurora-mysql", "Status": "available", "PendingModifiedValues": {}, "_lab": {}}
+    arns = {
+        version: store_cluster(bare_region, f"c{number}", EngineVersion=version, **fields)["DBClusterArn"]
+        for number, version in enumerate(MYSQL_VERSIONS)
+    }
+    action = {"Action": "db-upgrade", "Description": f"Upgrade to Aurora MySQL {DEFAULT_VERSION}"}
+    assert call_rds("DescribePendingMaintenanceActions")["PendingMaintenanceActions"] == [
+        {"ResourceIdentifier": arns[LEGACY_VERSION], "PendingMaintenanceActionDetails": [action]}
+    ]
