@@ -17,7 +17,7 @@ from time import sleep
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.endpoints.connector import pop_requested_host
-from aurora_lab.emulator.endpoints.handshake import PlainStartup
+from aurora_lab.emulator.endpoints.handshake import MAX_CANCEL_REQUEST_BYTES, PlainStartup
 from aurora_lab.emulator.endpoints.names import normalize_host
 from aurora_lab.emulator.endpoints.peers import unauthorized_peer_uid
 from aurora_lab.emulator.endpoints.refusal import ALPN_PROTOCOL, tls_required_error
@@ -28,6 +28,8 @@ log = logging.getLogger(__name__)
 LOGIN_TIMEOUT_SECONDS = 30.0
 SSL_REQUEST_CODE, CANCEL_REQUEST_CODE, PROTOCOL_MAJOR_VERSION = 80877103, 80877102, 3
 TLS_HANDSHAKE_RECORD = 0x16
+MIN_CANCEL_REQUEST_BYTES = 4 + 4 + 4 + 1
+"""The length, the code, the process id and a key of one byte."""
 
 
 class PostgresListener(ABC):
@@ -119,7 +121,8 @@ class PostgresListener(ABC):
             header = plain_channel.read_exactly(8)
             length, code = int.from_bytes(header[:4], "big"), int.from_bytes(header[4:], "big")
             if code == CANCEL_REQUEST_CODE:
-                self.cancel_statement(plain_channel.read_exactly(length - 8))
+                if MIN_CANCEL_REQUEST_BYTES <= length <= MAX_CANCEL_REQUEST_BYTES:
+                    self.cancel_statement(plain_channel.read_exactly(length - 8))
                 return None
             if code != SSL_REQUEST_CODE:
                 plain_channel.unread(header)
