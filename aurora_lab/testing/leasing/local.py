@@ -123,16 +123,20 @@ class LocalLease(Lease):
         self._require_supported("lag")
         home, original_lag = self._cluster.home, client.region_status(self._cluster.home)["replica_lag_ms"]
         client.call_lab_api(home, "replica-lag", {"milliseconds": milliseconds})
-        yield
-        client.call_lab_api(home, "replica-lag", {"milliseconds": original_lag})
+        try:
+            yield
+        finally:
+            client.call_lab_api(home, "replica-lag", {"milliseconds": original_lag})
 
     @contextmanager
     def keep_old_names(self) -> Iterator[None]:
         self._is_dns_frozen = True
         self._cluster.inject_fault("dns", self._cluster.name, "keep")
-        yield
-        self._is_dns_frozen = False
-        self._cluster.inject_fault("dns", self._cluster.name, "undo")
+        try:
+            yield
+        finally:
+            self._is_dns_frozen = False
+            self._cluster.inject_fault("dns", self._cluster.name, "undo")
 
     def expire_tokens(self) -> None:
         self._require_supported("token")

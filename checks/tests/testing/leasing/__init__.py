@@ -4,6 +4,5 @@ The modules below have no `test_<module>.py`. Their tests are in the files on th
 this folder, and any other path is relative to `checks/tests/`.
 
 aws.py     testing/fixtures/test_pytest_runs.py
-local.py   testing/fixtures/test_aurora.py
 server.py  testing/fixtures/test_pytest_runs.py testing/fixtures/test_aurora.py platforms/test_pytest_aurora.py
 """
