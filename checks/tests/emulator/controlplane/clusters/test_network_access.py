@@ -8,6 +8,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters import maintenance
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER
 from support.fakes.region import MASTER_LOGIN, FakeRegion
 from support.live.proxies import PROXY_NETWORK_PARAMS
 from support.waiting import eventually
@@ -34,14 +35,14 @@ def region(fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch) -> FakeRegi
     return fake_region
 
 
-def modify(region: FakeRegion, name: str = "shop", **params: Any) -> dict[str, Any]:
+def modify(region: FakeRegion, name: str = "shop", /, **params: Any) -> dict[str, Any]:
     region.rds("ModifyDBCluster", DBClusterIdentifier=name, **params)
     region.wait_for_status(name)
     return region.describe_cluster(name)
 
 
 def test_gateway_refuses_passwords_ports_and_vpc_settings(region: FakeRegion) -> None:
-    before = region.store.get("DBCluster", "shop")
+    before = region.store.get(CLUSTER, "shop")
     refused: list[tuple[dict[str, Any], str]] = [
         ({"EnableIAMDatabaseAuthentication": False}, "only IAM"),
         ({"MasterUserPassword": "correct-horse-9"}, "only IAM"),
@@ -56,7 +57,7 @@ def test_gateway_refuses_passwords_ports_and_vpc_settings(region: FakeRegion) ->
     for params, message in refused:
         with pytest.raises(AwsError, match=f"InvalidParameterCombination: .*{message}"):
             modify(region, ApplyImmediately=True, **params)
-    assert region.store.get("DBCluster", "shop") == before
+    assert region.store.get(CLUSTER, "shop") == before
     assert modify(region, BackupRetentionPeriod=7)["BackupRetentionPeriod"] == 7
 
 
