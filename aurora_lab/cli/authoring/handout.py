@@ -26,11 +26,16 @@ INCLUDED_PATHS = (
     "docker",
     "docs",
     ".devcontainer",
+    ".dockerignore",
+    ".github/CONTRIBUTING.md",
+    ".github/SECURITY.md",
     "pyproject.toml",
     "README.md",
     "LICENSE",
 )
 """The paths that learners get, if they exist. The README's links to anything else won't work in the copy."""
+COMPOSE_SETTINGS = "COMPOSE_FILE=docker/compose.yml\n"
+"""The `.env` that `docker compose up` needs. It isn't copied, because an instructor's may hold secrets."""
 IGNORE_INSTRUCTOR_FILES = shutil.ignore_patterns("__pycache__", ".*_cache", "tests", "grading", "conftest.py")
 """Tests contain the answers, and the grading tools are only for instructors."""
 PACKAGE = "aurora_lab"
@@ -56,7 +61,9 @@ def write_handout(paths: CoursePaths, target: Path) -> None:
             ignore = IGNORE_INSTRUCTOR_FILES if name != PACKAGE else shutil.ignore_patterns("__pycache__")
             shutil.copytree(source, target / name, ignore=ignore)
         elif source.exists():
+            (target / name).parent.mkdir(exist_ok=True)
             shutil.copy(source, target / name)
+    (target / ".env").write_text(COMPOSE_SETTINGS, encoding="utf-8")
     for lesson in paths.lesson_numbers():
         files = CoursePaths(target).check_files(lesson)
         texts = _strip_answers(tuple(path.read_text(encoding="utf-8") for path in files))

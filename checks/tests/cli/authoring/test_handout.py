@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -80,6 +81,26 @@ def test_handout_contains_no_solutions(handout: CoursePaths) -> None:
             # Skip short answers, because the same few lines may also occur in ordinary code.
             if answer.count("\n") > 3:
                 assert [path for path, text in texts.items() if answer in text] == []
+
+
+def test_links_in_handout_point_to_existing_files(handout: CoursePaths) -> None:
+    links = [
+        (page, link)
+        for page in handout.root.rglob("*.md")
+        for link in re.findall(
+            r"\]\((?!https://)([^)#\s]+)",
+            re.sub(r"(?ms)^```.*?^```$", "", page.read_text(encoding="utf-8")),
+        )
+    ]
+    assert (handout.root / "README.md", ".github/SECURITY.md") in links
+    assert [(page, link) for page, link in links if not (page.parent / link).exists()] == []
+
+
+def test_handout_has_what_docker_compose_needs(handout: CoursePaths) -> None:
+    name, _, compose_file = (handout.root / ".env").read_text(encoding="utf-8").strip().partition("=")
+    assert name == "COMPOSE_FILE"
+    assert (handout.root / compose_file).is_file()
+    assert (handout.root / ".dockerignore").is_file()
 
 
 def test_notes_command_in_handout_reports_missing_sources(handout: CoursePaths) -> None:
