@@ -104,7 +104,7 @@ def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text:
     "--jobs",
     type=click.IntRange(1, 64),
     default=None,
-    help="How many notebooks to grade in parallel (default: 3 per 2 CPUs).",
+    help="How many notebooks this machine grades in parallel (default: two per CPU, if memory allows).",
 )
 @click.option(
     "--on",
