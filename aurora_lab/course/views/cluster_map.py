@@ -40,12 +40,12 @@ def select_resources(state: LiveState, cluster: str | None) -> tuple[list[LiveSt
     return clusters, list(state.get("databases") or ()) if cluster is None else []
 
 
-def render_map(state: LiveState, cluster: str | None = None) -> ClusterMap:
-    """Render the map of one cluster, or of all."""
+def render_map(state: LiveState, cluster: str | None = None, width: int = WIDTH) -> ClusterMap:
+    """Render the map of one cluster, or of all, `width` pixels wide."""
     clusters, rds_instances = select_resources(state, cluster)
     empty_message = text_map.format_empty_map(cluster)
     return ClusterMap(
-        render_svg_map(state, clusters, rds_instances, empty_message),
+        render_svg_map(state, clusters, rds_instances, empty_message, width),
         text_map.render_text_map(state, clusters, rds_instances, empty_message),
         tuple((title, "\n".join(lines)) for title, lines in text_map.recent_activity(state)),
     )

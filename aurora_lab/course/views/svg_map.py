@@ -8,7 +8,9 @@ Lines have colors of medium lightness, which are visible on light and dark theme
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from html import escape
 from textwrap import wrap
 
@@ -25,10 +27,13 @@ from aurora_lab.course.views.drawing import (
 from aurora_lab.course.views.text_map import CUSTOM, READER, WRITER, EndpointRoute, LiveState
 
 WIDTH = 820
+NARROW_WIDTH = 560
+"""For a panel beside a notebook. Below WIDTH, text is wrapped and storage nodes are stacked, at the same font size."""
+STYLE_ATTRIBUTE = f'style="max-width:100%;height:auto;{THEME_CSS}"'
 MARGIN, GAP = 12, 8
 PILL_TOP, PILL_HEIGHT = 38, 42
 LANE_WIDTH = 9
-BOX_HEIGHT, BOX_GAP = 82, 8
+BOX_GAP, LINE_HEIGHT = 8, 15
 NODE_HEIGHT = 42
 ROLE_COLORS = {WRITER: "#d4682a", READER: "#4a84d8", CUSTOM: "#9a72d8"}
 DASHES = {WRITER: "", READER: " stroke-dasharray='7 4'", CUSTOM: " stroke-dasharray='2 3'"}
@@ -39,40 +44,62 @@ Rect = tuple[float, float, float, float]
 """Left, top, width and height."""
 
 
+@dataclass(frozen=True, slots=True)
+class _BoxText:
+    """The text of an instance's box, broken into lines."""
+
+    name: str
+    name_lines: Sequence[str]
+    name_size: int
+    lines: Sequence[str]
+
+    @property
+    def line_count(self) -> int:
+        return len(self.name_lines) + len(self.lines)
+
+
 def render_svg_map(
-    state: LiveState, clusters: Sequence[LiveState], rds_instances: Sequence[LiveState], empty_message: str
+    state: LiveState,
+    clusters: Sequence[LiveState],
+    rds_instances: Sequence[LiveState],
+    empty_message: str,
+    map_width: int = WIDTH,
 ) -> str:
     """Render the whole map, with clusters above RDS instances."""
     parts, top = [], 0.0
-    for markup, height in _draw_sections(state, clusters, rds_instances, empty_message):
+    for markup, height in _draw_sections(state, clusters, rds_instances, empty_message, map_width):
         parts.append(f"<g transform='translate(0 {top:g})'>{markup}</g>")
         top += height
     return (
-        f"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {WIDTH} {top:g}' width='{WIDTH}' "
-        f"height='{top:g}' role='img' style=\"max-width:100%;height:auto;{THEME_CSS}\" "
+        f"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {map_width} {top:g}' width='{map_width}' "
+        f"height='{top:g}' role='img' {STYLE_ATTRIBUTE} "
         "font-family='system-ui, sans-serif'><title>Map of the region</title>"
-        f"<rect width='{WIDTH}' height='{top:g}' rx='8' fill='{BACKGROUND_COLOR}'/>{''.join(parts)}</svg>"
+        f"<rect width='{map_width}' height='{top:g}' rx='8' fill='{BACKGROUND_COLOR}'/>{''.join(parts)}</svg>"
     )
 
 
 def _draw_sections(
-    state: LiveState, clusters: Sequence[LiveState], rds_instances: Sequence[LiveState], empty_message: str
+    state: LiveState,
+    clusters: Sequence[LiveState],
+    rds_instances: Sequence[LiveState],
+    empty_message: str,
+    map_width: int,
 ) -> Iterable[tuple[str, float]]:
     """Yield (markup, height) for each section of the map, from top to bottom."""
     zones = [str(state["region"]) + letter for letter in "abc"]
     if not clusters and not rds_instances:
-        yield svg_text(WIDTH / 2, 44, empty_message, 15, DIM_TEXT_COLOR, anchor="middle"), 72
+        yield svg_text(map_width / 2, 44, empty_message, 15, DIM_TEXT_COLOR, anchor="middle"), 72
     for cluster in clusters:
-        yield _draw_cluster(cluster, zones)
-        yield _draw_problems([cluster, *cluster["instances"]])
+        yield _draw_cluster(cluster, zones, map_width)
+        yield _draw_problems([cluster, *cluster["instances"]], map_width)
     if rds_instances:
-        yield _draw_rds_instances(rds_instances, zones)
-        yield _draw_problems(rds_instances)
+        yield _draw_rds_instances(rds_instances, zones, map_width)
+        yield _draw_problems(rds_instances, map_width)
 
 
-def _draw_problems(items: Iterable[LiveState]) -> tuple[str, float]:
+def _draw_problems(items: Iterable[LiveState], map_width: int) -> tuple[str, float]:
     """Draw the reasons why servers aren't running. They are wrapped and not truncated, because they say what to do."""
-    max_chars = int(chars_that_fit(WIDTH - 2 * MARGIN - 12, 12, bold=True))
+    max_chars = int(chars_that_fit(map_width - 2 * MARGIN - 12, 12, bold=True))
     lines = [line for cause in text_map.unique_problems(items) for line in wrap(f"✗ {cause}", max_chars)]
     markup = (
         svg_text(MARGIN + 6, 12 + number * 17, line, 12, ERROR_COLOR, bold=True)
@@ -84,19 +111,24 @@ def _draw_problems(items: Iterable[LiveState]) -> tuple[str, float]:
 class _ClusterLayout:
     """The coordinates in a cluster's section of the map."""
 
-    def __init__(self, cluster: LiveState, zones: Sequence[str]) -> None:
+    def __init__(self, cluster: LiveState, zones: Sequence[str], map_width: int) -> None:
+        self.map_width = map_width
         self.endpoints = text_map.endpoint_routes(cluster)
         self.zones = {zone: _in_zone(cluster["instances"], zone) for zone in zones}
-        self.column_width = (WIDTH - 2 * MARGIN) / len(zones)
+        self.column_width = (map_width - 2 * MARGIN) / len(zones)
         self.top = PILL_TOP + PILL_HEIGHT + 14 + 7 * len(self.endpoints)
         max_per_zone = max(map(len, self.zones.values()))
-        self.bottom = self.top + 30 + max(1, max_per_zone) * (BOX_HEIGHT + BOX_GAP)
         self.gutter = 14 + LANE_WIDTH * len(self.endpoints)
+        self.texts = {
+            item["id"]: _instance_text(item, self.box_width, map_width) for item in cluster["instances"]
+        }
+        self.box_height = 22 + LINE_HEIGHT * max([4, *(text.line_count for text in self.texts.values())])
+        self.bottom = self.top + 30 + max(1, max_per_zone) * (self.box_height + BOX_GAP)
         self.boxes: dict[str, tuple[float, float]] = {}
         for number, items in enumerate(self.zones.values()):
             for level, item in enumerate(items):
                 left = self.zone_left(number) + self.gutter
-                self.boxes[item["id"]] = (left, self.top + 28 + level * (BOX_HEIGHT + BOX_GAP))
+                self.boxes[item["id"]] = (left, self.top + 28 + level * (self.box_height + BOX_GAP))
 
     @property
     def box_width(self) -> float:
@@ -114,15 +146,16 @@ def _in_zone(items: Iterable[LiveState], zone: str) -> list[LiveState]:
     return [item for item in items if item["az"] == zone]
 
 
-def _draw_cluster(cluster: LiveState, zones: Sequence[str]) -> tuple[str, float]:
-    layout = _ClusterLayout(cluster, zones)
+def _draw_cluster(cluster: LiveState, zones: Sequence[str], map_width: int) -> tuple[str, float]:
+    layout = _ClusterLayout(cluster, zones, map_width)
     markup = svg_text(
-        WIDTH / 2,
+        map_width / 2,
         24,
         f"cluster {cluster['id']}: {cluster['status']}",
         15,
         TEXT_COLOR,
         bold=True,
+        max_width=map_width - 2 * MARGIN if map_width < WIDTH else 0,
         anchor="middle",
     )
     max_connections = max([10, *(int(item.get("connections") or 0) for item in cluster["instances"])])
@@ -131,9 +164,9 @@ def _draw_cluster(cluster: LiveState, zones: Sequence[str]) -> tuple[str, float]
             layout.zone_left(number), layout.top, layout.column_width - GAP, layout.bottom, zone
         )
         for item in items:
-            markup += _draw_instance(item, *layout.boxes[item["id"]], layout.box_width, max_connections)
+            markup += _draw_instance(item, layout, max_connections)
     if not cluster["instances"]:
-        markup += svg_text(WIDTH / 2, layout.top + 70, "no instance", 13, DIM_TEXT_COLOR, anchor="middle")
+        markup += svg_text(map_width / 2, layout.top + 70, "no instance", 13, DIM_TEXT_COLOR, anchor="middle")
     # Draw endpoints last, on top, because the map is mainly about what they resolve to.
     for number, endpoint in enumerate(layout.endpoints):
         markup += _draw_endpoint(layout, number, endpoint)
@@ -154,7 +187,7 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute)
 
     The line runs down the left edge of the instance's AZ, where each endpoint has its own lane, and ends in an arrow.
     """
-    step = (WIDTH - 2 * MARGIN) / len(layout.endpoints)
+    step = (layout.map_width - 2 * MARGIN) / len(layout.endpoints)
     middle, width = MARGIN + step * (number + 0.5), min(step - 8, 270)
     color, dashes = ROLE_COLORS[endpoint.kind], DASHES[endpoint.kind]
     line = f"fill='none' stroke='{color}' stroke-width='2'{dashes}"
@@ -193,27 +226,57 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute)
     )
 
 
-def _draw_instance(item: LiveState, left: float, top: float, width: float, max_connections: int) -> str:
-    role = item["role"]
+def _instance_text(item: LiveState, box_width: float, map_width: int) -> _BoxText:
     lines = [
-        f"{role}, {text_map.instance_status(item)}",
+        f"{item['role']}, {text_map.instance_status(item)}",
         text_map.format_tier_and_class(item),
         text_map.format_connections_and_lag(item),
     ]
-    if len(lines[2]) > chars_that_fit(width - 20, 12):
+    if map_width >= WIDTH and len(lines[2]) > chars_that_fit(box_width - 20, 12):
         lines[2] = text_map.format_connections_and_lag(item, short=True)
+    return _fit_box_text(str(item["id"]), lines, box_width, map_width)
+
+
+def _fit_box_text(name: str, lines: Sequence[str], box_width: float, map_width: int) -> _BoxText:
+    """Break a box's text into lines if the map is narrow.
+
+    Each comma starts a line even where there is room, so that a changing figure doesn't change the box's height.
+    """
+    if map_width >= WIDTH:
+        return _BoxText(name, [name], 14, lines)
+    max_chars = chars_that_fit(box_width - 20, 12)
+    wrapped = [
+        part for line in lines for phrase in line.split(", ") for part in _wrap_name(phrase, max_chars)
+    ]
+    return _BoxText(name, _wrap_name(name, chars_that_fit(box_width - 36, 13, bold=True)), 13, wrapped)
+
+
+def _wrap_name(text: str, max_chars: float) -> list[str]:
+    """Wrap text after spaces and hyphens. `textwrap` doesn't break at a hyphen that is next to a digit."""
+    lines: list[str] = []
+    for word in re.findall(r"[^ -]+[ -]*", text):
+        if lines and len((lines[-1] + word).rstrip()) <= max_chars:
+            lines[-1] += word
+        else:
+            lines.append(word)
+    return [line.rstrip() for line in lines]
+
+
+def _draw_instance(item: LiveState, layout: _ClusterLayout, max_connections: int) -> str:
+    role, (left, top) = item["role"], layout.boxes[item["id"]]
+    width, height = layout.box_width, layout.box_height
     share = min(1.0, int(item.get("connections") or 0) / max_connections)
     bar = (
-        f"<rect x='{left + 14:g}' y='{top + BOX_HEIGHT - 8:g}' width='{(width - 28) * share:g}' height='3' "
+        f"<rect x='{left + 14:g}' y='{top + height - 8:g}' width='{(width - 28) * share:g}' height='3' "
         f"fill='{ROLE_COLORS[role]}'/>"
     )
     box = _draw_box(
-        (left, top, width, BOX_HEIGHT), str(item["id"]), lines, role, is_healthy=text_map.is_serving(item)
+        (left, top, width, height), layout.texts[item["id"]], role, is_healthy=text_map.is_serving(item)
     )
     return box + (bar if share else "")
 
 
-def _draw_box(rect: Rect, name: str, lines: Sequence[str], role: str, *, is_healthy: bool) -> str:
+def _draw_box(rect: Rect, text: _BoxText, role: str, *, is_healthy: bool) -> str:
     """Draw an instance's symbol and name above lines of text. The outline is dashed unless it is healthy."""
     left, top, width, height = rect
     color, stroke_width = ROLE_COLORS.get(role, NEUTRAL_COLOR), 3 if role == WRITER else 1.5
@@ -226,53 +289,64 @@ def _draw_box(rect: Rect, name: str, lines: Sequence[str], role: str, *, is_heal
         STANDBY: f"<rect x='{x - 5:g}' y='{y - 5:g}' width='10' height='10' {hollow}/>",
     }[role]
     markup = (
-        f"<g class='al-box al-{role}' data-id='{escape(name)}'><title>{escape(', '.join([name, *lines]))}</title>"
+        f"<g class='al-box al-{role}' data-id='{escape(text.name)}'>"
+        f"<title>{escape(', '.join([text.name, *text.lines]))}</title>"
         f"<rect x='{left:g}' y='{top:g}' width='{width:g}' height='{height:g}' rx='6' "
         f"fill='{PANEL_COLOR if is_healthy else BACKGROUND_COLOR}' stroke='{color}' "
         f"stroke-width='{stroke_width:g}'{dashes}/>{symbol}"
-        + svg_text(left + 30, top + 22, name, 14, TEXT_COLOR, bold=True, max_width=width - 36)
     )
-    for number, line in enumerate(lines):
-        markup += svg_text(left + 14, top + 38 + number * 15, line, 12, TEXT_COLOR, max_width=width - 20)
+    for number, line in enumerate(text.name_lines):
+        y = top + 22 + number * LINE_HEIGHT
+        markup += svg_text(left + 30, y, line, text.name_size, TEXT_COLOR, bold=True, max_width=width - 36)
+    for number, line in enumerate(text.lines, len(text.name_lines)):
+        markup += svg_text(
+            left + 14, top + 23 + number * LINE_HEIGHT, line, 12, TEXT_COLOR, max_width=width - 20
+        )
     return markup + "</g>"
 
 
 def _draw_volume(cluster: LiveState, layout: _ClusterLayout) -> tuple[str, float]:
     top, volume = layout.bottom + 8, cluster.get("volume")
-    height = 50 + NODE_HEIGHT + 8 if volume and volume["nodes"] else 36
-    frame = (
-        f"<rect x='{MARGIN + 4}' y='{top:g}' width='{WIDTH - 2 * MARGIN - 8}' height='{height}' rx='14' "
-        f"fill='none' stroke='{NEUTRAL_COLOR}' stroke-width='1.5'/>"
-    )
+    middle, max_width, is_narrow = layout.map_width / 2, layout.map_width - 60, layout.map_width < WIDTH
     if not volume or not volume["nodes"]:
-        return frame + svg_text(
-            WIDTH / 2, top + 23, "cluster volume, spread over the three AZs", 13, TEXT_COLOR, anchor="middle"
-        ), height
-    max_width = WIDTH - 60
+        label = svg_text(
+            middle, top + 23, "cluster volume, spread over the three AZs", 13, TEXT_COLOR, anchor="middle"
+        )
+        return _draw_volume_frame(top, 36, layout.map_width) + label, 36
     title = f"cluster volume: {text_map.format_volume_health(volume)}"
-    markup = (
-        frame
-        + svg_text(
-            WIDTH / 2, top + 20, title, 13, TEXT_COLOR, bold=True, max_width=max_width, anchor="middle"
-        )
-        + svg_text(
-            WIDTH / 2,
-            top + 38,
-            "; ".join(text_map.format_volume_details(volume)),
-            12,
-            TEXT_COLOR,
-            max_width=max_width,
-            anchor="middle",
-        )
+    markup = svg_text(
+        middle,
+        top + 20,
+        title,
+        12 if is_narrow else 13,
+        TEXT_COLOR,
+        bold=True,
+        max_width=max_width,
+        anchor="middle",
     )
+    details = text_map.format_volume_details(volume)
+    for number, line in enumerate(details if is_narrow else ["; ".join(details)]):
+        y = top + 38 + number * LINE_HEIGHT
+        markup += svg_text(middle, y, line, 12, TEXT_COLOR, max_width=max_width, anchor="middle")
+    nodes_top, row_count = top + 50 + (LINE_HEIGHT if is_narrow else 0), 1
     for number, zone in enumerate(layout.zones):
         nodes = _in_zone(volume["nodes"], zone)
-        width = (layout.column_width - GAP - 16) / max(1, len(nodes))
+        per_row = 1 if is_narrow else max(1, len(nodes))
+        width = (layout.column_width - GAP - 16) / per_row
         for index, node in enumerate(nodes):
-            markup += _draw_storage_node(
-                node, layout.zone_left(number) + 8 + index * width + 3, top + 50, width - 6
-            )
-    return markup, height
+            row, column = divmod(index, per_row)
+            row_count = max(row_count, row + 1)
+            left = layout.zone_left(number) + 8 + column * width + 3
+            markup += _draw_storage_node(node, left, nodes_top + row * (NODE_HEIGHT + GAP), width - 6)
+    height = nodes_top - top + row_count * (NODE_HEIGHT + GAP)
+    return _draw_volume_frame(top, height, layout.map_width) + markup, height
+
+
+def _draw_volume_frame(top: float, height: float, map_width: int) -> str:
+    return (
+        f"<rect x='{MARGIN + 4}' y='{top:g}' width='{map_width - 2 * MARGIN - 8}' height='{height:g}' rx='14' "
+        f"fill='none' stroke='{NEUTRAL_COLOR}' stroke-width='1.5'/>"
+    )
 
 
 def _draw_storage_node(node: LiveState, left: float, top: float, width: float) -> str:
@@ -296,7 +370,9 @@ def _draw_storage_node(node: LiveState, left: float, top: float, width: float) -
     )
 
 
-def _draw_rds_instances(rds_instances: Sequence[LiveState], zones: Sequence[str]) -> tuple[str, float]:
+def _draw_rds_instances(
+    rds_instances: Sequence[LiveState], zones: Sequence[str], map_width: int
+) -> tuple[str, float]:
     """Draw each RDS instance and standby in its AZ. An instance's box names the target of its endpoint."""
     boxes_by_zone: dict[str, list[tuple[str, list[str], str, bool]]] = {zone: [] for zone in zones}
     for item in rds_instances:
@@ -322,17 +398,21 @@ def _draw_rds_instances(rds_instances: Sequence[LiveState], zones: Sequence[str]
             boxes_by_zone.setdefault(str(standby["az"]), []).append(
                 (f"standby of {item['id']}", standby_lines, STANDBY, is_healthy)
             )
-    top, height = 34, BOX_HEIGHT + 13
+    column = (map_width - 2 * MARGIN) / len(boxes_by_zone)
+    width = column - GAP - 20
+    texts = {
+        name: _fit_box_text(name, lines, width, map_width)
+        for boxes in boxes_by_zone.values()
+        for name, lines, _, _ in boxes
+    }
+    top, height = 34, 20 + LINE_HEIGHT * max(text.line_count for text in texts.values())
     max_per_zone = max(map(len, boxes_by_zone.values()))
     bottom = top + 30 + max_per_zone * (height + BOX_GAP)
-    column = (WIDTH - 2 * MARGIN) / len(boxes_by_zone)
-    markup = svg_text(WIDTH / 2, 22, "RDS DB instances", 15, TEXT_COLOR, bold=True, anchor="middle")
+    markup = svg_text(map_width / 2, 22, "RDS DB instances", 15, TEXT_COLOR, bold=True, anchor="middle")
     for number, (zone, boxes) in enumerate(boxes_by_zone.items()):
         left = MARGIN + number * column + GAP / 2
         markup += _draw_zone(left, top, column - GAP, bottom, zone)
-        for level, (name, lines, role, is_healthy) in enumerate(boxes):
+        for level, (name, _, role, is_healthy) in enumerate(boxes):
             y = top + 28 + level * (height + BOX_GAP)
-            markup += _draw_box(
-                (left + 10, y, column - GAP - 20, height), name, lines, role, is_healthy=is_healthy
-            )
+            markup += _draw_box((left + 10, y, width, height), texts[name], role, is_healthy=is_healthy)
     return markup, bottom + 14

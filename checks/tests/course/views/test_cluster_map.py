@@ -15,6 +15,7 @@ from rich.console import Console
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.course.views.map_changes import describe_changes
 from aurora_lab.course.views.map_frames import FrameSequence
+from aurora_lab.course.views.svg_map import NARROW_WIDTH
 from aurora_lab.course.views.terminal_map import render_terminal_map
 from aurora_lab.course.views.text_map import format_connection
 
@@ -116,6 +117,30 @@ def test_map_shows_zones_and_role_tier_connections_and_lag_of_instances() -> Non
         {"r1", "r2"},
     ]
     assert "the reader endpoint leads to r1, r2" in repr(rendered)
+
+
+def test_narrow_map_wraps_text_instead_of_truncating_it() -> None:
+    name = "database-1-instance-1"
+    serverless = {"acus": 4.5, "pause": None}
+    members = [
+        instance(name, "writer", 0, serverless=serverless),
+        instance("r", "reader", 0, status="backing-up"),
+    ]
+    primary = instance(
+        "orders-production", "primary", 1, storage_gib=20, standby={"az": ZONES[2], "synchronous": True}
+    )
+    state = region_state(cluster(name, "r", instances=members), databases=[primary])
+    svg = render_map(state, width=NARROW_WIDTH).svg
+    texts = svg_texts(svg)
+    assert [text for text in texts if "…" in text] == []
+    assert {"database-1-", "instance-1", "backing-up", "lag 12 ms", "✓ a1 in-sync"} <= set(texts)
+    assert arrow_targets(svg, "writer") == {name}
+    rects = list(ET.fromstring(svg).iter(f"{SVG}rect"))
+    assert max(float(rect.get("x", 0)) + float(rect.get("width", 0)) for rect in rects) == NARROW_WIDTH
+    for box in ET.fromstring(svg).iterfind(f".//{SVG}g[@data-id]"):
+        outline = box.find(f"{SVG}rect")
+        bottom = float(outline.get("y")) + float(outline.get("height"))
+        assert all(float(line.get("y")) < bottom for line in box.iter(f"{SVG}text"))
 
 
 def test_failover_moves_endpoint_arrows_and_is_listed_as_change() -> None:
