@@ -5,6 +5,8 @@ that reorder cells. This module is therefore an IPython extension. `etc/ipython/
 lab's Python environment loads it into every kernel, in any front end. Before a lesson's first cell, it takes the
 kernel offline until `lab` is imported. In other notebooks' kernels, it changes nothing and imports very little.
 
+It also keeps a cell from repeating calls that were inserted from the console, with or without `lab`.
+
 A startup file wouldn't work, because IPython skips it if one of the user's startup files has failed.
 """
 
@@ -20,6 +22,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from aurora_lab.course.answer_insertion import BLOCK_START
 from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE
 
 CHECK_CALL = re.compile(r"""\blab\.check\(\s*["']\d\d\.\d+["']""")
@@ -35,6 +38,20 @@ def load_ipython_extension(shell: Any) -> None:
             shell.events.unregister("pre_run_cell", before_cell)
             _isolate_kernel(shell)
 
+    @cache
+    def get_call_skipper() -> Any:
+        from aurora_lab.course.console_calls import CallSkipper  # noqa: PLC0415 - slow to import
+        from aurora_lab.emulator.controlplane.home import Home, default_home  # noqa: PLC0415
+
+        return CallSkipper(shell, Home(default_home()))
+
+    def skip_console_calls(lines: list[str]) -> list[str]:
+        has_calls = any(line.startswith(BLOCK_START) for line in lines)
+        return list(get_call_skipper().transform(lines)) if has_calls else lines
+
+    # With this attribute, IPython doesn't call it when it only tests whether the input is complete.
+    skip_console_calls.has_side_effects = True  # type: ignore[attr-defined]
+    shell.input_transformers_cleanup.insert(0, skip_console_calls)
     shell.events.register("pre_run_cell", before_cell)
 
 

@@ -42,7 +42,7 @@ def kernel_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[
 
 
 def trigger_pre_run_cell(source: str, variables: dict) -> None:
-    shell = SimpleNamespace(user_ns=variables)
+    shell = SimpleNamespace(user_ns=variables, input_transformers_cleanup=[])
     shell.events = EventManager(shell, available_events)
     kernel_guard.load_ipython_extension(shell)
     shell.events.trigger("pre_run_cell", SimpleNamespace(raw_cell=source))
