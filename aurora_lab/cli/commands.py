@@ -55,6 +55,10 @@ COMMANDS_BY_AUDIENCE = {
             "aurora_lab.cli.region.control",
             "Show clusters, instances, roles, lag, endpoints, memory and the lab clock.",
         ),
+        "console": Subcommand(
+            "aurora_lab.cli.region.console",
+            "Open the web console: manage databases by clicking, and see each click as code.",
+        ),
         "map": Subcommand(
             "aurora_lab.cli.region.map",
             "Show the live map of instances, endpoints, storage nodes and events.",

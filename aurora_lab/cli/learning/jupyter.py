@@ -233,7 +233,7 @@ def standalone_server_arguments(
         "ServerApp.port": port,
         "ServerApp.port_retries": 0,
         "ServerApp.open_browser": open_browser,
-        "ServerApp.use_redirect_file": not _is_browser_sandboxed(),
+        "ServerApp.use_redirect_file": not is_browser_sandboxed(),
         "IdentityProvider.token": session.get_or_create_token(),
         **(session.proxy.jupyter_settings(port) if session.proxy is not None else {}),
     }
@@ -360,7 +360,7 @@ def _is_wsl(binfmt_dir: Path = Path("/proc/sys/fs/binfmt_misc")) -> bool:
     return any(binfmt_dir.glob("WSLInterop*"))
 
 
-def _is_browser_sandboxed() -> bool:
+def is_browser_sandboxed() -> bool:
     """Return whether the browser may be unable to read hidden files in the user's home folder.
 
     Jupyter passes the token in such a file, to keep it out of the process list. Snap browsers, and Windows browsers

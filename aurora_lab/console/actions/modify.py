@@ -1,0 +1,182 @@
+"""Modify: the settings of a cluster or an instance, filled in. Only the changed ones are sent."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from aurora_lab.console import catalog
+from aurora_lab.console.actions import network, settings
+from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param
+from aurora_lab.console.aws import Aws
+from aurora_lab.console.databases import SERVERLESS_CLASS, Database
+from aurora_lab.console.errors import ConsoleError
+from aurora_lab.console.fields import Checkbox, Checkboxes, Choice, Number, Radio, Select, Text, choices
+from aurora_lab.console.forms import Form
+from aurora_lab.console.steps import Document
+
+SCHEDULES = (
+    Choice(False, "Apply during the next maintenance window", "Many settings, such as a password, change at once anyway."),
+    Choice(True, "Apply immediately", "This also applies earlier changes that are still pending."),
+)
+
+ExtraParams = Callable[[], Document]
+"""Returns the parameters for changes that don't map to one parameter each. It may record lookups."""
+
+
+def modify(form: Form, aws: Aws, target: Target) -> Submit:
+    database = target.database("cluster", "instance")
+    is_cluster, scope = database.kind == "cluster", database.kind
+    submit_label = "Modify cluster" if is_cluster else "Modify DB instance"
+    form.heading(f"Modify DB {scope}: {database.identifier}", submit_label)
+    form.section("Settings")
+    new_name_param = "NewDBClusterIdentifier" if is_cluster else "NewDBInstanceIdentifier"
+    hint = "A new name also changes the endpoints."
+    form.add(Text(f"{scope}.{new_name_param}", f"DB {scope} identifier", database.identifier, help=hint))
+    extras = _add_database_settings(form, aws, database) if is_cluster or database.is_rds_instance else []
+    if not is_cluster:
+        extras += _add_instance_settings(form, aws, database)
+    for bound in form.changes:
+        if bound.value == "" and bound.field.name.startswith(f"{scope}."):
+            form.reject(bound.field.name, "Enter a value.")
+    form.begin_summary(exclude=["password_confirmation"])
+    is_immediate = form.add(Radio("apply_immediately", "When to apply modifications", SCHEDULES))
+
+    def submit() -> Outcome:
+        if not form.summary:
+            raise ConsoleError("You haven't changed anything.")
+        if not is_cluster and (capacity := form.params("cluster")) and database.parent is not None:
+            aws.call("rds", "modify_db_cluster", **identifier_param(database.parent), **capacity, ApplyImmediately=True)
+        params = form.params(scope, only_changed=True)
+        for extra in extras:
+            params |= extra()
+        # This goes first, because it needs the ARN with the old name, and an available cluster.
+        if form.is_changed("data_api"):
+            operation = "enable_http_endpoint" if form.value("data_api") else "disable_http_endpoint"
+            aws.call("rds", operation, ResourceArn=database.arn)
+        if params or is_immediate:
+            aws.call("rds", f"modify_db_{scope}", **identifier_param(database), **params, ApplyImmediately=is_immediate)
+        name = params.get(new_name_param, database.identifier) if is_immediate else database.identifier
+        aws.record_wait(f"db_{scope}_available", **dict.fromkeys(identifier_param(database), name))
+        for instance in database.children if is_cluster else ():
+            aws.record_wait("db_instance_available", **identifier_param(instance))
+        username, password = database.document["MasterUsername"], params.get("MasterUserPassword", "")
+        credentials = settings.generated_credentials(form, username, password)
+        return Outcome(f"Modifying {database.identifier}.", credentials=credentials)
+
+    return submit
+
+
+def _add_database_settings(form: Form, aws: Aws, database: Database) -> list[ExtraParams]:
+    """Add the settings that belong to a cluster in Aurora, and to the instance in plain RDS."""
+    document, scope = database.document, database.kind
+    version, upgrade = _add_version(form, aws, database)
+    extras = [upgrade]
+    if not database.has_gateway and "MasterUserSecret" not in document and database.role != "Replica":
+        password = settings.add_password(form, database.engine, "New master password")
+        extras.append(lambda: {"MasterUserPassword": password} if password else {})
+    if scope == "cluster":
+        form.section("Capacity and storage")
+        if capacity := document.get("ServerlessV2ScalingConfiguration"):
+            settings.add_capacity(form, capacity)
+        settings.add_storage_type(form, document.get("StorageType") or "aurora")
+    form.section("Connectivity")
+    if not database.has_gateway:
+        extras.append(_add_security_groups(form, aws, database))
+        port_param = "Port" if scope == "cluster" else "DBPortNumber"
+        if port := document.get("Port") or document.get("Endpoint", {}).get("Port"):
+            form.add(Number(f"{scope}.{port_param}", "Database port", port))
+        is_on = document["IAMDatabaseAuthenticationEnabled"]
+        form.add(Checkbox(f"{scope}.EnableIAMDatabaseAuthentication", "IAM database authentication", is_on))
+    if scope == "cluster":
+        form.add(Checkbox("data_api", "Enable the RDS Data API", document.get("HttpEndpointEnabled", False)))
+    form.section("Additional configuration")
+    if scope == "cluster":
+        settings.add_parameter_group(form, aws, "cluster", version, document["DBClusterParameterGroup"])
+    extras.append(_add_log_exports(form, document, version))
+    form.add(Number(f"{scope}.BackupRetentionPeriod", "Retention period (days)", document["BackupRetentionPeriod"]))
+    form.add(Text(f"{scope}.PreferredBackupWindow", "Backup window (UTC)", document["PreferredBackupWindow"]))
+    form.add(Checkbox(f"{scope}.CopyTagsToSnapshot", "Copy tags to snapshots", document["CopyTagsToSnapshot"]))
+    if scope == "cluster":
+        _add_maintenance(form, database)
+    form.add(Checkbox(f"{scope}.DeletionProtection", "Enable deletion protection", document["DeletionProtection"]))
+    return extras
+
+
+def _add_instance_settings(form: Form, aws: Aws, instance: Database) -> list[ExtraParams]:
+    document, cluster = instance.document, instance.cluster
+    form.section("Instance configuration")
+    instance_class = settings.add_instance_class(
+        form, aws, instance.engine, document["DBInstanceClass"], with_serverless=cluster is not None
+    )
+    if cluster is None:
+        form.add(Number("instance.AllocatedStorage", "Allocated storage (GiB)", document["AllocatedStorage"]))
+        form.add(Checkbox("instance.MultiAZ", "Multi-AZ deployment", document["MultiAZ"]))
+    else:
+        if instance_class == SERVERLESS_CLASS and "ServerlessV2ScalingConfiguration" not in cluster.document:
+            settings.add_capacity(form)
+        settings.add_priority(form, "Failover priority", document["PromotionTier"])
+    if not instance.has_gateway:
+        settings.add_public_access(form, document["PubliclyAccessible"])
+    version = catalog.describe_version(aws, instance.engine, document["EngineVersion"])
+    group = document["DBParameterGroups"][0]["DBParameterGroupName"]
+    settings.add_parameter_group(form, aws, "instance", version, group)
+    form.section("Monitoring and maintenance")
+    has_insights = document.get("PerformanceInsightsEnabled", False)
+    form.add(Checkbox("instance.EnablePerformanceInsights", "Enable Performance Insights", has_insights))
+    if cluster is None or not cluster.document.get("MonitoringInterval"):
+        settings.add_enhanced_monitoring(form, bool(document.get("MonitoringInterval")))
+    _add_maintenance(form, instance)
+
+    def monitoring() -> Document:
+        if not form.is_changed("enhanced_monitoring"):
+            return {}
+        with aws.rollback_on_error() as undo:
+            return settings.prepare_monitoring(form, aws, undo) or {"MonitoringInterval": 0}
+
+    return [monitoring]
+
+
+def _add_version(form: Form, aws: Aws, database: Database) -> tuple[Document, ExtraParams]:
+    """Return the description of the chosen version, and the parameter that a major upgrade needs."""
+    current = database.document["EngineVersion"]
+    upgrades = catalog.describe_version(aws, database.engine, current)["ValidUpgradeTarget"]
+    is_major = {item["EngineVersion"]: item["IsMajorVersionUpgrade"] for item in upgrades}
+    chosen = form.add(Select(f"{database.kind}.EngineVersion", "Engine version", choices(current, *is_major)))
+    params = {"AllowMajorVersionUpgrade": True} if is_major.get(chosen) else {}
+    return catalog.describe_version(aws, database.engine, chosen), lambda: params
+
+
+def _add_security_groups(form: Form, aws: Aws, database: Database) -> ExtraParams:
+    subnet_group = network.read_subnet_group(aws, database.document)
+    groups = network.read_security_groups(aws, subnet_group["VpcId"])
+    ids = {group["VpcSecurityGroupId"] for group in database.document["VpcSecurityGroups"]}
+    current = [name for name, group in groups.items() if group["GroupId"] in ids]
+    names = form.add(Checkboxes("security_groups", "Security groups", choices(*groups), current))
+    if form.is_changed("security_groups") and not names:
+        form.reject("security_groups", "Choose at least one.")
+
+    def params() -> Document:
+        if not form.is_changed("security_groups"):
+            return {}
+        return {"VpcSecurityGroupIds": network.capture_group_ids(aws, names, network.vpc_reference(aws, subnet_group))}
+
+    return params
+
+
+def _add_log_exports(form: Form, document: Document, version: Document) -> ExtraParams:
+    current = document.get("EnabledCloudwatchLogsExports", [])
+    chosen = form.add(Checkboxes("log_exports", "Log exports", choices(*version["ExportableLogTypes"]), current))
+    changes = {
+        "EnableLogTypes": [name for name in chosen if name not in current],
+        "DisableLogTypes": [name for name in current if name not in chosen],
+    }
+    configuration = {key: names for key, names in changes.items() if names}
+    return lambda: {"CloudwatchLogsExportConfiguration": configuration} if form.is_changed("log_exports") else {}
+
+
+def _add_maintenance(form: Form, database: Database) -> None:
+    document, scope = database.document, database.kind
+    is_on = document.get("AutoMinorVersionUpgrade", False)
+    form.add(Checkbox(f"{scope}.AutoMinorVersionUpgrade", "Enable auto minor version upgrade", is_on))
+    window = document["PreferredMaintenanceWindow"]
+    form.add(Text(f"{scope}.PreferredMaintenanceWindow", "Maintenance window (UTC)", window))

@@ -1,0 +1,76 @@
+"""The RDS Proxy that Create database can make on the way, with its secret and role."""
+
+from __future__ import annotations
+
+from flask import url_for
+
+from aurora_lab.console.actions.base import Outcome, Submit, Target, add_delete_confirmation
+from aurora_lab.console.actions.network import Network
+from aurora_lab.console.actions.settings import create_role
+from aurora_lab.console.aws import Aws
+from aurora_lab.console.catalog import unused_name
+from aurora_lab.console.forms import Form
+from aurora_lab.console.steps import Document, LoginSecret
+
+MAX_NAME_LENGTH = 50
+"""Leaves room for the suffixes of the role and the secret."""
+
+
+def create_proxy(aws: Aws, database: Document, login: LoginSecret | None, network: Network) -> None:
+    """Put a proxy in front of a new cluster or RDS instance. Without `login`, RDS manages the master password."""
+    is_cluster = "DBClusterArn" in database
+    identifier = database["DBClusterIdentifier" if is_cluster else "DBInstanceIdentifier"]
+    name = _unused_proxy_name(aws, f"{identifier[:MAX_NAME_LENGTH].rstrip('-')}-proxy")
+    with aws.rollback_on_error() as undo:
+        if login is None:
+            path = ("DBClusters", 0, "MasterUserSecret", "SecretArn")
+            secret_arn = aws.capture("secret_arn", path, "rds", "describe_db_clusters", DBClusterIdentifier=identifier)
+        else:
+            secret = {"Name": f"{name}-login", "SecretString": login}
+            secret_arn = aws.capture("secret_arn", ("ARN",), "secretsmanager", "create_secret", **secret)
+            undo("secretsmanager", "delete_secret", SecretId=secret_arn, ForceDeleteWithoutRecovery=True)
+        role_arn = create_role(aws, undo, f"{name}-role", "rds.amazonaws.com", ["secretsmanager:GetSecretValue"])
+        subnet_ids = [
+            aws.capture(
+                f"proxy_subnet_id_{index + 1}",
+                ("DBSubnetGroups", 0, "Subnets", index, "SubnetIdentifier"),
+                "rds",
+                "describe_db_subnet_groups",
+                DBSubnetGroupName=network.subnet_group,
+            )
+            for index in range(2)  # the least that a proxy needs, and that a subnet group has
+        ]
+        aws.call(
+            "rds",
+            "create_db_proxy",
+            DBProxyName=name,
+            EngineFamily="POSTGRESQL",
+            Auth=[{"AuthScheme": "SECRETS", "SecretArn": secret_arn, "IAMAuth": "DISABLED"}],
+            RoleArn=role_arn,
+            VpcSubnetIds=subnet_ids,
+            **({"VpcSecurityGroupIds": list(network.security_groups)} if network.security_groups else {}),
+        )
+    targets = {"DBClusterIdentifiers" if is_cluster else "DBInstanceIdentifiers": [identifier]}
+    aws.call("rds", "register_db_proxy_targets", DBProxyName=name, **targets)
+    aws.record_poll("describe_db_proxies", ("DBProxies", 0, "Status"), "available", DBProxyName=name)
+
+
+def delete_proxy(form: Form, aws: Aws, target: Target) -> Submit:
+    name = target.name("proxy")
+    form.heading(f"Delete {name}?", "Delete", "Its clients lose their connections. Its secret and its role remain.")
+    add_delete_confirmation(form)
+
+    def submit() -> Outcome:
+        aws.call("rds", "delete_db_proxy", DBProxyName=name)
+        return Outcome(f"Deleting the proxy {name}.", url_for("lists.proxies"))
+
+    return submit
+
+
+def _unused_proxy_name(aws: Aws, base: str) -> str:
+    """Return a name for which there is no proxy, and no role or secret that an earlier proxy has left."""
+    taken = {proxy["DBProxyName"] for proxy in aws.read_all("rds", "describe_db_proxies", "DBProxies")}
+    taken |= {role["RoleName"].removesuffix("-role") for role in aws.read_all("iam", "list_roles", "Roles")}
+    secrets = aws.read_all("secretsmanager", "list_secrets", "SecretList", IncludePlannedDeletion=True)
+    taken |= {secret["Name"].removesuffix("-login") for secret in secrets}
+    return unused_name(base, taken) if base in taken else base

@@ -1,0 +1,112 @@
+"""CloudWatch metrics of a cluster or an instance, as the geometry of SVG line charts."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+
+from aurora_lab.console.aws import Aws
+from aurora_lab.console.databases import SERVERLESS_CLASS, Database
+
+RANGE_MINUTES = 10
+PERIOD_SECONDS = 10
+WIDTH, HEIGHT = 300, 100
+"""The plot's coordinate system. The stylesheet stretches it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Metric:
+    name: str
+    unit: str
+    factor: float = 1
+
+
+CPU = Metric("CPUUtilization", "percent")
+CONNECTIONS = Metric("DatabaseConnections", "connections")
+REPLICA_LAG = Metric("AuroraReplicaLag", "milliseconds")
+CAPACITY = Metric("ServerlessDatabaseCapacity", "ACUs")
+GLOBAL_LAG = Metric("AuroraGlobalDBReplicationLag", "milliseconds")
+VOLUME_METRICS = (
+    Metric("VolumeBytesUsed", "MB", 1e-6),
+    Metric("VolumeReadIOPs", "billed reads"),
+    Metric("VolumeWriteIOPs", "billed writes"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Series:
+    label: str
+    color: int
+    """The position of its database, so that an instance has the same color in every chart."""
+    path: str
+    latest: str
+
+
+@dataclass(frozen=True, slots=True)
+class Chart:
+    metric: Metric
+    top: str
+    """The value at the top of the vertical axis, which starts at 0."""
+    series: Sequence[Series]
+    minutes: int = RANGE_MINUTES
+    view_box: str = f"0 0 {WIDTH} {HEIGHT}"
+
+
+def load_charts(aws: Aws, database: Database) -> list[Chart]:
+    instances = database.children if database.kind == "cluster" else [database]
+    sources = {CPU: instances, CONNECTIONS: instances}
+    if database.cluster is not None:
+        sources[REPLICA_LAG] = [instance for instance in instances if not instance.is_writer]
+        sources[CAPACITY] = [item for item in instances if item.document["DBInstanceClass"] == SERVERLESS_CLASS]
+    if database.kind == "cluster":
+        sources |= {metric: [database] for metric in VOLUME_METRICS}
+        sources[GLOBAL_LAG] = [database] if database.role == "Secondary cluster" else []
+    # Whole periods, so that the points don't jitter from one refresh to the next.
+    end = datetime.fromtimestamp(math.ceil(datetime.now(UTC).timestamp() / PERIOD_SECONDS) * PERIOD_SECONDS, UTC)
+    colors = {instance.key: index for index, instance in enumerate(instances)}
+    return [
+        build_chart(metric, [(item.identifier, colors.get(item.key, 0), _read(aws, metric, item, end)) for item in items])
+        for metric, items in sources.items()
+        if items
+    ]
+
+
+def build_chart(metric: Metric, lines: Sequence[tuple[str, int, Sequence[tuple[float, float]]]]) -> Chart:
+    """Scale lines to the plot. Each has a label, a color, and points of (share of the time range, value)."""
+    top = _round_up(max((value for *_, points in lines for _, value in points), default=0))
+    series = []
+    for label, color, points in lines:
+        coordinates = [f"{share * WIDTH:.1f},{HEIGHT - value / top * HEIGHT:.1f}" for share, value in points]
+        if coordinates:  # the first point is repeated, so that a single one is drawn as a dot
+            series.append(Series(label, color, f"M{coordinates[0]} L{' '.join(coordinates)}", _format(points[-1][1])))
+    return Chart(metric, _format(top), series)
+
+
+def _read(aws: Aws, metric: Metric, database: Database, end: datetime) -> list[tuple[float, float]]:
+    span = timedelta(minutes=RANGE_MINUTES)
+    dimension = "DBClusterIdentifier" if database.kind == "cluster" else "DBInstanceIdentifier"
+    response = aws.read(
+        "cloudwatch",
+        "get_metric_statistics",
+        Namespace="AWS/RDS",
+        MetricName=metric.name,
+        Dimensions=[{"Name": dimension, "Value": database.identifier}],
+        StartTime=end - span,
+        EndTime=end,
+        Period=PERIOD_SECONDS,
+        Statistics=["Average"],
+    )
+    points = response["Datapoints"]
+    return sorted((1 - (end - point["Timestamp"]) / span, point["Average"] * metric.factor) for point in points)
+
+
+def _round_up(value: float) -> float:
+    """Return the next of 1, 2, 5, 10, 20 and so on."""
+    magnitude = 10 ** math.floor(math.log10(max(value, 1)))
+    return float(next(step * magnitude for step in (1, 2, 5, 10) if step * magnitude >= value))
+
+
+def _format(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{round(value, 1):g}"
