@@ -68,6 +68,7 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
             f"The database refused the check's query: {error}",
             "Instances that are available and respond to queries.",
             _read_diagnostics(region, "problems")
+            or _read_diagnostics(region, "security_group_problems")
             or "Look at `lab.map()`. An instance may be starting or failing over: try again in a moment.",
         )
     except Exception as error:

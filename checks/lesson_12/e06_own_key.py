@@ -1,5 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
+from aurora_lab.emulator.controlplane.state.kms_keys import is_aws_managed_key
 
 from ..common import read_string, require_cluster
 from .common import (
@@ -104,7 +105,7 @@ def _require_learner_key(cluster: Document, evidence: Evidence) -> None:
     if not cluster.get("KmsKeyId"):
         raise Mistake("still-awss-key", seen, expected)
     key = read_string(evidence, "key") if evidence.get("key") else ""
-    if str(cluster["KmsKeyId"]).endswith("alias/aws/rds"):
+    if is_aws_managed_key(str(cluster["KmsKeyId"])):
         raise Mistake("managed-key", seen, expected)
     if key and key != cluster["KmsKeyId"]:
         raise Mistake(

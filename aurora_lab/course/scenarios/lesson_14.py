@@ -106,7 +106,13 @@ class FlowerShopScenario(Scenario):
             secret = self.cluster.client("secretsmanager").create_secret(
                 Name=f"{self.cluster.name}-login-{time.time_ns()}", SecretString=json.dumps(login)
             )
-            groups = self.cluster.rds.describe_db_subnet_groups()["DBSubnetGroups"]
+            # A proxy has to be in its cluster's VPC.
+            (cluster,) = self.cluster.rds.describe_db_clusters(DBClusterIdentifier=self.cluster.name)[
+                "DBClusters"
+            ]
+            groups = self.cluster.rds.describe_db_subnet_groups(DBSubnetGroupName=cluster["DBSubnetGroup"])[
+                "DBSubnetGroups"
+            ]
             self.cluster.rds.create_db_proxy(
                 DBProxyName=self.cluster.name,
                 EngineFamily="POSTGRESQL",

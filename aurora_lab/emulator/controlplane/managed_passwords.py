@@ -19,7 +19,12 @@ from aurora_lab.emulator.controlplane.resources.shapes import MasterUserSecret
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
-from aurora_lab.emulator.controlplane.state.kms_keys import resolve_kms_key_param
+from aurora_lab.emulator.controlplane.state.kms_keys import (
+    AWS_MANAGED_SECRETS_KEY,
+    default_kms_key_arn,
+    find_kms_key,
+    resolve_kms_key_param,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 DEFAULT_ROTATION_DAYS = 7
@@ -29,7 +34,6 @@ DEFAULT_ROTATION_DAYS = 7
 PASSWORD_CHARACTERS = string.ascii_letters + string.digits + "!#$%&()*+-.:<=>?[]^_{|}~"
 """All characters that a master password may have."""
 GENERATED_PASSWORD_LENGTH = 28
-DEFAULT_KEY_ALIAS = "aws/secretsmanager"
 
 POLL_SECONDS = 5.0
 """The maximum time between checks. The sleep is capped because the lab clock's scale may change meanwhile."""
@@ -76,7 +80,13 @@ def _resolve_key_arn(region: RegionState, key: str | None) -> str:
     """Return the ARN of `key`, or of the default key. Raises KMSKeyNotAccessibleFault."""
     params: dict[str, Any] = {"KmsKeyId": key}
     resolve_kms_key_param(region, params)
-    return str(params["KmsKeyId"] or f"arn:aws:kms:{region.name}:{region.account}:alias/{DEFAULT_KEY_ALIAS}")
+    return str(params["KmsKeyId"] or default_kms_key_arn(region, AWS_MANAGED_SECRETS_KEY))
+
+
+def _current_key_arn(region: RegionState, cluster: Cluster) -> str:
+    """Return the ARN of the secret's key. For an AWS managed key, older releases stored the ARN of its alias."""
+    stored = cluster["MasterUserSecret"]["KmsKeyId"]
+    return key.arn if (key := find_kms_key(region, stored)) else stored
 
 
 def secret_status(cluster: Cluster) -> str:
@@ -157,12 +167,7 @@ def modify_password_management(region: RegionState, cluster: Cluster, params: di
         del cluster["MasterUserSecret"]
         return
     key = params.get("MasterUserSecretKmsKeyId")
-    if (
-        key
-        and is_managed
-        and manage
-        and _resolve_key_arn(region, key) == cluster["MasterUserSecret"]["KmsKeyId"]
-    ):
+    if key and is_managed and manage and _resolve_key_arn(region, key) == _current_key_arn(region, cluster):
         key = None  # CloudFormation sends the key with each change.
     if key and (is_managed or not manage):
         raise invalid_parameter_combination(

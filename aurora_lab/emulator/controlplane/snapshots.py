@@ -20,6 +20,7 @@ from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters, apply_filters, public_fields
+from aurora_lab.emulator.controlplane.state.kms_keys import is_aws_managed_key
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Kind
 
@@ -249,7 +250,7 @@ def modify_snapshot_sharing(
         require_snapshot_status(kind, snapshot, "available")
         if snapshot["SnapshotType"] != "manual":
             raise kind.invalid_state_error(kind.automated_share_message.format(name=name))
-        if to_add and str(snapshot.get("KmsKeyId", "")).endswith("alias/aws/rds"):
+        if to_add and is_aws_managed_key(str(snapshot.get("KmsKeyId", ""))):
             raise kind.invalid_state_error(kind.managed_key_share_message.format(name=name))
         if "all" in (to_add or ()) and snapshot.get(kind.encrypted_field):
             raise rules.invalid_parameter_value("An encrypted snapshot cannot be public.")

@@ -13,6 +13,7 @@ from aurora_lab.emulator.controlplane.alarms import ALARM
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
+from aurora_lab.emulator.controlplane.metadata.subnets import EC2_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.metadata.tags import (
     add_tags,
     list_tags,
@@ -25,7 +26,6 @@ from aurora_lab.emulator.controlplane.notifications.publisher import EventPublis
 from aurora_lab.emulator.controlplane.notifications.subscriptions import EVENT_RULE, SNS_TOPIC
 from aurora_lab.emulator.controlplane.resources.documents import TAGS
 from aurora_lab.emulator.controlplane.secrets_manager import SECRET
-from aurora_lab.emulator.controlplane.security_groups.rules import EC2_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import GLOBAL_DATABASE

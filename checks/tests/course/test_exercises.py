@@ -119,6 +119,12 @@ def test_explanation_of_mistake_includes_security_group_problems() -> None:
     explanation = run_check(make_exercise(known), Region(), {}).explanation
     assert explanation == "This is why. No inbound rule lets your programs in."
 
+    def timed_out(_region: object, _evidence: object) -> Passed:
+        raise SqlError("", "connection timeout expired")
+
+    explanation = run_check(make_exercise(timed_out), Region(), {}).explanation
+    assert explanation == "No inbound rule lets your programs in."
+
 
 @pytest.mark.parametrize(
     ("error", "name"),

@@ -26,6 +26,7 @@ from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_con
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions
+from aurora_lab.emulator.controlplane.metadata.subnets import subnet_group_name, usable_zones
 from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.state import logical_replication as subscriptions
@@ -248,6 +249,7 @@ def _add_green_instances(
         name = f"{_instance_name(blue_instance)}-{private['suffix']}"
         group = blue_instance["DBParameterGroups"][0]["DBParameterGroupName"]
         same_version = green["EngineVersion"] == blue_instance["EngineVersion"]
+        zone = blue_instance["AvailabilityZone"]
         if region.store.get(INSTANCE, name) is None:
             api.create_db_instance(
                 DBInstanceIdentifier=name,
@@ -255,7 +257,8 @@ def _add_green_instances(
                 Engine=blue_instance["Engine"],
                 DBClusterIdentifier=green["DBClusterIdentifier"],
                 PromotionTier=blue_instance["PromotionTier"],
-                AvailabilityZone=blue_instance["AvailabilityZone"],
+                # Older releases also placed instances in zones without a subnet.
+                AvailabilityZone=zone if zone in usable_zones(region, subnet_group_name(green)) else None,
                 DBParameterGroupName=group
                 if same_version
                 else private["wanted"]["groups"]["DBInstanceParameterGroupName"],

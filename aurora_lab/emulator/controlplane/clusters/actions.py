@@ -55,6 +55,8 @@ from aurora_lab.emulator.controlplane.managed_passwords import (
     new_master_user_secret,
 )
 from aurora_lab.emulator.controlplane.metadata.engines import resolve_engine_version
+from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
+from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNET_GROUP, subnet_group_name
 from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.state import common as rules
@@ -322,6 +324,8 @@ def store_new_cluster(
             region, params.get("DBClusterParameterGroupName"), parameter_group_family(version)
         )
         validate_network_type(region, params.get("DBSubnetGroupName"), params.get("NetworkType"))
+        if not params.get("EnableInternetAccessGateway"):
+            params["VpcSecurityGroupIds"] = _resolve_new_cluster_groups(region, params, restore)
         validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
         params["AvailabilityZones"] = resolve_availability_zones(region, params.get("AvailabilityZones"))
         engine.validate_log_types(version, params.get("EnableCloudwatchLogsExports") or ())
@@ -349,6 +353,22 @@ def store_new_cluster(
     region.wake_cluster(identifier)
     region.component(PasswordRotator).wake()
     return cluster
+
+
+def _resolve_new_cluster_groups(
+    region: RegionState, params: dict[str, Any], restore: Document | None
+) -> list[str]:
+    """Return a new cluster's security groups. A copy in its source's subnets can have whichever the source has."""
+    subnet_group = (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower()
+    sources = (
+        item
+        for item in region.store.view(CLUSTER).values()
+        if restore and item["DbClusterResourceId"] == restore.get("resource")
+        if subnet_group_name(item) == subnet_group
+    )
+    return resolve_placement(
+        region, params, next(sources, None) if params.get("VpcSecurityGroupIds") else None
+    )
 
 
 def _choose_default_port(region: RegionState, engine: Engine) -> int:

@@ -13,6 +13,7 @@ from aurora_lab.emulator.controlplane.controllers.failures import displayed_stat
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.managed_passwords import secret_status
 from aurora_lab.emulator.controlplane.metadata.engines import DEFAULT_PLATFORM_VERSION
+from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     IAM_DB_AUTH,
@@ -32,11 +33,11 @@ from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.identity import random_id
+from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import mutable_copy
 from aurora_lab.emulator.endpoints import names
 
-DEFAULT_SECURITY_GROUP = "sg-0a0b0c0d0e0f0a0b0"
 DEFAULT_BACKUP_WINDOW = "09:00-09:30"
 DEFAULT_MAINTENANCE_WINDOW = "sun:10:00-sun:10:30"
 IO_OPTIMIZED_COOLDOWN = timedelta(days=30)
@@ -211,11 +212,6 @@ def format_security_groups(identifiers: list[str] | None) -> list[VpcSecurityGro
         {"VpcSecurityGroupId": identifier, "Status": "active"}
         for identifier in identifiers or [DEFAULT_SECURITY_GROUP]
     ]
-
-
-def default_kms_key_arn(region: RegionState) -> str:
-    """Return the ARN of the AWS managed key for RDS."""
-    return f"arn:aws:kms:{region.name}:{region.account}:alias/aws/rds"
 
 
 def get_cluster(region: RegionState, identifier: str) -> Cluster:

@@ -12,7 +12,11 @@ from aurora_lab.emulator.controlplane.clusters.validation import aurora_option_g
 from aurora_lab.emulator.controlplane.controllers.failures import displayed_status
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.metadata.certificates import certificate_expiry
-from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
+from aurora_lab.emulator.controlplane.metadata.subnets import (
+    get_subnet_group,
+    subnet_group_name,
+    usable_zones,
+)
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     TAGS,
@@ -47,7 +51,7 @@ def build_instance_document(
     region: RegionState, cluster: Cluster, identifier: str, params: dict[str, Any], siblings: list[Instance]
 ) -> Instance:
     """Build the document of a new Aurora instance, with the status `creating`, from validated parameters."""
-    cluster_zones = cluster["AvailabilityZones"]
+    cluster_zones = usable_zones(region, subnet_group_name(cluster))
     # Avoid AZs that are down, since the instance couldn't start there.
     healthy_zones = [name for name in cluster_zones if name not in zone_outages(region)]
     zone = params.get("AvailabilityZone") or least_used_zone(healthy_zones or cluster_zones, siblings)

@@ -23,6 +23,7 @@ from aurora_lab.emulator.controlplane.clusters.validation import (
     validate_network_type,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement, validate_instances_fit
 from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
 from aurora_lab.emulator.controlplane.parameters.groups import (
@@ -67,8 +68,8 @@ MONITORING_PARAMS = ("MonitoringInterval", "MonitoringRoleArn")
 def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
     """Update a cluster's document, and the fields that its instances copy from it. Raise AwsError."""
     version = cluster["EngineVersion"]
-    if (subnet_group_name := params.get("DBSubnetGroupName")) is not None:
-        cluster["DBSubnetGroup"] = str(get_subnet_group(region, subnet_group_name)["DBSubnetGroupName"])
+    if "DBSubnetGroup" in cluster:
+        _set_placement(region, cluster, params)
     validate_network_type(region, cluster.get("DBSubnetGroup"), params.get("NetworkType"))
     validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
     if (group := params.get("DBClusterParameterGroupName")) is not None:
@@ -83,8 +84,6 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
     if (iam_enabled := params.get("EnableIAMDatabaseAuthentication")) is not None:
         cluster["IAMDatabaseAuthenticationEnabled"] = iam_enabled
     _set_windows(cluster, params)
-    if params.get("VpcSecurityGroupIds") is not None and "DBSubnetGroup" in cluster:
-        cluster["VpcSecurityGroups"] = format_security_groups(params["VpcSecurityGroupIds"])
     if exports := params.get("CloudwatchLogsExportConfiguration"):
         cluster["EnabledCloudwatchLogsExports"] = merge_log_exports(cluster, exports)
     if scaling := params.get("ServerlessV2ScalingConfiguration"):
@@ -100,6 +99,14 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
         set_enhanced_monitoring(instance, instance_params)
         set_performance_insights(region, instance, instance_params)
         region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+
+
+def _set_placement(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+    cluster["VpcSecurityGroups"] = format_security_groups(resolve_placement(region, params, cluster))
+    name = params.get("DBSubnetGroupName")
+    if name is not None and name.lower() != cluster["DBSubnetGroup"].lower():
+        validate_instances_fit(region, name, load_cluster_instances(region, cluster))
+        cluster["DBSubnetGroup"] = str(get_subnet_group(region, name)["DBSubnetGroupName"])
 
 
 def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:

@@ -8,14 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from aurora_lab.emulator.controlplane.clusters.documents import default_kms_key_arn
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
 from aurora_lab.emulator.controlplane.state.common import (
     invalid_parameter_combination,
     invalid_parameter_value,
 )
-from aurora_lab.emulator.controlplane.state.kms_keys import resolve_kms_key_param
+from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 

@@ -15,6 +15,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     set_vpc_access,
 )
 from aurora_lab.emulator.controlplane.clusters.validation import validate_network_type
+from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement, validate_instances_fit
 from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNET_GROUP, get_subnet_group
 from aurora_lab.emulator.controlplane.resources.documents import (
     IAM_DB_AUTH,
@@ -97,7 +98,7 @@ def extract_network_change(region: RegionState, cluster: Cluster, params: dict[s
             _validate_move_out_of_vpc(region, cluster, params)
             cluster["_lab"]["network_later"] = {}
         else:
-            cluster["_lab"]["network_later"] = _extract_vpc_settings(region, params)
+            cluster["_lab"]["network_later"] = _extract_vpc_settings(region, cluster, params)
         cluster["PendingModifiedValues"]["VPCNetworkingEnabled"] = not wants_gateway
         cluster["PendingModifiedValues"]["InternetAccessGatewayEnabled"] = wants_gateway
     if params.get("ApplyImmediately") and not cluster["PendingModifiedValues"].get(
@@ -124,10 +125,15 @@ def apply_network_change(region: RegionState, cluster: Cluster) -> None:
     cluster["Status"] = "modifying"
 
 
-def _extract_vpc_settings(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
+def _extract_vpc_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> dict[str, Any]:
     subnet_group = params.pop("DBSubnetGroupName", None) or DEFAULT_SUBNET_GROUP
     validate_network_type(region, subnet_group, params.pop("NetworkType", None))
-    return {"DBSubnetGroupName": subnet_group, "VpcSecurityGroupIds": params.pop("VpcSecurityGroupIds", None)}
+    validate_instances_fit(region, subnet_group, load_cluster_instances(region, cluster))
+    settings = {
+        "DBSubnetGroupName": subnet_group,
+        "VpcSecurityGroupIds": params.pop("VpcSecurityGroupIds", None),
+    }
+    return settings | {"VpcSecurityGroupIds": resolve_placement(region, settings)}
 
 
 def _validate_gateway_params(region: RegionState, params: Mapping[str, Any]) -> None:

@@ -22,6 +22,7 @@ from aurora_lab.emulator.controlplane.managed_passwords import generate_password
 from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
 from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
+from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
 from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER_PARAMETER_GROUP,
@@ -252,6 +253,7 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
         raise rules.invalid_parameter_value(
             f"Invalid availability zone {zone}: it must be one of {', '.join(availability_zones(region.name))}."
         )
+    resolve_placement(region, params, cluster)
 
 
 def require_serverless_configuration(cluster: Cluster, class_name: str | None) -> None:

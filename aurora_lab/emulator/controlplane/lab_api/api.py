@@ -46,9 +46,20 @@ from aurora_lab.emulator.controlplane.lab_api.status import (
     summarize_clusters,
     summarize_rds_instances,
 )
+from aurora_lab.emulator.controlplane.proxies.controller import PROXY_PORT
 from aurora_lab.emulator.controlplane.release import recorded_releases
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Instance, active_server_id
-from aurora_lab.emulator.controlplane.security_groups.rules import find_blocked_instances
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    INSTANCE,
+    PROXY,
+    PROXY_ENDPOINT,
+    Instance,
+    active_server_id,
+)
+from aurora_lab.emulator.controlplane.security_groups.rules import (
+    find_blocked_instances,
+    proxy_blocked_reason,
+)
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.outages import zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -136,7 +147,7 @@ class LabApi:
                 "events": self._region.store.events,
                 "problems": lambda: {"problems": all_failure_causes(region)},
                 "outages": lambda: {"zones": sorted(zone_outages(region))},
-                "closed": lambda: {"closed": list(dict.fromkeys(find_blocked_instances(region).values()))},
+                "closed": lambda: {"closed": _blocked_connection_reasons(region)},
                 "ledger": self._region.ledger.export,
                 "connections": lambda: self.recent_connections(query.get("host")),
                 "capacity": lambda: self.capacity_history(query.get("cluster", "")),
@@ -364,3 +375,13 @@ def _process_memory_bytes(pid: int | None) -> int:
     except psutil.Error:
         return 0
     return int(getattr(memory_info, "pss", None) or memory_info.uss)
+
+
+def _blocked_connection_reasons(region: RegionState) -> list[str]:
+    """Return each distinct reason why security groups keep users' programs from an instance or a proxy."""
+    reasons = [
+        *find_blocked_instances(region).values(),
+        *(proxy_blocked_reason(region, item, PROXY_PORT) for item in region.store.all(PROXY)),
+        *(proxy_blocked_reason(region, item, PROXY_PORT) for item in region.store.all(PROXY_ENDPOINT)),
+    ]
+    return list(dict.fromkeys(filter(None, reasons)))

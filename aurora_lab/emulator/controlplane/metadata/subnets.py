@@ -1,4 +1,4 @@
-"""DB subnet groups. They are only stored, because the lab has no virtual network to place servers in."""
+"""DB subnet groups, which determine a database's VPC and the Availability Zones that its instances can be in."""
 
 from __future__ import annotations
 
@@ -31,6 +31,7 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 
 DEFAULT_SUBNET_GROUP = "default"
 DEFAULT_VPC_ID = "vpc-0a0b0c0d0e0f0a0b0"
+DEFAULT_SECURITY_GROUP = "sg-0a0b0c0d0e0f0a0b0"
 DEFAULT_SUBNETS = ("subnet-0a0000000000000a0", "subnet-0b0000000000000b0", "subnet-0c0000000000000c0")
 """One subnet in each Availability Zone."""
 MIN_ZONES = 2
@@ -38,6 +39,9 @@ GROUP_NAME_PATTERN = re.compile(r"[A-Za-z][A-Za-z0-9._ -]{0,254}")
 SUBNET_ID_PATTERN = re.compile(r"subnet-[0-9a-f]{8}(?:[0-9a-f]{9})?")
 SUBNET: Final = Kind[Document]("Subnet")
 """The document kind of EC2 subnets. The default subnets are not stored (`security_groups/ec2.py`)."""
+EC2_SECURITY_GROUP: Final = Kind[Document]("SecurityGroup")
+VPC_SUMMARY: Final = Kind[Document]("VpcSummary")
+"""What RDS needs to know about each VPC. It is derived from EC2 (`security_groups/vpc_summaries.py`)."""
 
 
 def get_subnet_group(region: RegionState, name: str) -> DBSubnetGroup:
@@ -104,6 +108,7 @@ class SubnetGroupActions(Actions):
             name = str(current["DBSubnetGroupName"])
             description = DBSubnetGroupDescription or str(current["DBSubnetGroupDescription"])
             group = _build_subnet_group(region, name, description, _validate_subnets(region, SubnetIds))
+            _validate_subnet_change(region, current, group)
             region.store.put(SUBNET_GROUP, name, group)
         return {"DBSubnetGroup": public_fields(group)}
 
@@ -157,6 +162,66 @@ def common_vpc_id(region: RegionState, subnets: Sequence[str]) -> str:
             "The requested subnet is invalid, or multiple subnets were requested that are not all in a common VPC.",
         )
     return vpc_ids.pop() if vpc_ids else DEFAULT_VPC_ID
+
+
+def group_subnet_ids(region: RegionState, subnet_group: str) -> list[str]:
+    """Raises DBSubnetGroupNotFoundFault."""
+    return [item["SubnetIdentifier"] for item in get_subnet_group(region, subnet_group)["Subnets"]]
+
+
+def known_vpc_id(region: RegionState, subnet_ids: Sequence[str]) -> str | None:
+    """Return the VPC of the subnets that exist in EC2, or None if all of them are made up."""
+    if any(item in DEFAULT_SUBNETS for item in subnet_ids):
+        return DEFAULT_VPC_ID
+    for vpc_id, vpc in region.store.view(VPC_SUMMARY).items():
+        if any(item in vpc["SubnetCidrBlocks"] for item in subnet_ids):
+            return vpc_id
+    return None
+
+
+def usable_zones(region: RegionState, subnet_group: str) -> list[str]:
+    """Return the Region's Availability Zones in which a subnet group can hold instances.
+
+    A made-up subnet could be in any zone. So could one in a zone that only EC2 has, such as us-west-2d, if the group
+    would otherwise lack the two zones that it was accepted for.
+    """
+    zones, subnets = availability_zones(region.name), get_subnet_group(region, subnet_group)["Subnets"]
+    if not all(known_vpc_id(region, [item["SubnetIdentifier"]]) for item in subnets):
+        return zones
+    covered = {item["SubnetAvailabilityZone"]["Name"] for item in subnets}
+    usable = [zone for zone in zones if zone in covered]
+    return usable if len(usable) >= MIN_ZONES else zones
+
+
+def _validate_subnet_change(region: RegionState, old: DBSubnetGroup, new: DBSubnetGroup) -> None:
+    """Raise InvalidParameterValue if a group would change its VPC, or lose the subnet of an instance (FACTS 3.33)."""
+    old_zones, new_zones = (
+        {item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in group["Subnets"]}
+        for group in (old, new)
+    )
+    if known_vpc_id(region, list(old_zones)) and known_vpc_id(region, list(new_zones)) not in (
+        None,
+        old["VpcId"],
+    ):
+        raise invalid_parameter_value("The new Subnets are not in the same Vpc as the existing subnet group")
+    clusters = region.store.view(CLUSTER)
+    occupied_zones = {
+        zone
+        for item in region.store.view(INSTANCE).values()
+        if subnet_group_name(clusters.get(item.get("DBClusterIdentifier", ""), item))
+        == old["DBSubnetGroupName"]
+        for zone in (item["AvailabilityZone"], item.get("SecondaryAvailabilityZone"))
+    }
+    # An instance has a zone but no particular subnet, so it counts as being in one that remains, if there is any.
+    vacated_zones = occupied_zones - {zone for subnet, zone in old_zones.items() if subnet in new_zones}
+    if in_use := [
+        subnet
+        for subnet, zone in old_zones.items()
+        if zone in vacated_zones and known_vpc_id(region, [subnet])
+    ]:
+        raise invalid_parameter_value(
+            f"Some of the subnets to be deleted are currently in use: {', '.join(in_use)}"
+        )
 
 
 def _find_group_user(region: RegionState, name: str) -> str | None:

@@ -20,6 +20,7 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemente
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
 from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
+from aurora_lab.emulator.controlplane.moto.aws_managed_keys import patch_aws_managed_keys
 from aurora_lab.emulator.controlplane.moto.patches import patch_cloudwatch, patch_kms, patch_sns, patch_sqs
 from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
@@ -165,6 +166,7 @@ class MotoMount:
                     self._get_backend("ec2")
             elif service == "kms":
                 patch_kms(self._get_backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
+                patch_aws_managed_keys(self._get_backend("kms"))
             elif service == "cloudwatch":
                 patch_cloudwatch(self._get_backend("cloudwatch"))
             elif service == "sqs":

@@ -6,7 +6,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.documents import DEFAULT_SECURITY_GROUP
+from aurora_lab.emulator.controlplane.metadata.placement import (
+    resolve_security_groups,
+    validate_proxy_subnets,
+)
 from aurora_lab.emulator.controlplane.metadata.subnets import common_vpc_id
 from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
@@ -67,6 +70,7 @@ class ProxyActions(Actions):
                 f"This local region supports only the engine family {ENGINE_FAMILY}."
             )
         CREATE_PROXY_RULES.reject_unsupported(without_default_params(params))
+        validate_proxy_subnets(VpcSubnetIds)
         resource_id, now = f"prx-{random_id(17, LOWERCASE_ALNUM)}", region.now()
         proxy: Proxy = {
             "DBProxyName": name,
@@ -74,7 +78,9 @@ class ProxyActions(Actions):
             "Status": "creating",
             "EngineFamily": ENGINE_FAMILY,
             "VpcId": common_vpc_id(region, VpcSubnetIds),
-            "VpcSecurityGroupIds": list(params.get("VpcSecurityGroupIds") or [DEFAULT_SECURITY_GROUP]),
+            "VpcSecurityGroupIds": resolve_security_groups(
+                region, VpcSubnetIds, params.get("VpcSecurityGroupIds")
+            ),
             "VpcSubnetIds": list(VpcSubnetIds),
             "DefaultAuthScheme": "NONE",
             "Auth": _validate_auth(params.get("Auth")),
@@ -117,7 +123,9 @@ class ProxyActions(Actions):
             if params.get("IdleClientTimeout") is not None:
                 proxy["IdleClientTimeout"] = _validate_idle_timeout(params["IdleClientTimeout"])
             if params.get("SecurityGroups") is not None:
-                proxy["VpcSecurityGroupIds"] = list(params["SecurityGroups"])
+                proxy["VpcSecurityGroupIds"] = resolve_security_groups(
+                    region, proxy["VpcSubnetIds"], params["SecurityGroups"], proxy["VpcSecurityGroupIds"]
+                )
             for name in ("RequireTLS", "DebugLogging", "RoleArn"):
                 if params.get(name) is not None:
                     proxy[name] = params[name]
@@ -154,6 +162,7 @@ class ProxyActions(Actions):
         """Create an additional endpoint for a proxy, such as a read-only one."""
         region, name = self.region, normalize_identifier(DBProxyEndpointName, "DBProxyEndpointName")
         CREATE_ENDPOINT_RULES.reject_unsupported(without_default_params(params))
+        validate_proxy_subnets(VpcSubnetIds)
         resource_id = f"prx-endpoint-{random_id(17, LOWERCASE_ALNUM)}"
         with region.store.transaction():
             proxy = get_proxy(region, DBProxyName)
@@ -170,7 +179,9 @@ class ProxyActions(Actions):
                 "DBProxyName": proxy["DBProxyName"],
                 "Status": "available",
                 "VpcId": common_vpc_id(region, VpcSubnetIds),
-                "VpcSecurityGroupIds": list(params.get("VpcSecurityGroupIds") or [DEFAULT_SECURITY_GROUP]),
+                "VpcSecurityGroupIds": resolve_security_groups(
+                    region, VpcSubnetIds, params.get("VpcSecurityGroupIds")
+                ),
                 "VpcSubnetIds": list(VpcSubnetIds),
                 "Endpoint": proxy_endpoint(name, region.dns_id, region.name, additional=True),
                 "CreatedDate": region.now(),
@@ -211,7 +222,9 @@ class ProxyActions(Actions):
         with region.store.transaction():
             endpoint = get_proxy_endpoint(region, DBProxyEndpointName)
             if VpcSecurityGroupIds is not None:
-                endpoint["VpcSecurityGroupIds"] = list(VpcSecurityGroupIds)
+                endpoint["VpcSecurityGroupIds"] = resolve_security_groups(
+                    region, endpoint["VpcSubnetIds"], VpcSecurityGroupIds, endpoint["VpcSecurityGroupIds"]
+                )
             old_name = endpoint["DBProxyEndpointName"]
             name = normalize_identifier(NewDBProxyEndpointName or old_name, "NewDBProxyEndpointName")
             if name != old_name:

@@ -39,11 +39,9 @@ from aurora_lab.emulator.controlplane.secrets_manager import (
     read_secret_credentials,
 )
 from aurora_lab.emulator.controlplane.security_groups.rules import (
-    USER_PROGRAMS,
     instance_blocked_reason,
-    port_blocked_reason,
+    proxy_blocked_reason,
     proxy_traffic_source,
-    security_groups_by_id,
 )
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
@@ -175,14 +173,12 @@ class ProxyController(ReconcilingComponent):
 
     def dns_records(self) -> Mapping[str, Record]:
         """Return a DNS record for each proxy endpoint. All of them resolve to the listener."""
-        records, groups = {}, security_groups_by_id(self.region)
+        records = {}
         for proxy in self.region.store.all(PROXY):
             name, is_available = proxy["DBProxyName"], proxy["Status"] == "available"
             for endpoint in (proxy, *additional_endpoints(self.region, proxy)):
                 host = endpoint["Endpoint"]
-                is_blocked = bool(
-                    port_blocked_reason(groups, endpoint["VpcSecurityGroupIds"], PROXY_PORT, USER_PROGRAMS)
-                )
+                is_blocked = bool(proxy_blocked_reason(self.region, endpoint, PROXY_PORT))
                 targets = tuple(
                     Target(name, *address, is_blocked)
                     for address in (self.backend_addresses() if is_available else ())
@@ -295,7 +291,9 @@ class ProxyController(ReconcilingComponent):
             instance
             for instance in cached.instances
             if instance["DBInstanceStatus"] == "available"
-            and not instance_blocked_reason(self.region, instance, proxy_traffic_source(cached.proxy))
+            and not instance_blocked_reason(
+                self.region, instance, proxy_traffic_source(self.region, cached.proxy)
+            )
             and (writer is None or (instance["DBInstanceIdentifier"] == writer) != read_only)
         ]
         addresses = [

@@ -9,6 +9,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, get_instance
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.metadata.placement import require_target_in_proxy_vpc
 from aurora_lab.emulator.controlplane.pgwire.login import open_session
 from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, RefusedError
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
@@ -74,6 +75,7 @@ class ProxyTargetActions(Actions):
             get_engine(target).require_feature("RDS Proxy")
             if is_cluster(target):
                 require_vpc_networking(target, "RDS Proxy")
+            require_target_in_proxy_vpc(region, proxy, target)
             if proxy["_lab"]["target"] is not None:
                 raise aws_error(
                     "DBProxyTargetAlreadyRegisteredFault",
@@ -186,7 +188,7 @@ def _target_health(
 ) -> dict[str, str]:
     if proxy["Status"] == "creating":
         return {"State": "REGISTERING", "Reason": "PENDING_PROXY_CAPACITY"}
-    blocked_reason = instance_blocked_reason(region, instance, proxy_traffic_source(proxy))
+    blocked_reason = instance_blocked_reason(region, instance, proxy_traffic_source(region, proxy))
     if instance["DBInstanceStatus"] == "available" and not blocked_reason:
         return {"State": "UNAVAILABLE", **login_failure} if login_failure else {"State": "AVAILABLE"}
     description = (

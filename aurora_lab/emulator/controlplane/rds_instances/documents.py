@@ -13,7 +13,11 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_performance_insights,
 )
 from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
-from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNET_GROUP, get_subnet_group
+from aurora_lab.emulator.controlplane.metadata.subnets import (
+    DEFAULT_SUBNET_GROUP,
+    get_subnet_group,
+    usable_zones,
+)
 from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.storage import (
     OPTIMIZATION_DURATION,
@@ -30,8 +34,9 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 )
 from aurora_lab.emulator.controlplane.resources.shapes import OptionGroupMembership
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import availability_zones, public_fields
+from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import random_id
+from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
@@ -63,7 +68,8 @@ def build_rds_instance(
         params = {**_inherited_params(source), **params}
     resource_id = f"db-{random_id(26)}"
     multi_az = bool(params.get("MultiAZ"))
-    zone = params.get("AvailabilityZone") or _default_zone(region, source)
+    subnet_group = (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower()
+    zone = params.get("AvailabilityZone") or _default_zone(region, subnet_group, source)
     authority = params.get("CACertificateIdentifier") or DEFAULT_CA
     encrypted = bool(params.get("KmsKeyId") or params.get("StorageEncrypted"))
     port = params.get("Port") or (source["Endpoint"]["Port"] if source else region.default_port)
@@ -96,9 +102,7 @@ def build_rds_instance(
             option_group_membership(params.get("OptionGroupName") or default_option_group_name(version))
         ],
         # Store only the name. The group's subnets are looked up whenever a response is built.
-        "DBSubnetGroup": {
-            "DBSubnetGroupName": (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower()
-        },
+        "DBSubnetGroup": {"DBSubnetGroupName": subnet_group},
         "AvailabilityZone": zone,
         "PendingModifiedValues": {},
         "MultiAZ": multi_az,
@@ -145,11 +149,9 @@ def build_rds_instance(
         | pick_fields(params, ("DBName", *STORED_ONLY_PARAMS))
     )
     if encrypted:
-        document["KmsKeyId"] = (
-            params.get("KmsKeyId") or f"arn:aws:kms:{region.name}:{region.account}:alias/aws/rds"
-        )
+        document["KmsKeyId"] = params.get("KmsKeyId") or default_kms_key_arn(region)
     if multi_az:
-        document["SecondaryAvailabilityZone"] = next_availability_zone(region, zone)
+        document["SecondaryAvailabilityZone"] = next_availability_zone(region, subnet_group, zone)
     if source is not None:
         document.update(pick_fields(source, SOURCE_FIELDS))
         if params.get("KmsKeyId"):
@@ -212,10 +214,10 @@ def option_group_membership(option_group: str) -> OptionGroupMembership:
     return {"OptionGroupName": option_group, "Status": "in-sync"}
 
 
-def next_availability_zone(region: RegionState, zone: str) -> str:
-    """Return the Availability Zone after `zone`, in which a standby or a read replica is placed."""
-    all_zones = availability_zones(region.name)
-    return all_zones[(all_zones.index(zone) + 1) % len(all_zones)]
+def next_availability_zone(region: RegionState, subnet_group: str, zone: str) -> str:
+    """Return the subnet group's Availability Zone after `zone`, in which a standby or a read replica is placed."""
+    zones = usable_zones(region, subnet_group)
+    return next((item for item in zones if item > zone), zones[0])
 
 
 def _inherited_params(source: Instance) -> dict[str, Any]:
@@ -227,7 +229,6 @@ def _inherited_params(source: Instance) -> dict[str, Any]:
     }
     if "OptionGroupMemberships" in source:
         params["OptionGroupName"] = source["OptionGroupMemberships"][0]["OptionGroupName"]
-        params["DBSubnetGroupName"] = source["DBSubnetGroup"]["DBSubnetGroupName"]
     return params
 
 
@@ -241,11 +242,11 @@ def _is_publicly_accessible(params: Mapping[str, Any]) -> bool:
     )
 
 
-def _default_zone(region: RegionState, source: Instance | None) -> str:
+def _default_zone(region: RegionState, subnet_group: str, source: Instance | None) -> str:
     return (
-        next_availability_zone(region, source["AvailabilityZone"])
+        next_availability_zone(region, subnet_group, source["AvailabilityZone"])
         if source
-        else availability_zones(region.name)[0]
+        else usable_zones(region, subnet_group)[0]
     )
 
 

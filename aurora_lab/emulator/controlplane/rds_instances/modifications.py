@@ -20,6 +20,12 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_performance_insights,
 )
 from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
+from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
+from aurora_lab.emulator.controlplane.metadata.subnets import (
+    get_subnet_group,
+    resource_vpc_id,
+    subnet_group_name,
+)
 from aurora_lab.emulator.controlplane.rds_instances import storage
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     next_availability_zone,
@@ -86,6 +92,7 @@ class RdsInstanceModifyActions(Actions):
             timing = {"ApplyImmediately": ApplyImmediately}
             validation.require_modification({**params, **timing}, instance["PendingModifiedValues"])
             validate_instance_params(region, params)
+            _apply_placement_params(region, instance, params)
             _apply_immediate_params(region, instance, params)
             _apply_group_params(region, instance, params)
             instance["PendingModifiedValues"] = pending = _merge_pending_values(region, instance, params)
@@ -123,8 +130,6 @@ def _apply_immediate_params(region: RegionState, instance: Instance, params: Map
     if (authority := params.get("CACertificateIdentifier")) is not None:
         instance["CACertificateIdentifier"] = authority
         instance["CertificateDetails"] = {"CAIdentifier": authority}
-    if params.get("VpcSecurityGroupIds"):
-        instance["VpcSecurityGroups"] = format_security_groups(params["VpcSecurityGroupIds"])
     if (logs := params.get("CloudwatchLogsExportConfiguration")) is not None:
         instance["EnabledCloudwatchLogsExports"] = sorted(merge_log_exports(instance, logs))
     if (days := params.get("BackupRetentionPeriod")) is not None:
@@ -153,15 +158,22 @@ def _apply_group_params(region: RegionState, instance: Instance, params: Mapping
             emit_instance_event(region, "RDS-EVENT-0011", name, name=group)
     if option_group := resolve_option_group_name(region, params.get("OptionGroupName")):
         instance["OptionGroupMemberships"] = [option_group_membership(option_group)]
-    subnet_group = str(params.get("DBSubnetGroupName") or "").lower()
-    current_subnet_group = instance.get("DBSubnetGroup", {}).get("DBSubnetGroupName", "default")
-    if subnet_group and subnet_group != current_subnet_group:
+
+
+def _apply_placement_params(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> None:
+    name, subnet_group = instance["DBInstanceIdentifier"], str(params.get("DBSubnetGroupName") or "").lower()
+    if subnet_group and subnet_group != subnet_group_name(instance):
+        if get_subnet_group(region, subnet_group)["VpcId"] != resource_vpc_id(region, instance):
+            raise validation.unsupported_error("Moving a DB instance to another VPC")
         raise aws_error(
             "InvalidVPCNetworkStateFault",
             f"You cannot move DB instance {name} to subnet group {subnet_group}. The specified DB subnet group and DB "
             "instance are in the same VPC. Choose a DB subnet group in different VPC than the specified DB instance "
             "and try again.",
         )
+    # An empty list leaves the groups as they are.
+    requested = {**params, "VpcSecurityGroupIds": params.get("VpcSecurityGroupIds") or None}
+    instance["VpcSecurityGroups"] = format_security_groups(resolve_placement(region, requested, instance))
 
 
 def _merge_pending_values(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> Any:
@@ -219,7 +231,9 @@ def _apply_pending_values(region: RegionState, instance: Instance) -> None:
         instance["_lab"]["storage_changed_at"] = time()
     instance["DBInstanceStatus"] = "modifying"
     if pending.get("MultiAZ"):
-        instance["SecondaryAvailabilityZone"] = next_availability_zone(region, instance["AvailabilityZone"])
+        instance["SecondaryAvailabilityZone"] = next_availability_zone(
+            region, subnet_group_name(instance), instance["AvailabilityZone"]
+        )
     elif "MultiAZ" in pending:
         instance.pop("SecondaryAvailabilityZone", None)
     if new_identifier is not None:

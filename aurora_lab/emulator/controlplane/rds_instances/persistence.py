@@ -9,6 +9,8 @@ from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.instance_actions import validate_instance_name_and_quotas
+from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
+from aurora_lab.emulator.controlplane.metadata.subnets import subnet_group_name
 from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     build_rds_instance,
@@ -36,6 +38,9 @@ def store_new_rds_instance(
     """
     with region.store.transaction():
         validate_instance_name_and_quotas(region, identifier, [])
+        if source is not None:
+            params = {"DBSubnetGroupName": subnet_group_name(source), **params}
+        params = {**params, "VpcSecurityGroupIds": resolve_placement(region, params)}
         instance = build_rds_instance(region, identifier, params, storage_fields, source)
         if restore is not None:
             instance["_lab"]["restore"] = restore

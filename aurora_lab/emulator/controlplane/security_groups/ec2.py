@@ -10,11 +10,20 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from aurora_lab.emulator.controlplane.clusters.documents import DEFAULT_SECURITY_GROUP
-from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNETS, DEFAULT_VPC_ID, SUBNET
+from aurora_lab.emulator.controlplane.metadata.subnets import (
+    DEFAULT_SECURITY_GROUP,
+    DEFAULT_SUBNETS,
+    DEFAULT_VPC_ID,
+    EC2_SECURITY_GROUP,
+    SUBNET,
+)
 from aurora_lab.emulator.controlplane.notifications.persistence import store_document_changes
 from aurora_lab.emulator.controlplane.security_groups.deletion_guards import install_deletion_guards
-from aurora_lab.emulator.controlplane.security_groups.rules import EC2_SECURITY_GROUP, security_groups_by_id
+from aurora_lab.emulator.controlplane.security_groups.rules import security_groups_by_id
+from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import (
+    add_rule_to_new_default_groups,
+    store_vpc_summaries,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
@@ -38,7 +47,7 @@ def restore_security_groups(region: RegionState, backend: Any) -> None:
         None,
         None,
         {},
-        {"GroupId": DEFAULT_SECURITY_GROUP},
+        {"GroupId": DEFAULT_SECURITY_GROUP, "OwnerId": region.account, "UserId": region.account},
         is_egress=False,
     )
     default.ingress_rules.append(self_rule)
@@ -63,6 +72,8 @@ def restore_security_groups(region: RegionState, backend: Any) -> None:
 
 def persist_groups_and_subnets(region: RegionState, backend: Any) -> None:
     """Store moto's current security groups and subnets. Called after each EC2 response."""
+    add_rule_to_new_default_groups(region, backend)
+    store_vpc_summaries(region, backend)
     groups = {
         group.id: _group_to_document(group) for groups in backend.groups.values() for group in groups.values()
     }

@@ -21,6 +21,12 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 AWS_MANAGED_KEY = "alias/aws/rds"
 """The alias of the key that AWS manages for RDS. It can't be disabled or deleted."""
+AWS_MANAGED_SECRETS_KEY = "alias/aws/secretsmanager"
+AWS_MANAGED_KEY_IDS = {
+    AWS_MANAGED_KEY: "f5f30938-abed-41a2-a0f6-5482d02a2489",
+    AWS_MANAGED_SECRETS_KEY: "fee5173a-3972-428e-ae73-cd4c2a371222",
+}
+"""The ids that moto's ListAliases reports. They are fixed, so RDS knows the keys' ARNs without loading KMS."""
 ENABLED = "Enabled"
 
 
@@ -29,17 +35,32 @@ class KmsKey:
     arn: str
     state: str
     """For example `Enabled`, `Disabled` or `PendingDeletion`."""
+    is_symmetric: bool = True
+    """RDS and Secrets Manager can only use symmetric encryption keys."""
+
+
+def default_kms_key_arn(region: RegionState, alias: str = AWS_MANAGED_KEY) -> str:
+    """Return the ARN of an AWS managed key, by default the one for RDS."""
+    return f"arn:aws:kms:{region.name}:{region.account}:key/{AWS_MANAGED_KEY_IDS[alias]}"
+
+
+def is_aws_managed_key(arn: str) -> bool:
+    """Return whether a stored ARN is that of an AWS managed key. Older releases stored the ARN of its alias."""
+    return any(arn.endswith((f":{alias}", f":key/{key_id}")) for alias, key_id in AWS_MANAGED_KEY_IDS.items())
 
 
 def find_kms_key(region: RegionState, name: str) -> KmsKey | None:
     """Return the key with this id, ARN, alias or alias ARN, or None if the Region has no such key."""
     arn_prefix = f"arn:aws:kms:{region.name}:{region.account}:"
     id_or_alias = name.removeprefix(arn_prefix).removeprefix("key/")
-    if id_or_alias == AWS_MANAGED_KEY:
-        return KmsKey(f"{arn_prefix}{AWS_MANAGED_KEY}", ENABLED)
+    for alias, key_id in AWS_MANAGED_KEY_IDS.items():
+        if id_or_alias in (alias, key_id):
+            return KmsKey(default_kms_key_arn(region, alias), ENABLED)
     keys = _moto_keys(region)
     match = keys.get(id_or_alias) or next((key for key in keys.values() if id_or_alias in key.aliases), None)
-    return None if match is None else KmsKey(match.arn, match.key_state)
+    return (
+        None if match is None else KmsKey(match.arn, match.key_state, match.key_spec == "SYMMETRIC_DEFAULT")
+    )
 
 
 def has_inaccessible_key(region: RegionState, document: EncryptableDocument) -> bool:
@@ -63,6 +84,10 @@ def resolve_kms_key_param(region: RegionState, params: Any) -> None:
     key = find_kms_key(region, name)
     if key is None or key.state != ENABLED:
         raise _key_not_accessible_error(f"The specified KMS key [{name}]")
+    if not key.is_symmetric:
+        raise aws_error(
+            "KMSKeyNotAccessibleFault", f"The specified KMS key [{name}] is not a symmetric encryption key."
+        )
     params["KmsKeyId"] = key.arn
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import importlib
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -60,10 +60,12 @@ class ServedRegion:
 
 
 @contextmanager
-def start_served_region(folder: Path) -> Iterator[ServedRegion]:
+def start_served_region(
+    folder: Path, start_region: Callable[[Path], AbstractContextManager[FakeRegion]] = start_fake_region
+) -> Iterator[ServedRegion]:
     """Serve a fake region in `folder`. moto's state is reset, as in a new process."""
     get_backend = importlib.import_module("moto.backends").get_backend
-    with start_fake_region(folder) as region:
+    with start_region(folder) as region:
         for service in MOTO_SERVICES:
             get_backend(service)[region.account][region.name].reset()
         server = start_http_server(HttpApplications(region, "fake", lambda: "", lambda: None).app)

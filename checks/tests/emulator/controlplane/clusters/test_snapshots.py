@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
+from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.runtime.ports import find_free_port
 from support.fakes.multi_region import OTHER_REGION, open_other_region, start_two_fake_regions
 from support.fakes.region import FakeRegion, start_fake_region
@@ -190,7 +191,7 @@ def test_cross_region_copy_of_encrypted_snapshot_requires_kms_key(tmp_path: Path
         copy = other_region.rds("CopyDBClusterSnapshot", **params, KmsKeyId="alias/aws/rds")[
             "DBClusterSnapshot"
         ]
-        assert copy["KmsKeyId"] == f"arn:aws:kms:{OTHER_REGION}:{other_region.account}:alias/aws/rds"
+        assert copy["KmsKeyId"] == default_kms_key_arn(other_region)
 
 
 def test_snapshot_restore_keeps_port_and_point_in_time_restore_uses_default(fake_region: FakeRegion) -> None:

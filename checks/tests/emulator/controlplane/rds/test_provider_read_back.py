@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import pytest
 
+from aurora_lab.emulator.controlplane.state.kms_keys import AWS_MANAGED_KEY, AWS_MANAGED_KEY_IDS
 from support.fakes.read_back import (
     AURORA,
     AUTH,
@@ -29,7 +30,7 @@ from support.waiting import eventually
 
 OTHER_GROUP = ["sg-0a0b0c0d0e0f0a0b0"]
 ADVANCED_INSIGHTS = {"EnablePerformanceInsights": True, "PerformanceInsightsRetentionPeriod": 465}
-KEY = "arn:aws:kms:us-west-2:123456789012:alias/aws/rds"
+KEY = f"arn:aws:kms:us-west-2:123456789012:key/{AWS_MANAGED_KEY_IDS[AWS_MANAGED_KEY]}"
 COMMON_CLUSTER_PARAMS = {  # CloudFormation sends these with each change.
     "AutoMinorVersionUpgrade": True,
     "CopyTagsToSnapshot": True,

@@ -8,7 +8,12 @@ from typing import Any, cast
 
 import pytest
 
-from aurora_lab.emulator.controlplane.state.kms_keys import KmsKey, find_kms_key, has_inaccessible_key
+from aurora_lab.emulator.controlplane.state.kms_keys import (
+    KmsKey,
+    default_kms_key_arn,
+    find_kms_key,
+    has_inaccessible_key,
+)
 from support.live.region import LocalRegion, eventually, expect_aws_error, start_local_region, unique_name
 
 RECOVERABLE = "inaccessible-encryption-credentials-recoverable"
@@ -86,7 +91,7 @@ def test_looking_up_default_or_unknown_key_does_not_import_moto_kms(monkeypatch:
     monkeypatch.delitem(sys.modules, "moto.kms.models", raising=False)
     region = cast(Any, SimpleNamespace(name="us-west-2", account="123456789012"))
     arn_prefix = "arn:aws:kms:us-west-2:123456789012"
-    assert find_kms_key(region, "alias/aws/rds") == KmsKey(f"{arn_prefix}:alias/aws/rds", "Enabled")
+    assert find_kms_key(region, "alias/aws/rds") == KmsKey(default_kms_key_arn(region), "Enabled")
     assert find_kms_key(region, f"{arn_prefix}:key/forgotten") is None
     assert not has_inaccessible_key(region, {"KmsKeyId": f"{arn_prefix}:key/forgotten"})
     assert not has_inaccessible_key(region, {})
