@@ -111,3 +111,7 @@ def test_source_files_named_in_the_manual_exist() -> None:
         for name in re.findall(r"`((?:aurora_lab|checks/tests)/[\w./]+)`", read_page(page))
     }
     assert [name for name in sorted(names) if not (ROOT / name).exists()] == []
+
+
+def test_compose_example_in_the_manual_matches_its_file() -> None:
+    assert read_page("docker/region/examples/compose.yml") in read_page("docs/applications/container.md")
