@@ -31,6 +31,8 @@ from aurora_lab.emulator.controlplane.home import Home
 
 QUESTIONS_NOTEBOOK = "Questions.ipynb"
 EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
+CONSOLE_LINK = "#open-console"
+"""page_plugins.js opens the console for a click on a link to this address."""
 REVIEW_CELL = "from aurora_lab import lab\n\nlab.review()"
 
 
@@ -101,6 +103,7 @@ def render_home_page(
         link = f"[{lesson.number} {lesson.title}]({quote(lesson.path.name)})"
         state = "" if lesson.unsolved_required(solved_at) else "✓ "
         lines.append(f"| {state}{link} | {lesson.minutes} | {marks} {solved} |")
+    lines += ["", f"[Open the console]({CONSOLE_LINK}) to create, watch and change clusters by clicking."]
     return "\n".join([*lines, "", "How lessons and commands work: [README](README.md)", ""])
 
 

@@ -50,6 +50,7 @@ if TYPE_CHECKING:
 CHECK_MODE_ENV_VAR = "AURORA_LAB_CHECKS"
 """If set to `raise`, a failed check raises an exception, for tools such as nbgrader that detect only exceptions."""
 LabMethod = Callable[..., Any]
+CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "events", "code")
 
 MISTAKES_WITHOUT_HINT = ("no-cluster", "not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
 """Mistakes that aren't about the exercise itself, so no hint is offered for them."""
@@ -115,6 +116,7 @@ class Lab(LabHelpers, MySqlHelpers):
         return (
             "The lab. lab.check('05.1') checks an exercise, lab.hint('05.1') gives a hint, "
             "lab.predict('05.1', 'a') records a prediction, lab.map() shows the region, "
+            "lab.console() opens the console, "
             "lab.progress() shows what is done, lab.fact('3.11') shows where a fact comes from."
         )
 
@@ -207,6 +209,26 @@ class Lab(LabHelpers, MySqlHelpers):
         if cluster is not None and not live_map.has_resources:
             return Card(Status.INFO, f"There is no cluster {cluster} in the region.")
         return live_map
+
+    def console(self, page: str = "") -> Card:
+        """Open the console beside the notebook, in the JupyterLab of `aurora-lab`. Elsewhere, only say how to open it.
+
+        `page` is databases, map, query, snapshots, parameter-groups, events or code.
+        """
+        if page and page not in CONSOLE_PAGES:
+            return Card(
+                Status.INFO, f"The console has no page {page!r}. Choose one of {', '.join(CONSOLE_PAGES)}."
+            )
+        card = Card(
+            Status.INFO,
+            "In the lab's JupyterLab, the console opens beside this notebook.",
+            (("", "Anywhere else, run `aurora-lab console` in a terminal."),),
+        )
+        if (shell := _ipython_shell()) is None:
+            return card
+        # page_plugins.js reacts to this. Transient data isn't saved, so reopening the notebook opens nothing.
+        shell.display_pub.publish(card.mime_bundle(), transient={"aurora_lab_console": {"page": page}})
+        return DisplayedCard(card.status, card.title, card.rows)
 
     @_card_instead_of_error
     def bill(self, cluster: str, since: datetime | None = None) -> ClusterBill | Card:

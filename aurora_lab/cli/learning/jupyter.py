@@ -32,7 +32,12 @@ from aurora_lab.cli.learning.terminal import terminal_command, write_startup_fil
 
 FIRST_PORT = 8888
 MAX_PORT_ATTEMPTS = 1000
-SERVER_EXTENSIONS = ("jupyterlab", "jupyter_server_terminals", "aurora_lab.cli.learning.points_server")
+SERVER_EXTENSIONS = (
+    "jupyterlab",
+    "jupyter_server_terminals",
+    "aurora_lab.cli.learning.points_server",
+    "aurora_lab.cli.learning.console_server",
+)
 DISABLED_EXTENSIONS = {
     # Tools for developers and instructors, which a development environment includes.
     "server": (

@@ -75,12 +75,144 @@
 
   // The cards as HTML, in which the server has escaped all text.
   async function ask(settings, path, signal) {
-    const { ServerConnection } = await library("@jupyterlab/services");
-    const request = { method: "POST", body: JSON.stringify({ path }), signal };
-    const answer = await ServerConnection.makeRequest(`${settings.baseUrl}aurora-lab/points`, request, settings);
-    const { cards, message } = await answer.json();
+    const { cards, message } = await post(settings, "points", { path }, signal);
     if (!cards) throw new Error(message);
     return cards;
+  }
+
+  async function post(settings, route, body, signal) {
+    const { ServerConnection } = await library("@jupyterlab/services");
+    const request = { method: "POST", body: JSON.stringify(body), signal };
+    return (await ServerConnection.makeRequest(`${settings.baseUrl}aurora-lab/${route}`, request, settings)).json();
+  }
+
+  const OPEN_CONSOLE = "aurora-lab:open-console";
+  const CONSOLE_LABEL = "Aurora console"; // "Console" alone is JupyterLab's name for a Python prompt.
+  const CONSOLE_CAPTION = "Create, watch and change clusters by clicking, beside the notebook";
+  const CONSOLE_ICON =
+    '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24" fill="none" stroke="#4a84d8" stroke-width="2">' +
+    '<ellipse cx="12" cy="6" rx="8" ry="3"/><path d="M4 6v12a8 3 0 0 0 16 0V6M4 12a8 3 0 0 0 16 0"/></svg>';
+  const MIN_SPLIT_WIDTH = 1200;
+
+  // The console, in a panel beside the notebook. console_server.py serves it.
+  async function createConsolePlugin() {
+    const [{ ILayoutRestorer }, { ICommandPalette, WidgetTracker }, { ILauncher }, { LabIcon, ToolbarButton }, { Widget }] =
+      await Promise.all(
+        ["application", "apputils", "launcher", "ui-components"]
+          .map((name) => `@jupyterlab/${name}`)
+          .concat("@lumino/widgets")
+          .map(library),
+      );
+    const icon = new LabIcon({ name: "aurora-lab:console", svgstr: CONSOLE_ICON });
+
+    function activate(app, restorer, palette, launcher) {
+      const { serverSettings } = app.serviceManager;
+      const address = (page) => `${serverSettings.baseUrl}aurora-lab/console/${page ? `host/open/${page}` : ""}`;
+      const tracker = new WidgetTracker({ namespace: "aurora-lab-console" });
+      const notebooks = []; // the most recently used first
+
+      function createPanel(page) {
+        const panel = new (class extends Widget {
+          onCloseRequest() {
+            this.dispose();
+          }
+        })();
+        panel.id = "aurora-lab-console";
+        panel.addClass("jp-IFrame"); // With this class, the frame doesn't swallow the mouse while a panel is dragged.
+        Object.assign(panel.title, { label: CONSOLE_LABEL, caption: CONSOLE_CAPTION, icon, closable: true });
+        const frame = Object.assign(document.createElement("iframe"), {
+          className: "aurora-lab-console",
+          title: CONSOLE_LABEL,
+          src: address(page),
+          // console_host.js calls this from inside the frame.
+          insertCalls: (calls) => insertCalls(serverSettings, notebooks.find((item) => item.isVisible), calls),
+        });
+        Object.assign(frame.style, { width: "100%", height: "100%", border: "none" });
+        panel.node.append(frame);
+        return panel;
+      }
+
+      function open({ page = "", restoring = false }) {
+        let panel = tracker.find(() => true);
+        if (!panel) {
+          panel = createPanel(page);
+          tracker.add(panel);
+          const current = app.shell.currentWidget;
+          // Without the file browser, both halves are wide enough on a laptop.
+          if (!restoring && current?.node.clientWidth < MIN_SPLIT_WIDTH) app.shell.collapseLeft?.();
+          app.shell.add(panel, "main", { mode: "split-right", ref: current?.id, activate: false });
+        } else if (page) {
+          panel.node.querySelector("iframe").src = address(page);
+        }
+        // The keyboard stays in the notebook, so that Shift+Enter runs the next cell.
+        if (!restoring && !panel.isVisible) app.shell.activateById(panel.id);
+      }
+
+      app.commands.addCommand(OPEN_CONSOLE, { label: CONSOLE_LABEL, caption: CONSOLE_CAPTION, icon, execute: open });
+      restorer?.restore(tracker, { command: OPEN_CONSOLE, args: () => ({ restoring: true }), name: () => "console" });
+      palette?.addItem({ command: OPEN_CONSOLE, category: "Aurora" });
+      launcher?.add({ command: OPEN_CONSOLE, category: "Other", rank: -1 });
+
+      app.docRegistry.addWidgetExtension("Notebook", {
+        createNew: (panel, context) => {
+          notebooks.push(panel);
+          panel.disposed.connect(() => notebooks.splice(notebooks.indexOf(panel), 1));
+          // `lab.console()`
+          context.sessionContext.iopubMessage.connect((_, message) => {
+            const request = message.content.transient?.aurora_lab_console;
+            if (request && !panel.isDisposed) open({ page: encodeURIComponent(request.page) });
+          });
+          context.ready.then(() => {
+            const button = new ToolbarButton({ label: "Console", tooltip: CONSOLE_CAPTION, onClick: () => open({}) });
+            panel.toolbar.insertAfter("save", "aurora-lab-console", button);
+          });
+        },
+      });
+      app.shell.currentChanged?.connect((_, { newValue }) => {
+        if (notebooks.includes(newValue)) notebooks.unshift(...notebooks.splice(notebooks.indexOf(newValue), 1));
+      });
+      // The link on the home page.
+      const onLinkClick = (event) => {
+        if (!event.target.closest?.('a[href$="#open-console"]')) return;
+        event.preventDefault();
+        event.stopPropagation();
+        open({});
+      };
+      document.addEventListener("click", onLinkClick, { capture: true });
+    }
+
+    return { id: "aurora-lab:console", autoStart: true, optional: [ILayoutRestorer, ICommandPalette, ILauncher], activate };
+  }
+
+  // Puts the console's calls into the selected cell, and returns a sentence that says where they went.
+  async function insertCalls(settings, panel, calls) {
+    if (!panel) throw new Error("Open a notebook beside the console, and click the cell for these calls.");
+    const notebook = panel.content;
+    const cell = notebook.activeCell;
+    const markOf = (item) => item.model.getMetadata("aurora_lab") ?? {};
+    const isAnswer = (item) => markOf(item).role === "answer";
+    // A cell without a role is one that the learner added.
+    if (cell?.model.type !== "code" || (markOf(cell).role && !isAnswer(cell))) {
+      // Below a check comes the next exercise, so its answer is above.
+      const isCheck = cell && markOf(cell).role === "check";
+      const answer =
+        (!isCheck && notebook.widgets.slice(notebook.activeCellIndex).find(isAnswer)) ||
+        notebook.widgets.slice(0, notebook.activeCellIndex).findLast(isAnswer);
+      const wanted = answer ? `an answer cell, such as that of ${markOf(answer).exercise},` : "a code cell";
+      throw new Error(`Nothing was inserted. Click ${wanted} in the notebook, and then this button again.`);
+    }
+    const text = cell.model.sharedModel;
+    const before = text.getSource();
+    const { source, language, message } = await post(settings, "console-calls", { ...calls, source: before });
+    if (source === undefined) throw new Error(`Nothing was inserted. ${message}`);
+    const place = isAnswer(cell) ? `the answer cell of ${markOf(cell).exercise}` : `the selected cell of ${panel.title.label}`;
+    if (source === before) return `These calls are already in ${place}.`;
+    if (cell.isDisposed || text.getSource() !== before) throw new Error("Nothing was inserted, because the cell was being edited. Try again.");
+    text.setSource(source);
+    notebook.scrollToCell(cell);
+    // The grader reads the file. JupyterLab has its own dialog for a save that fails.
+    panel.context.save().catch(() => {});
+    return `Inserted into ${place} as ${language}.`;
   }
 
   // As webpack would import from JupyterLab, and export to it, without a build.
@@ -95,6 +227,9 @@
     init: async (scope) => {
       shared = scope;
     },
-    get: async () => () => ({ __esModule: true, default: [homeTab, points] }),
+    get: async () => {
+      const plugins = [homeTab, points, await createConsolePlugin()];
+      return () => ({ __esModule: true, default: plugins });
+    },
   };
 }

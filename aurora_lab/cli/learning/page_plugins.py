@@ -1,4 +1,6 @@
-"""Installs the JupyterLab front-end extension that adds the Points button and refreshes the home page."""
+"""Installs the JupyterLab front-end extension that adds the Points button and the console, and refreshes the home
+page.
+"""
 
 from __future__ import annotations
 

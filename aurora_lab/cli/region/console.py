@@ -36,11 +36,13 @@ def console_command(
     from aurora_lab.console.aws import aws_regions  # noqa: PLC0415
     from aurora_lab.console.host import Host  # noqa: PLC0415
     from aurora_lab.console.standalone import TokenAuthenticator, serve  # noqa: PLC0415
+    from aurora_lab.course.views.console_map import MAP_NAV_ENTRY, add_map_page  # noqa: PLC0415
 
     if region is not None and region not in aws_regions():
         raise CommandError(f"AWS has no Region {region!r}. Choose one such as eu-west-1.")
     home, token = context.get_home(), secrets.token_hex(24)
-    app = create_app(home.info, Host(TokenAuthenticator(token)))
+    app = create_app(home.info, Host(TokenAuthenticator(token), navigation=[MAP_NAV_ENTRY]))
+    add_map_page(app, home)
     with ExitStack() as stack, suppress(KeyboardInterrupt):
         try:
             url = stack.enter_context(serve(app, port or 0))

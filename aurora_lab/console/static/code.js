@@ -41,7 +41,8 @@ export async function copyText(text) {
 async function runHandler(block, handler) {
   const message = block.querySelector(".code-message");
   try {
-    message.textContent = (await handler({ language, code: codeOf(block, language), title: block.dataset.title })) ?? "";
+    const scripts = { cli: codeOf(block, "cli"), boto3: codeOf(block, "boto3") };
+    message.textContent = (await handler({ language, code: scripts[language], title: block.dataset.title, ...scripts })) ?? "";
   } catch (error) {
     message.textContent = error.message;
   }

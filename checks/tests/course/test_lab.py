@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -325,3 +326,19 @@ def test_failed_check_raises_in_raise_mode(notebook: FakeNotebook, monkeypatch: 
 
 def test_check_of_unknown_exercise_names_it(notebook: FakeNotebook) -> None:
     assert "There is no exercise '99.7'" in repr(notebook.lab.check("99.7"))
+
+
+def test_console_is_a_plain_card_and_only_transient_data_asks_to_open_it(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    shell = Mock()
+    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: shell)
+    assert "no page 'maps'. Choose one of databases, map" in repr(notebook.lab.console("maps"))
+    card = notebook.lab.console("map")
+    shell.display_pub.publish.assert_called_once_with(
+        card.mime_bundle(), transient={"aurora_lab_console": {"page": "map"}}
+    )
+    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: None)
+    assert repr(notebook.lab.console()) == repr(card)
+    assert "run `aurora-lab console` in a terminal" in repr(card)
+    assert list(tmp_path.iterdir()) == [], "nothing was started"

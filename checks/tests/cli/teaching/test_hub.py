@@ -9,6 +9,7 @@ import re
 import signal
 import sys
 import urllib.error
+import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -85,6 +86,33 @@ def test_each_learner_gets_private_region_that_stops_with_hub(hub: Hub) -> None:
     assert [client.find_running_region(hub.home(name)) for name in ("ana", "ben")] == [None, None], (
         "stopping the hub stops every learner's region"
     )
+
+
+@pytest.mark.ci("a class on a hub")
+@pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
+def test_console_shows_each_learner_only_their_own_region(hub: Hub) -> None:
+    password = (hub.folder / "password").read_text()
+    # The second name has to be escaped in the console's links.
+    ana, zoe = (sign_in(hub.url, name, password) for name in ("ana", "zoë"))
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(HubUser.start_server, (ana, zoe)))
+    run_in_kernel(zoe, CREATE_CLUSTER_CELL.replace('os.environ["USER"]', '"zoe"'))
+    console = "user/zo%C3%AB/aurora-lab/console"
+    assert 'data-id="shop"' not in ana.fetch_page("user/ana/aurora-lab/console/")
+    page = zoe.fetch_page(f"{console}/")
+    assert 'data-id="shop"' in page
+    assert f'href="/{console}/us-west-2/map"' in page
+
+    # The hub doesn't accept the login cookie for a script's request, unless the handler's XSRF check passes.
+    headers = {"Sec-Fetch-Mode": "cors", "Sec-Fetch-Site": "same-origin"}
+    request = urllib.request.Request(f"{hub.url}/{console}/us-west-2/map/frame", headers=headers)
+    with zoe.browser.open(request, timeout=TIMEOUT_SECONDS) as response:
+        assert "cluster shop" in json.load(response)["svg"]
+        assert "frame-ancestors 'self'" in response.headers["Content-Security-Policy"]
+    with pytest.raises(urllib.error.HTTPError) as raised:
+        ana.fetch_page(f"{console}/")
+    assert raised.value.code == 403
+    raised.value.close()
 
 
 @pytest.mark.ci("a class on a hub")
