@@ -30,6 +30,6 @@ def create_jupyter_console(home: Home, secret: bytes) -> flask.Flask:
     @app.get("/host/open/<page>")
     def open_page(page: str) -> ResponseReturnValue:
         """For `lab.console(page)`, whose front end doesn't know the first Region's name."""
-        return flask.redirect(f"{quote(flask.request.script_root)}/{flask.g.region}/{quote(page)}")
+        return flask.redirect(f"{flask.request.script_root}/{flask.g.region}/{quote(page)}")
 
     return app

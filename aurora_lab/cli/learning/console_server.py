@@ -23,6 +23,7 @@ from aurora_lab.course.answer_insertion import BOTO3, CLI, LANGUAGE_NAMES, Inser
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home, default_home
 
+CONSOLE_PATH = "aurora-lab/console"
 MAX_THREADS = 16
 MAX_SOURCE_CHARS = 1_000_000
 READ_ONLY_METHODS = ("GET", "HEAD")
@@ -88,9 +89,9 @@ class ConsoleHandler(JupyterHandler):
                     Home(default_home()), self.settings["cookie_secret"]
                 )
         environ = WSGIContainer(self._app).environ(self.request)
-        path_info = path.encode().decode("latin-1")
-        environ["SCRIPT_NAME"] = environ["PATH_INFO"].removesuffix(path_info)
-        environ |= {"PATH_INFO": path_info, "wsgi.multithread": True}
+        # Flask copies SCRIPT_NAME into links as it is, so it stays percent-encoded: it may contain a user's name.
+        environ["SCRIPT_NAME"] = url_path_join(self.base_url, CONSOLE_PATH)
+        environ |= {"PATH_INFO": path.encode().decode("latin-1"), "wsgi.multithread": True}
         chunks, status, headers = run_wsgi_app(self._app, environ, buffered=True)
         return int(status.partition(" ")[0]), headers.to_wsgi_list(), b"".join(chunks)
 
@@ -147,7 +148,7 @@ async def _run_in_thread(function: Callable[[], T]) -> T:
 
 
 def _load_jupyter_server_extension(server: Any) -> None:
-    prefix = re.escape(url_path_join(server.web_app.settings["base_url"], "aurora-lab", "console"))
+    prefix = re.escape(url_path_join(server.web_app.settings["base_url"], CONSOLE_PATH))
     handlers = [(f"{prefix}-calls", ConsoleCallsHandler), (f"{prefix}(/.*|)", ConsoleHandler)]
     server.web_app.add_handlers(".*$", handlers)
 

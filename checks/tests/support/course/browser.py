@@ -107,11 +107,10 @@ def find_code_cell(page: Page, text: str) -> Locator:
 
 def run_cell(page: Page, cell: Locator, source: str | None = None) -> None:
     """Run a cell with the keyboard. If `source` is given, type it into the cell first."""
-    # JupyterLab drops a request to run a cell while the kernel is starting.
-    expect(page.locator(".jp-Notebook-ExecutionIndicator:visible").first).to_have_attribute(
-        "data-status", re.compile("idle|busy")
-    )
     cell.locator(".cm-content").click()
+    # JupyterLab drops a request to run a cell while the kernel is starting. The toolbar's indicator says "idle" too
+    # early, and a narrow panel hides it.
+    expect(page.locator("#jp-main-statusbar")).to_contain_text(re.compile(r"\| (Idle|Busy)"))
     if source is not None:
         page.keyboard.press("Control+A")
         page.keyboard.insert_text(source)
