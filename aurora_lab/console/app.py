@@ -128,7 +128,9 @@ def _format_cell(value: object) -> Markup:
     """Return a value as HTML. The page's script converts times to the browser's time zone."""
     if isinstance(value, datetime):
         time = value.astimezone(UTC)
-        return Markup('<time datetime="{}">{}</time>').format(time.isoformat(), f"{time:%Y-%m-%d %H:%M:%S} UTC")
+        return Markup('<time datetime="{}">{}</time>').format(
+            time.isoformat(), f"{time:%Y-%m-%d %H:%M:%S} UTC"
+        )
     if isinstance(value, bool):
         return escape("Yes" if value else "No")
     return escape("–" if value in (None, "") else value)

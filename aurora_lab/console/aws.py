@@ -110,13 +110,17 @@ class Aws:
         self.steps.append(Call(self.region, service, operation, params))
         return response
 
-    def capture(self, name: str, path: ResponsePath, service: str, operation: str, /, **params: Any) -> Variable:
+    def capture(
+        self, name: str, path: ResponsePath, service: str, operation: str, /, **params: Any
+    ) -> Variable:
         """Make and record a call. Return the value at `path` as a variable, for use in later calls."""
         response = self.read(service, operation, **params)
         try:
             value = value_at(response, path)
         except LookupError as error:
-            raise ConsoleError(f"A resource has been deleted meanwhile: {operation} no longer finds it.") from error
+            raise ConsoleError(
+                f"A resource has been deleted meanwhile: {operation} no longer finds it."
+            ) from error
         self.steps.append(Call(self.region, service, operation, params, path, name))
         return Variable(value, name)
 

@@ -39,14 +39,21 @@ class ParameterGroupApi:
 
 
 PARAMETER_GROUP_APIS = {
-    "cluster": ParameterGroupApi("DB cluster parameter group", "db_cluster_parameter", "DBClusterParameterGroup"),
+    "cluster": ParameterGroupApi(
+        "DB cluster parameter group", "db_cluster_parameter", "DBClusterParameterGroup"
+    ),
     "instance": ParameterGroupApi("DB parameter group", "db_parameter", "DBParameterGroup"),
 }
 
 
 def engine_versions(aws: Aws, engine: str, *, only_default: bool = False) -> list[Document]:
     fetch = partial(
-        aws.read_all, "rds", "describe_db_engine_versions", "DBEngineVersions", Engine=engine, DefaultOnly=only_default
+        aws.read_all,
+        "rds",
+        "describe_db_engine_versions",
+        "DBEngineVersions",
+        Engine=engine,
+        DefaultOnly=only_default,
     )
     return aws.connection.constant(("versions", engine, only_default), fetch)
 
@@ -79,7 +86,9 @@ def availability_zones(aws: Aws, engine: str) -> list[str]:
 def parameter_group_choices(aws: Aws, kind: str, family: str) -> list[Choice]:
     """Return the family's groups, the default first. The API lists a default group only once it has been used."""
     api = PARAMETER_GROUP_APIS[kind]
-    names = [group[api.name_param] for group in api.read_groups(aws) if group["DBParameterGroupFamily"] == family]
+    names = [
+        group[api.name_param] for group in api.read_groups(aws) if group["DBParameterGroupFamily"] == family
+    ]
     return choices(*dict.fromkeys([f"default.{family}", *names]))
 
 
@@ -92,7 +101,9 @@ def unused_name(prefix: str, taken: Iterable[str]) -> str:
 def _orderable_options(aws: Aws, engine: str) -> list[Document]:
     def fetch() -> list[Document]:
         params = {"Engine": engine, "EngineVersion": default_version(aws, engine)}
-        return aws.read_all("rds", "describe_orderable_db_instance_options", "OrderableDBInstanceOptions", **params)
+        return aws.read_all(
+            "rds", "describe_orderable_db_instance_options", "OrderableDBInstanceOptions", **params
+        )
 
     return aws.connection.constant(("orderable", aws.region, engine), fetch)
 

@@ -24,7 +24,9 @@ SHORTHAND_VALUE_PATTERN = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:/-]*")
 """Matches the strings that need no quoting in the CLI's shorthand syntax, `Key=a,Value=b`."""
 CLI_SPECIAL_PATTERN = re.compile(r"-|(?:fileb?|https?)://")
 """Matches arguments that the CLI doesn't take as text: it reads them as an option, or from a file or URL."""
-LOGIN_SECRET_PROGRAM = 'import json, sys; print(json.dumps({"username": sys.argv[1], "password": sys.argv[2]}))'
+LOGIN_SECRET_PROGRAM = (
+    'import json, sys; print(json.dumps({"username": sys.argv[1], "password": sys.argv[2]}))'
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +82,9 @@ def _shell_option(name: str, value: Any) -> str:
     option = xform_name(name, "-")
     if isinstance(value, bool):
         return f"--{option}" if value else f"--no-{option}"
-    if isinstance(value, Password):  # with a space, a password that starts with `-` would be read as an option
+    if isinstance(
+        value, Password
+    ):  # with a space, a password that starts with `-` would be read as an option
         return f"--{option}={_shell_scalar(value)}"
     if isinstance(value, list | dict):
         items = value if isinstance(value, list) else [value]
@@ -154,7 +158,9 @@ class _PythonWriter:
 
     def statement(self, step: Step) -> str:
         if isinstance(step, Wait):
-            return self._call(f'{self._client(step.region, "rds")}.get_waiter("{step.waiter}").wait', step.params)
+            return self._call(
+                f'{self._client(step.region, "rds")}.get_waiter("{step.waiter}").wait', step.params
+            )
         call = step.call if isinstance(step, Poll) else step
         expression = self._call(f"{self._client(call.region, call.service)}.{call.operation}", call.params)
         expression += "".join(f"[{self._literal(key)}]" for key in call.path)

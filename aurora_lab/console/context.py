@@ -30,7 +30,9 @@ def current_aws() -> Aws:
 
 
 def database_url(database: Database, tab: str | None = None) -> str:
-    return url_for("details.show", region=database.region, kind=database.kind, identifier=database.identifier, tab=tab)
+    return url_for(
+        "details.show", region=database.region, kind=database.kind, identifier=database.identifier, tab=tab
+    )
 
 
 def action_url(name: str, database: Database | None = None, **args: str) -> str:

@@ -10,13 +10,21 @@ from aurora_lab.models.billing import HOURS_PER_MONTH, Bill, bill, bill_rds_inst
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.money import format_money
 from aurora_lab.models.price_book import PriceBookError, price_book
-from aurora_lab.models.usage import ClusterUsage, InstanceSpan, InstanceUsage, RdsInstanceUsage, ServerlessUsage
+from aurora_lab.models.usage import (
+    ClusterUsage,
+    InstanceSpan,
+    InstanceUsage,
+    RdsInstanceUsage,
+    ServerlessUsage,
+)
 
 ASSUMED_VOLUME_GB = 20
 """An Aurora volume has no size to choose: it grows with the data."""
 
 
-def add_cost_estimate(form: Form, instance_class: str, instance_count: int, *, is_aurora: bool = True) -> None:
+def add_cost_estimate(
+    form: Form, instance_class: str, instance_count: int, *, is_aurora: bool = True
+) -> None:
     """Add the section with the estimate, for the values of the form's fields."""
     form.section("Estimated monthly costs")
     try:
@@ -36,7 +44,10 @@ def add_cost_estimate(form: Form, instance_class: str, instance_count: int, *, i
     items = [item for item in costs[-1] if costs[-1][item]]
     form.table(
         ("Item", *estimates),
-        [(item[0].upper() + item[1:] if item[:3] != "db." else item, *_format(costs, item)) for item in items],
+        [
+            (item[0].upper() + item[1:] if item[:3] != "db." else item, *_format(costs, item))
+            for item in items
+        ],
         ("Total", *(format_money(estimate.total) for estimate in estimates.values())),
     )
     assumption = f" for {ASSUMED_VOLUME_GB} GB of data," if is_aurora else ""

@@ -16,7 +16,11 @@ KINDS: tuple[Kind, ...] = ("global", "cluster", "instance")
 KIND_NAMES = {"global": "global database", "cluster": "DB cluster", "instance": "DB instance"}
 
 AURORA_POSTGRESQL, AURORA_MYSQL, POSTGRESQL = "aurora-postgresql", "aurora-mysql", "postgres"
-ENGINE_NAMES = {AURORA_POSTGRESQL: "Aurora PostgreSQL", AURORA_MYSQL: "Aurora MySQL", POSTGRESQL: "PostgreSQL"}
+ENGINE_NAMES = {
+    AURORA_POSTGRESQL: "Aurora PostgreSQL",
+    AURORA_MYSQL: "Aurora MySQL",
+    POSTGRESQL: "PostgreSQL",
+}
 SERVERLESS_CLASS = "db.serverless"
 
 
@@ -115,7 +119,9 @@ def load_databases(aws: Aws) -> list[Database]:
         if members and all(arn_region(member["DBClusterArn"]) != aws.region for member in members):
             continue
         identifier, arn = document["GlobalClusterIdentifier"], document["GlobalClusterArn"]
-        root = Database("global", aws.region, identifier, arn, document["Status"], "Global database", document)
+        root = Database(
+            "global", aws.region, identifier, arn, document["Status"], "Global database", document
+        )
         for member in members:
             region = arn_region(member["DBClusterArn"])
             if region not in regional:
@@ -150,7 +156,9 @@ def _load_region(aws: Aws) -> list[Database]:
     clusters = []
     for document in cluster_documents:
         identifier, arn = document["DBClusterIdentifier"], document["DBClusterArn"]
-        cluster = Database("cluster", aws.region, identifier, arn, document["Status"], "Regional cluster", document)
+        cluster = Database(
+            "cluster", aws.region, identifier, arn, document["Status"], "Regional cluster", document
+        )
         # By name and not by role, so that in a failover the roles change while the rows stay in place.
         for member in sorted(document["DBClusterMembers"], key=lambda item: item["DBInstanceIdentifier"]):
             if (instance := instances.get(member["DBInstanceIdentifier"])) is not None:
@@ -174,7 +182,13 @@ def _instance(region: str, document: Document) -> Database:
 def _find_member(candidates: list[Database], member: Document, global_document: Document) -> Database:
     arn = member["DBClusterArn"]
     cluster = next((database for database in candidates if database.arn == arn), None) or Database(
-        "cluster", arn_region(arn), arn.rpartition(":")[2], arn, "unreachable", "", {"Engine": global_document["Engine"]}
+        "cluster",
+        arn_region(arn),
+        arn.rpartition(":")[2],
+        arn,
+        "unreachable",
+        "",
+        {"Engine": global_document["Engine"]},
     )
     cluster.role = "Primary cluster" if member["IsWriter"] else "Secondary cluster"
     return cluster

@@ -104,7 +104,9 @@ class Form:
         if not self._is_preset:
             self._append(Note(text, is_warning))
 
-    def table(self, columns: Sequence[str], rows: Sequence[Sequence[object]], total: Sequence[str] = ()) -> None:
+    def table(
+        self, columns: Sequence[str], rows: Sequence[Sequence[object]], total: Sequence[str] = ()
+    ) -> None:
         self._append(Table(columns, rows, total))
 
     @contextmanager
@@ -156,7 +158,9 @@ class Form:
     def defaults_json(self) -> str:
         """The value of `DEFAULTS_FIELD`. Only a refresh moves the user's view on to new defaults."""
         shown = {} if self._is_refresh else self._shown_defaults
-        return json.dumps({name: shown.get(name, bound.field.initial()) for name, bound in self.fields.items()})
+        return json.dumps(
+            {name: shown.get(name, bound.field.initial()) for name, bound in self.fields.items()}
+        )
 
     def validate(self) -> None:
         """Raise ConsoleError if a field is invalid."""

@@ -20,7 +20,10 @@ from aurora_lab.console.fields import Checkbox, Choice, LocalTime, Radio, Select
 from aurora_lab.console.forms import Form
 from aurora_lab.console.steps import Document
 
-SNAPSHOT_APIS = {"cluster": ("db_cluster_snapshot", "DBClusterSnapshot"), "instance": ("db_snapshot", "DBSnapshot")}
+SNAPSHOT_APIS = {
+    "cluster": ("db_cluster_snapshot", "DBClusterSnapshot"),
+    "instance": ("db_snapshot", "DBSnapshot"),
+}
 """For each kind of source: the noun in operations' names, and the name of the structure."""
 DERIVED_NAME_HINT = "This names the writer. The cluster gets the same name with -cluster appended."
 
@@ -35,8 +38,12 @@ def take_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
     else:
         source = _add_source(form, aws)
     noun, structure = SNAPSHOT_APIS[source.kind]
-    taken = (item[f"{structure}Identifier"] for item in aws.read_all("rds", f"describe_{noun}s", f"{structure}s"))
-    name = form.add(Text("name", "Snapshot name", catalog.unused_name(f"{source.identifier}-snapshot", taken)))
+    taken = (
+        item[f"{structure}Identifier"] for item in aws.read_all("rds", f"describe_{noun}s", f"{structure}s")
+    )
+    name = form.add(
+        Text("name", "Snapshot name", catalog.unused_name(f"{source.identifier}-snapshot", taken))
+    )
 
     def submit() -> Outcome:
         snapshot = {f"{structure}Identifier": name}
@@ -52,7 +59,9 @@ def delete_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
     kind, snapshot = _find_snapshot(aws, target)
     noun, structure = SNAPSHOT_APIS[kind]
     name = snapshot[f"{structure}Identifier"]
-    form.heading(f"Delete {name}?", "Delete", "Databases that were restored from this snapshot are not affected.")
+    form.heading(
+        f"Delete {name}?", "Delete", "Databases that were restored from this snapshot are not affected."
+    )
     form.is_destructive = True
 
     def submit() -> Outcome:
@@ -67,7 +76,9 @@ def restore_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
     kind, snapshot = _find_snapshot(aws, target)
     snapshot_name = snapshot[f"{SNAPSHOT_APIS[kind][1]}Identifier"]
     description = f"This creates a new database from {snapshot_name}. The original is not changed."
-    form.heading("Restore snapshot", "Restore DB cluster" if kind == "cluster" else "Restore DB instance", description)
+    form.heading(
+        "Restore snapshot", "Restore DB cluster" if kind == "cluster" else "Restore DB instance", description
+    )
     form.section("Settings")
     if kind == "instance":
         name = form.add(Text("name", "DB instance identifier"))
@@ -75,7 +86,9 @@ def restore_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
         source = {"DBInstanceIdentifier": name, "DBSnapshotIdentifier": snapshot_name}
         return lambda: restore_instance("restore_db_instance_from_db_snapshot", name, **source)
     version = catalog.describe_version(aws, snapshot["Engine"], snapshot["EngineVersion"])
-    upgrades = [item["EngineVersion"] for item in version["ValidUpgradeTarget"] if not item["IsMajorVersionUpgrade"]]
+    upgrades = [
+        item["EngineVersion"] for item in version["ValidUpgradeTarget"] if not item["IsMajorVersionUpgrade"]
+    ]
     form.add(Select("cluster.EngineVersion", "Engine version", choices(snapshot["EngineVersion"], *upgrades)))
     name = _add_writer_name(form)
     restore = _add_cluster_settings(form, aws, snapshot, settings.DEFAULT_CLASS)
@@ -112,19 +125,27 @@ def restore_to_point_in_time(form: Form, aws: Aws, target: Target) -> Submit:
         source = {"SourceDBClusterIdentifier": database.identifier}
     source |= _add_restore_time(form, document, "RestoreToTime")
     form.section("Settings")
-    name = form.add(Text("name", "DB cluster identifier", help="The writer gets this name with -instance-1 appended."))
+    name = form.add(
+        Text("name", "DB cluster identifier", help="The writer gets this name with -instance-1 appended.")
+    )
     restore = _add_cluster_settings(form, aws, document, instance_class)
-    return lambda: restore("restore_db_cluster_to_point_in_time", name, settings.instance_name(name, 1), **source)
+    return lambda: restore(
+        "restore_db_cluster_to_point_in_time", name, settings.instance_name(name, 1), **source
+    )
 
 
 def delete_retained_backup(form: Form, aws: Aws, target: Target) -> Submit:
     backup = _find_retained_backup(aws, target.name("backup"))
     name = backup["DBClusterIdentifier"]
-    form.heading(f"Delete the backup of {name}?", "Delete", "You can then no longer restore it to a point in time.")
+    form.heading(
+        f"Delete the backup of {name}?", "Delete", "You can then no longer restore it to a point in time."
+    )
     form.is_destructive = True
 
     def submit() -> Outcome:
-        aws.call("rds", "delete_db_cluster_automated_backup", DbClusterResourceId=_capture_resource_id(aws, backup))
+        aws.call(
+            "rds", "delete_db_cluster_automated_backup", DbClusterResourceId=_capture_resource_id(aws, backup)
+        )
         return Outcome(f"Deleting the backup of {name}.", url_for("lists.automated_backups"))
 
     return submit
@@ -132,7 +153,11 @@ def delete_retained_backup(form: Form, aws: Aws, target: Target) -> Submit:
 
 def _add_source(form: Form, aws: Aws) -> Database:
     sources = [
-        Choice(database, database.identifier, group="DB clusters" if database.kind == "cluster" else "DB instances")
+        Choice(
+            database,
+            database.identifier,
+            group="DB clusters" if database.kind == "cluster" else "DB instances",
+        )
         for database in sorted(walk(load_databases(aws)), key=lambda database: database.kind)
         if database.region == aws.region and (database.kind == "cluster" or database.is_rds_instance)
     ]
@@ -186,7 +211,10 @@ def _add_restore_time(form: Form, source: Document, param: str) -> Document:
     form.section("Restore time")
     if (latest := source.get("LatestRestorableTime")) is None:
         raise ConsoleError("This database has no automated backup yet, so there is no time to restore it to.")
-    form.table(("Earliest restorable time", "Latest restorable time"), [(source.get("EarliestRestorableTime"), latest)])
+    form.table(
+        ("Earliest restorable time", "Latest restorable time"),
+        [(source.get("EarliestRestorableTime"), latest)],
+    )
     options = (
         Choice("latest", "Latest restorable time", "With all changes that have been backed up."),
         Choice("custom", "Custom date and time", "Just before a mistake, for example."),
@@ -199,7 +227,9 @@ def _add_restore_time(form: Form, source: Document, param: str) -> Document:
 
 def _add_cluster_settings(form: Form, aws: Aws, source: Document, instance_class: str) -> RestoreCluster:
     engine = source["Engine"]
-    settings.add_class_or_capacity(form, aws, engine, instance_class, source.get("ServerlessV2ScalingConfiguration"))
+    settings.add_class_or_capacity(
+        form, aws, engine, instance_class, source.get("ServerlessV2ScalingConfiguration")
+    )
     settings.add_storage_type(form, source.get("StorageType") or "aurora")
     create_network = None
     if not source.get("InternetAccessGatewayEnabled"):
@@ -222,7 +252,9 @@ def _add_cluster_settings(form: Form, aws: Aws, source: Document, instance_class
             undo("rds", "delete_db_cluster", **cluster, SkipFinalSnapshot=True)
             aws.wait("db_cluster_available", **cluster)
             writer = {"DBInstanceIdentifier": writer_name}
-            aws.call("rds", "create_db_instance", **writer, **cluster, Engine=engine, **form.params("instance"))
+            aws.call(
+                "rds", "create_db_instance", **writer, **cluster, Engine=engine, **form.params("instance")
+            )
         aws.record_wait("db_instance_available", **writer)
         return Outcome(f"Creating the cluster {cluster_name.lower()} with the writer {writer_name.lower()}.")
 
@@ -235,7 +267,9 @@ def _restore_instance_to_point_in_time(form: Form, aws: Aws, database: Database)
     form.section("Settings")
     name = form.add(Text("name", "DB instance identifier"))
     restore = _add_instance_settings(form, aws, database.engine, database.document["DBInstanceClass"])
-    return lambda: restore("restore_db_instance_to_point_in_time", name, TargetDBInstanceIdentifier=name, **source)
+    return lambda: restore(
+        "restore_db_instance_to_point_in_time", name, TargetDBInstanceIdentifier=name, **source
+    )
 
 
 def _add_instance_settings(form: Form, aws: Aws, engine: str, instance_class: str) -> Callable[..., Outcome]:

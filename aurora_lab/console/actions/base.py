@@ -60,7 +60,11 @@ def add_delete_confirmation(form: Form) -> None:
 
 
 def identifier_param(database: Database) -> dict[str, str]:
-    name = {"global": "GlobalClusterIdentifier", "cluster": "DBClusterIdentifier", "instance": "DBInstanceIdentifier"}
+    name = {
+        "global": "GlobalClusterIdentifier",
+        "cluster": "DBClusterIdentifier",
+        "instance": "DBInstanceIdentifier",
+    }
     return {name[database.kind]: database.identifier}
 
 

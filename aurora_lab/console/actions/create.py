@@ -33,7 +33,9 @@ METHODS = (
     Choice("express", "Express configuration", "Serverless Aurora PostgreSQL, in one call."),
 )
 ENGINES = (
-    Choice(AURORA_POSTGRESQL, "Aurora (PostgreSQL Compatible)", "A cluster whose instances share one volume."),
+    Choice(
+        AURORA_POSTGRESQL, "Aurora (PostgreSQL Compatible)", "A cluster whose instances share one volume."
+    ),
     Choice(AURORA_MYSQL, "Aurora (MySQL Compatible)", "The same architecture, with MySQL."),
     Choice(POSTGRESQL, "PostgreSQL", "Plain RDS: one instance with its own disk."),
 )
@@ -84,7 +86,9 @@ class _Plan:
 
 def create_database(form: Form, aws: Aws, target: Target) -> Submit:
     form.heading("Create database", "Create database")
-    method = form.add(Radio("method", "Choose a database creation method", METHODS, target.args.get("method")))
+    method = form.add(
+        Radio("method", "Choose a database creation method", METHODS, target.args.get("method"))
+    )
     name = catalog.unused_name("database", (database.identifier for database in walk(load_databases(aws))))
     if method == "express":
         return _express(form, aws, name)
@@ -98,7 +102,9 @@ def create_database(form: Form, aws: Aws, target: Target) -> Submit:
         instance_class = _add_size(form, aws, plan)
         form.section("Settings")
         version = _add_version(form, aws, plan)
-    noun, param = ("cluster", "DBClusterIdentifier") if plan.is_aurora else ("instance", "DBInstanceIdentifier")
+    noun, param = (
+        ("cluster", "DBClusterIdentifier") if plan.is_aurora else ("instance", "DBInstanceIdentifier")
+    )
     hint = "Letters, digits and hyphens, with a letter first."
     hint += " The writer gets this name with -instance-1 appended." if plan.is_aurora else ""
     form.add(Text(f"{plan.scope}.{param}", f"DB {noun} identifier", name, help=hint))
@@ -114,7 +120,10 @@ def create_database(form: Form, aws: Aws, target: Target) -> Submit:
         form.section("View default settings for Easy create", is_folded=True)
         form.table(
             ("Configuration", "Value", "Editable after database is created"),
-            [(item.field.label, item.field.describe(item.raw), item.field.is_editable_later) for item in form.presets],
+            [
+                (item.field.label, item.field.describe(item.raw), item.field.is_editable_later)
+                for item in form.presets
+            ],
         )
     add_cost_estimate(form, instance_class, 2 if form.value("reader") else 1, is_aurora=plan.is_aurora)
     return partial(_create, form, aws, plan, password=password, tags=tags, create_network=create_network)
@@ -125,7 +134,11 @@ def _express(form: Form, aws: Aws, name: str) -> Submit:
     identifier = form.add(Text("cluster.DBClusterIdentifier", "DB cluster identifier", name))
     settings.add_capacity(form, EXPRESS_CAPACITY)
     access_types = (
-        Choice("gateway", "Internet access gateway", "No VPC and no security groups. Clients sign in with a token."),
+        Choice(
+            "gateway",
+            "Internet access gateway",
+            "No VPC and no security groups. Clients sign in with a token.",
+        ),
         Choice("vpc", "VPC", "In a subnet group, behind security groups."),
     )
     is_in_vpc = form.add(Radio("access", "Network access type", access_types)) == "vpc"
@@ -135,7 +148,11 @@ def _express(form: Form, aws: Aws, name: str) -> Submit:
     add_cost_estimate(form, SERVERLESS_CLASS, 1)
 
     def submit() -> Outcome:
-        params = {"DBClusterIdentifier": identifier, "Engine": AURORA_POSTGRESQL, "WithExpressConfiguration": True}
+        params = {
+            "DBClusterIdentifier": identifier,
+            "Engine": AURORA_POSTGRESQL,
+            "WithExpressConfiguration": True,
+        }
         params |= form.params("cluster", only_changed=True)
         with aws.rollback_on_error() as undo:
             if create_network is not None:
@@ -166,7 +183,9 @@ def _add_version(form: Form, aws: Aws, plan: _Plan) -> Document:
     versions = choices(*(item["EngineVersion"] for item in catalog.engine_versions(aws, plan.engine)))
     default = catalog.default_version(aws, plan.engine)
     version = form.add(Select(f"{plan.scope}.EngineVersion", "Engine version", versions, default))
-    hint = "Keeps a version running past its end of standard support, for a fee. The API turns it on by default."
+    hint = (
+        "Keeps a version running past its end of standard support, for a fee. The API turns it on by default."
+    )
     form.add(Checkbox("extended_support", "Enable RDS Extended Support", help=hint))
     return catalog.describe_version(aws, plan.engine, version)
 
@@ -175,7 +194,9 @@ def _add_credentials(form: Form, plan: _Plan) -> Password | None:
     """Return the master password, or None if Secrets Manager manages it."""
     form.section("Credentials Settings")
     username = "admin" if plan.engine == AURORA_MYSQL else "postgres"
-    form.add(Text(f"{plan.scope}.MasterUsername", "Master username", username, help="You can't change it later."))
+    form.add(
+        Text(f"{plan.scope}.MasterUsername", "Master username", username, help="You can't change it later.")
+    )
     options = (
         Choice("self", "Self managed", "You choose the password, or the console generates one."),
         Choice("secret", "Managed in AWS Secrets Manager", "RDS generates the password and rotates it."),
@@ -191,15 +212,21 @@ def _add_storage_and_availability(form: Form, plan: _Plan) -> None:
         form.section("Cluster storage configuration")
         settings.add_storage_type(form, "aurora-iopt1" if plan.is_production else "aurora")
         options = (
-            Choice(True, "Create a reader in a different AZ", "It serves reads, and takes over in a failover."),
+            Choice(
+                True, "Create a reader in a different AZ", "It serves reads, and takes over in a failover."
+            ),
             Choice(False, "Don't create a reader", "After a failure, the writer has to be replaced."),
         )
     else:
         form.section("Storage")
-        form.add(Number("instance.AllocatedStorage", "Allocated storage (GiB)", 200 if plan.is_production else 20))
+        form.add(
+            Number("instance.AllocatedStorage", "Allocated storage (GiB)", 200 if plan.is_production else 20)
+        )
         options = (
             Choice(True, "Create a standby instance", "It takes over in a failover, and serves no reads."),
-            Choice(False, "Don't create a standby instance", "After a failure, the instance has to be replaced."),
+            Choice(
+                False, "Don't create a standby instance", "After a failure, the instance has to be replaced."
+            ),
         )
     form.section("Availability & durability")
     name = "reader" if plan.is_aurora else "instance.MultiAZ"
@@ -229,7 +256,10 @@ def _add_monitoring(form: Form, plan: _Plan, version: Document) -> None:
         Choice("standard", "Standard", "Keeps 7 days of load data."),
     )
     default = "advanced" if plan.is_production and plan.is_aurora else "standard"
-    if form.add(Radio(f"{plan.scope}.DatabaseInsightsMode", "Database Insights", modes, default)) == "standard":
+    if (
+        form.add(Radio(f"{plan.scope}.DatabaseInsightsMode", "Database Insights", modes, default))
+        == "standard"
+    ):
         form.add(Checkbox(f"{plan.scope}.EnablePerformanceInsights", "Enable Performance Insights", True))
     settings.add_enhanced_monitoring(form, plan.is_production)
     log_types = choices(*version.get("ExportableLogTypes", ()))
@@ -240,7 +270,9 @@ def _add_additional_configuration(form: Form, aws: Aws, plan: _Plan, version: Do
     scope = plan.scope
     form.section("Additional configuration", is_folded=True)
     name = "cluster.DatabaseName" if plan.is_aurora else "instance.DBName"
-    form.add(Text(name, "Initial database name", help="If it is empty, none is created.", is_editable_later=False))
+    form.add(
+        Text(name, "Initial database name", help="If it is empty, none is created.", is_editable_later=False)
+    )
     if plan.is_aurora:
         settings.add_parameter_group(form, aws, "cluster", version)
     settings.add_parameter_group(form, aws, "instance", version)
@@ -257,11 +289,19 @@ def _add_additional_configuration(form: Form, aws: Aws, plan: _Plan, version: Do
     form.add(Text(f"{scope}.PreferredMaintenanceWindow", "Maintenance window", help=hint))
     form.section("Deletion protection")
     hint = "The database can't be deleted until you turn this off with Modify."
-    form.add(Checkbox(f"{scope}.DeletionProtection", "Enable deletion protection", plan.is_production, help=hint))
+    form.add(
+        Checkbox(f"{scope}.DeletionProtection", "Enable deletion protection", plan.is_production, help=hint)
+    )
 
 
 def _create(
-    form: Form, aws: Aws, plan: _Plan, *, password: Password | None, tags: list[Document], create_network: CreateNetwork
+    form: Form,
+    aws: Aws,
+    plan: _Plan,
+    *,
+    password: Password | None,
+    tags: list[Document],
+    create_network: CreateNetwork,
 ) -> Outcome:
     params = _database_params(form, plan, password) | ({"Tags": tags} if tags else {})
     identifier = params.get("DBClusterIdentifier") or params.get("DBInstanceIdentifier", "")
@@ -280,7 +320,9 @@ def _create(
     if not plan.is_aurora:
         instances = [database]
     elif form.value("reader"):
-        zone = next(zone for zone in database["AvailabilityZones"] if zone != instances[0].get("AvailabilityZone"))
+        zone = next(
+            zone for zone in database["AvailabilityZones"] if zone != instances[0].get("AvailabilityZone")
+        )
         instances.append(_create_instance(form, aws, database, 2, tags, AvailabilityZone=zone))
     for instance in instances:
         aws.record_wait("db_instance_available", DBInstanceIdentifier=instance["DBInstanceIdentifier"])
@@ -299,7 +341,9 @@ def _database_params(form: Form, plan: _Plan, password: Password | None) -> Docu
     params |= {name: fields[name] for name in ("EngineVersion", "MasterUsername") if name in fields}
     params |= {"ManageMasterUserPassword": True} if password is None else {"MasterUserPassword": password}
     params |= fields
-    params["EngineLifecycleSupport"] = EXTENDED_SUPPORT + ("" if form.value("extended_support") else "-disabled")
+    params["EngineLifecycleSupport"] = EXTENDED_SUPPORT + (
+        "" if form.value("extended_support") else "-disabled"
+    )
     optional = {
         "Port": form.value("port") if form.value("port") != plan.port else None,
         "EnableHttpEndpoint": form.value("data_api") or None,

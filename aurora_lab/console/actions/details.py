@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from aurora_lab.console.actions import settings
-from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param, record_wait_until_available
+from aurora_lab.console.actions.base import (
+    Outcome,
+    Submit,
+    Target,
+    identifier_param,
+    record_wait_until_available,
+)
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.context import database_url
 from aurora_lab.console.databases import Database
@@ -15,7 +21,9 @@ from aurora_lab.console.steps import Document
 AUTO_SCALING = "application-autoscaling"
 SCALING_METRICS = (
     Choice("RDSReaderAverageCPUUtilization", "Average CPU utilization of Aurora Replicas", "In percent."),
-    Choice("RDSReaderAverageDatabaseConnections", "Average connections of Aurora Replicas", "For each reader."),
+    Choice(
+        "RDSReaderAverageDatabaseConnections", "Average connections of Aurora Replicas", "For each reader."
+    ),
 )
 DEFAULT_COOLDOWN_SECONDS = 300
 OPT_IN_LABELS = {"immediate": "Apply now", "next-maintenance": "Apply at next maintenance window"}
@@ -23,7 +31,9 @@ OPT_IN_LABELS = {"immediate": "Apply now", "next-maintenance": "Apply at next ma
 
 def create_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
     cluster = target.database("cluster")
-    form.heading("Create custom endpoint", "Create endpoint", "It spreads connections over the instances you choose.")
+    form.heading(
+        "Create custom endpoint", "Create endpoint", "It spreads connections over the instances you choose."
+    )
     name = form.add(Text("name", "Endpoint name"))
     instances = [instance.identifier for instance in cluster.children]
     members = form.add(Checkboxes("members", "Endpoint members", choices(*instances)))
@@ -35,7 +45,9 @@ def create_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
         excluded = [instance for instance in instances if instance not in members]
         lists = {"ExcludedMembers": excluded} if includes_future else {"StaticMembers": members}
         params = identifier_param(cluster) | {"DBClusterEndpointIdentifier": name, "EndpointType": "ANY"}
-        aws.call("rds", "create_db_cluster_endpoint", **params, **{key: ids for key, ids in lists.items() if ids})
+        aws.call(
+            "rds", "create_db_cluster_endpoint", **params, **{key: ids for key, ids in lists.items() if ids}
+        )
         path = ("DBClusterEndpoints", 0, "Status")
         aws.record_poll("describe_db_cluster_endpoints", path, "available", DBClusterEndpointIdentifier=name)
         return Outcome(f"Creating the custom endpoint {name}.", database_url(cluster))
@@ -45,7 +57,9 @@ def create_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
 
 def delete_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
     cluster, name = target.database("cluster"), target.name("endpoint_name")
-    form.heading(f"Delete the endpoint {name}?", "Delete", "Its host name stops resolving. The instances remain.")
+    form.heading(
+        f"Delete the endpoint {name}?", "Delete", "Its host name stops resolving. The instances remain."
+    )
     form.is_destructive = True
 
     def submit() -> Outcome:
@@ -77,7 +91,9 @@ def put_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
     """Add a policy, or edit the one that `?policy=` names."""
     cluster, name = target.database("cluster"), target.args.get("policy")
     limits, policies = read_scaling(aws, cluster)
-    configurations = {item["PolicyName"]: item["TargetTrackingScalingPolicyConfiguration"] for item in policies}
+    configurations = {
+        item["PolicyName"]: item["TargetTrackingScalingPolicyConfiguration"] for item in policies
+    }
     if name and name not in configurations:
         raise NotFoundError(f"{cluster.identifier} has no auto scaling policy {name}.")
     current = configurations.get(name, {})
@@ -89,15 +105,26 @@ def put_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
     form.section("Policy details")
     policy_name = name or form.add(Text("name", "Policy name", f"{cluster.identifier}-readers"))
     metric = current.get("PredefinedMetricSpecification", {}).get("PredefinedMetricType")
-    form.add(Radio("policy.PredefinedMetricSpecification.PredefinedMetricType", "Target metric", SCALING_METRICS, metric))
+    form.add(
+        Radio(
+            "policy.PredefinedMetricSpecification.PredefinedMetricType",
+            "Target metric",
+            SCALING_METRICS,
+            metric,
+        )
+    )
     form.add(Number("policy.TargetValue", "Target value", current.get("TargetValue", 60), 0.1))
     form.section("Additional configuration", is_folded=True)
     for param, label in (("ScaleInCooldown", "Scale in"), ("ScaleOutCooldown", "Scale out")):
         seconds = current.get(param, DEFAULT_COOLDOWN_SECONDS)
         form.add(Number(f"policy.{param}", f"{label} cooldown period (seconds)", seconds))
     form.section("Cluster capacity details", columns=2)
-    form.add(Number("limits.MinCapacity", "Minimum capacity", limits.get("MinCapacity", 1), help="In readers."))
-    form.add(Number("limits.MaxCapacity", "Maximum capacity", limits.get("MaxCapacity", 15), help="In readers."))
+    form.add(
+        Number("limits.MinCapacity", "Minimum capacity", limits.get("MinCapacity", 1), help="In readers.")
+    )
+    form.add(
+        Number("limits.MaxCapacity", "Maximum capacity", limits.get("MaxCapacity", 15), help="In readers.")
+    )
 
     def submit() -> Outcome:
         resource = scalable_resource(cluster)
@@ -137,7 +164,9 @@ def delete_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
 
 def apply_maintenance(form: Form, aws: Aws, target: Target) -> Submit:
     database, action = target.database("cluster", "instance"), target.name("maintenance")
-    form.heading(f"Apply {action} to {database.identifier}", "Apply", "The database restarts during maintenance.")
+    form.heading(
+        f"Apply {action} to {database.identifier}", "Apply", "The database restarts during maintenance."
+    )
     options = [Choice(value, label) for value, label in OPT_IN_LABELS.items()]
     opt_in = form.add(Radio("opt_in", "When", options, target.args.get("when")))
 

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from aurora_lab.console.actions import settings
-from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param, record_wait_until_available
+from aurora_lab.console.actions.base import (
+    Outcome,
+    Submit,
+    Target,
+    identifier_param,
+    record_wait_until_available,
+)
 from aurora_lab.console.aws import Aws, aws_regions
 from aurora_lab.console.databases import Database
 from aurora_lab.console.errors import ConsoleError
@@ -12,8 +18,12 @@ from aurora_lab.console.forms import Form
 
 PROPOSED_REGIONS = ("eu-west-1", "us-east-2")
 CHANGE_TYPES = (
-    Choice("switchover", "Switchover", "For a planned move. It waits for the secondary, so that no data is lost."),
-    Choice("failover", "Failover (allow data loss)", "For an outage. What hasn't been replicated yet is lost."),
+    Choice(
+        "switchover", "Switchover", "For a planned move. It waits for the secondary, so that no data is lost."
+    ),
+    Choice(
+        "failover", "Failover (allow data loss)", "For an outage. What hasn't been replicated yet is lost."
+    ),
 )
 
 
@@ -24,12 +34,16 @@ def add_region(form: Form, aws: Aws, target: Target) -> Submit:
     if not members or members[0].status == "unreachable":
         raise ConsoleError(f"{root.identifier} has no available primary cluster to replicate from.")
     primary = members[0]
-    description = f"This adds a read-only cluster in another Region, which replicates from {primary.identifier}."
+    description = (
+        f"This adds a read-only cluster in another Region, which replicates from {primary.identifier}."
+    )
     form.heading("Add AWS Region", "Add Region", description)
     form.section("Settings")
     global_name = root.identifier
     if is_new:
-        global_name = form.add(Text("global_name", "Global database identifier", f"{primary.identifier}-global"))
+        global_name = form.add(
+            Text("global_name", "Global database identifier", f"{primary.identifier}-global")
+        )
     regions = [name for name in aws_regions() if all(name != member.region for member in members)]
     proposed = next((name for name in PROPOSED_REGIONS if name in regions), None)
     region = form.add(Select("secondary_region", "Secondary Region", choices(*regions), proposed))
@@ -46,7 +60,9 @@ def add_region(form: Form, aws: Aws, target: Target) -> Submit:
         cluster = {"DBClusterIdentifier": name, "Engine": primary.engine}
         with aws.rollback_on_error() as undo:
             if is_new:
-                aws.call("rds", "create_global_cluster", **global_param, SourceDBClusterIdentifier=primary.arn)
+                aws.call(
+                    "rds", "create_global_cluster", **global_param, SourceDBClusterIdentifier=primary.arn
+                )
                 undo("rds", "delete_global_cluster", **global_param)
                 undo("rds", "remove_from_global_cluster", **global_param, DbClusterIdentifier=primary.arn)
             params = {"EngineVersion": primary.document["EngineVersion"], **form.params("cluster")}
@@ -93,11 +109,15 @@ def remove_from_global(form: Form, aws: Aws, target: Target) -> Submit:
     if (database := cluster.parent) is None:
         raise ConsoleError(f"{cluster.identifier} doesn't belong to a global database.")
     description = "It becomes an independent cluster that accepts writes. You can't add it back."
-    form.heading(f"Remove {cluster.identifier} from {database.identifier}?", "Remove and promote", description)
+    form.heading(
+        f"Remove {cluster.identifier} from {database.identifier}?", "Remove and promote", description
+    )
     form.is_destructive = True
 
     def submit() -> Outcome:
-        aws.call("rds", "remove_from_global_cluster", **identifier_param(database), DbClusterIdentifier=cluster.arn)
+        aws.call(
+            "rds", "remove_from_global_cluster", **identifier_param(database), DbClusterIdentifier=cluster.arn
+        )
         record_wait_until_available(aws, cluster)
         return Outcome(f"Removing {cluster.identifier} from {database.identifier}.")
 

@@ -15,12 +15,16 @@ from aurora_lab.console.forms import Form
 
 
 def create_parameter_group(form: Form, aws: Aws, _target: Target) -> Submit:
-    description = "A default group can't be changed. To change a parameter, create a group and attach it with Modify."
+    description = (
+        "A default group can't be changed. To change a parameter, create a group and attach it with Modify."
+    )
     form.heading("Create parameter group", "Create", description)
     name = form.add(Text("name", "Parameter group name"))
     text = form.add(Text("description", "Description"))
     engine = form.add(Select("engine", "Engine type", [Choice(*item) for item in ENGINE_NAMES.items()]))
-    families = dict.fromkeys(version["DBParameterGroupFamily"] for version in catalog.engine_versions(aws, engine))
+    families = dict.fromkeys(
+        version["DBParameterGroupFamily"] for version in catalog.engine_versions(aws, engine)
+    )
     default = catalog.engine_versions(aws, engine, only_default=True)[0]["DBParameterGroupFamily"]
     family = form.add(Select("family", "Parameter group family", choices(*families), default))
     kinds = [
@@ -52,7 +56,9 @@ def delete_parameter_group(form: Form, aws: Aws, target: Target) -> Submit:
 
 def edit_parameter(form: Form, aws: Aws, target: Target) -> Submit:
     api, group, name = _find_api(target), target.name("group"), target.name("parameter")
-    parameter = next((item for item in api.read_parameters(aws, group) if item["ParameterName"] == name), None)
+    parameter = next(
+        (item for item in api.read_parameters(aws, group) if item["ParameterName"] == name), None
+    )
     if parameter is None:
         raise NotFoundError(f"The parameter group {group} has no parameter {name}.")
     form.heading(f"Edit {name}", "Save changes", parameter.get("Description", ""))
@@ -63,14 +69,23 @@ def edit_parameter(form: Form, aws: Aws, target: Target) -> Submit:
     if parameter["ApplyType"] == "dynamic":
         method, effect = "immediate", "This parameter is dynamic: it takes effect at once."
     else:
-        method, effect = "pending-reboot", "This parameter is static: it takes effect at each instance's next reboot."
+        method, effect = (
+            "pending-reboot",
+            "This parameter is static: it takes effect at each instance's next reboot.",
+        )
     form.note(effect)
 
     def submit() -> Outcome:
-        change = {"ParameterName": name, **({"ParameterValue": value} if value else {}), "ApplyMethod": method}
+        change = {
+            "ParameterName": name,
+            **({"ParameterValue": value} if value else {}),
+            "ApplyMethod": method,
+        }
         operation = f"{'modify' if value else 'reset'}_{api.noun}_group"
         aws.call("rds", operation, **{api.name_param: group}, Parameters=[change])
-        return Outcome(f"{'Saved' if value else 'Reset'} {name}. {effect}", _group_url(target.name("kind"), group))
+        return Outcome(
+            f"{'Saved' if value else 'Reset'} {name}. {effect}", _group_url(target.name("kind"), group)
+        )
 
     return submit
 

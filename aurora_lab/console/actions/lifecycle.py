@@ -31,13 +31,19 @@ def add_reader(form: Form, aws: Aws, target: Target) -> Submit:
     if not cluster.children:
         raise ConsoleError(NO_INSTANCE_MESSAGE)
     source = next((instance for instance in cluster.children if instance.is_writer), cluster.children[0])
-    form.heading("Add reader", "Add reader", f"The reader shares the volume of {cluster.identifier}: no data is copied.")
+    form.heading(
+        "Add reader",
+        "Add reader",
+        f"The reader shares the volume of {cluster.identifier}: no data is copied.",
+    )
     form.section("Settings")
     taken = {instance.identifier for instance in cluster.children}
     names = (settings.instance_name(cluster.identifier, number) for number in count(1))
     default_name = next(name for name in names if name not in taken)
     form.add(Text("instance.DBInstanceIdentifier", "DB instance identifier", default_name))
-    instance_class = settings.add_instance_class(form, aws, cluster.engine, source.document["DBInstanceClass"])
+    instance_class = settings.add_instance_class(
+        form, aws, cluster.engine, source.document["DBInstanceClass"]
+    )
     if instance_class == SERVERLESS_CLASS and "ServerlessV2ScalingConfiguration" not in cluster.document:
         settings.add_capacity(form)
     form.section("Connectivity")
@@ -54,7 +60,9 @@ def add_reader(form: Form, aws: Aws, target: Target) -> Submit:
 
     def submit() -> Outcome:
         if capacity := form.params("cluster"):
-            aws.call("rds", "modify_db_cluster", **identifier_param(cluster), **capacity, ApplyImmediately=True)
+            aws.call(
+                "rds", "modify_db_cluster", **identifier_param(cluster), **capacity, ApplyImmediately=True
+            )
         with aws.rollback_on_error() as undo:
             params = identifier_param(cluster) | {"Engine": cluster.engine} | form.params("instance")
             params |= settings.prepare_monitoring(form, aws, undo)
@@ -68,7 +76,9 @@ def add_reader(form: Form, aws: Aws, target: Target) -> Submit:
 def failover(form: Form, aws: Aws, target: Target) -> Submit:
     instance = target.database("instance")
     if (cluster := instance.cluster) is None:
-        raise ConsoleError(f"{instance.identifier} is not in a cluster. To fail over to its standby, use Reboot.")
+        raise ConsoleError(
+            f"{instance.identifier} is not in a cluster. To fail over to its standby, use Reboot."
+        )
     successor = "The reader with the lowest tier" if instance.is_writer else instance.identifier
     description = f"{successor} becomes the writer. Open connections to the cluster may be closed."
     form.heading(f"Fail over {cluster.identifier}?", "Failover", description)
@@ -87,7 +97,9 @@ def reboot(form: Form, aws: Aws, target: Target) -> Submit:
     description = "Its connections are closed, and parameters that are pending a reboot take effect."
     form.heading(f"Reboot {instance.identifier}?", "Reboot", description)
     has_standby = instance.is_rds_instance and instance.document["MultiAZ"]
-    fails_over = has_standby and form.add(Checkbox("failover", "Reboot with failover", help="The standby takes over."))
+    fails_over = has_standby and form.add(
+        Checkbox("failover", "Reboot with failover", help="The standby takes over.")
+    )
 
     def submit() -> Outcome:
         params = {"ForceFailover": True} if fails_over else {}
@@ -107,7 +119,11 @@ def stop(form: Form, aws: Aws, target: Target) -> Submit:
 
     def submit() -> Outcome:
         aws.call("rds", f"stop_db_{database.kind}", **identifier_param(database))
-        path = ("DBClusters", 0, "Status") if database.kind == "cluster" else ("DBInstances", 0, "DBInstanceStatus")
+        path = (
+            ("DBClusters", 0, "Status")
+            if database.kind == "cluster"
+            else ("DBInstances", 0, "DBInstanceStatus")
+        )
         aws.record_poll(f"describe_db_{database.kind}s", path, "stopped", **identifier_param(database))
         return Outcome(f"Stopping {database.identifier}.")
 
@@ -128,16 +144,24 @@ def start(form: Form, aws: Aws, target: Target) -> Submit:
 
 def create_read_replica(form: Form, aws: Aws, target: Target) -> Submit:
     source = target.database("instance")
-    description = f"The replica gets its own copy of the data of {source.identifier}, and then follows its WAL."
+    description = (
+        f"The replica gets its own copy of the data of {source.identifier}, and then follows its WAL."
+    )
     form.heading("Create read replica", "Create read replica", description)
-    name = catalog.unused_name(f"{source.identifier}-replica", (replica.identifier for replica in source.children))
+    name = catalog.unused_name(
+        f"{source.identifier}-replica", (replica.identifier for replica in source.children)
+    )
     form.add(Text("instance.DBInstanceIdentifier", "DB instance identifier", name))
-    settings.add_instance_class(form, aws, source.engine, source.document["DBInstanceClass"], with_serverless=False)
+    settings.add_instance_class(
+        form, aws, source.engine, source.document["DBInstanceClass"], with_serverless=False
+    )
     settings.add_zone(form, aws, source.engine)
 
     def submit() -> Outcome:
         params = form.params("instance") | {"SourceDBInstanceIdentifier": source.identifier}
-        name = aws.call("rds", "create_db_instance_read_replica", **params)["DBInstance"]["DBInstanceIdentifier"]
+        name = aws.call("rds", "create_db_instance_read_replica", **params)["DBInstance"][
+            "DBInstanceIdentifier"
+        ]
         aws.record_wait("db_instance_available", DBInstanceIdentifier=name)
         record_wait_until_available(aws, source)
         return Outcome(f"Creating the read replica {name}.")
@@ -192,9 +216,13 @@ def _deletion_consequence(database: Database) -> str:
 def _add_backup_choices(form: Form, database: Database) -> Document:
     params: Document = {"SkipFinalSnapshot": True}
     if database.role != "Replica" and form.add(Checkbox("final_snapshot", "Create final snapshot?", True)):
-        name = form.add(Text("final_snapshot_name", "Final snapshot name", f"{database.identifier}-final-snapshot"))
+        name = form.add(
+            Text("final_snapshot_name", "Final snapshot name", f"{database.identifier}-final-snapshot")
+        )
         params = {"FinalDBSnapshotIdentifier": name}
     hint = "Lets you restore to a point in time until the retention period has passed."
-    if database.kind == "cluster" and form.add(Checkbox("retain_backups", "Retain automated backups", help=hint)):
+    if database.kind == "cluster" and form.add(
+        Checkbox("retain_backups", "Retain automated backups", help=hint)
+    ):
         params["DeleteAutomatedBackups"] = False
     return params

@@ -15,7 +15,11 @@ from aurora_lab.console.forms import Form
 from aurora_lab.console.steps import Document
 
 SCHEDULES = (
-    Choice(False, "Apply during the next maintenance window", "Many settings, such as a password, change at once anyway."),
+    Choice(
+        False,
+        "Apply during the next maintenance window",
+        "Many settings, such as a password, change at once anyway.",
+    ),
     Choice(True, "Apply immediately", "This also applies earlier changes that are still pending."),
 )
 
@@ -45,7 +49,13 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
         if not form.summary:
             raise ConsoleError("You haven't changed anything.")
         if not is_cluster and (capacity := form.params("cluster")) and database.parent is not None:
-            aws.call("rds", "modify_db_cluster", **identifier_param(database.parent), **capacity, ApplyImmediately=True)
+            aws.call(
+                "rds",
+                "modify_db_cluster",
+                **identifier_param(database.parent),
+                **capacity,
+                ApplyImmediately=True,
+            )
         params = form.params(scope, only_changed=True)
         for extra in extras:
             params |= extra()
@@ -54,7 +64,13 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
             operation = "enable_http_endpoint" if form.value("data_api") else "disable_http_endpoint"
             aws.call("rds", operation, ResourceArn=database.arn)
         if params or is_immediate:
-            aws.call("rds", f"modify_db_{scope}", **identifier_param(database), **params, ApplyImmediately=is_immediate)
+            aws.call(
+                "rds",
+                f"modify_db_{scope}",
+                **identifier_param(database),
+                **params,
+                ApplyImmediately=is_immediate,
+            )
         name = params.get(new_name_param, database.identifier) if is_immediate else database.identifier
         aws.record_wait(f"db_{scope}_available", **dict.fromkeys(identifier_param(database), name))
         for instance in database.children if is_cluster else ():
@@ -93,12 +109,18 @@ def _add_database_settings(form: Form, aws: Aws, database: Database) -> list[Ext
     if scope == "cluster":
         settings.add_parameter_group(form, aws, "cluster", version, document["DBClusterParameterGroup"])
     extras.append(_add_log_exports(form, document, version))
-    form.add(Number(f"{scope}.BackupRetentionPeriod", "Retention period (days)", document["BackupRetentionPeriod"]))
+    form.add(
+        Number(f"{scope}.BackupRetentionPeriod", "Retention period (days)", document["BackupRetentionPeriod"])
+    )
     form.add(Text(f"{scope}.PreferredBackupWindow", "Backup window (UTC)", document["PreferredBackupWindow"]))
-    form.add(Checkbox(f"{scope}.CopyTagsToSnapshot", "Copy tags to snapshots", document["CopyTagsToSnapshot"]))
+    form.add(
+        Checkbox(f"{scope}.CopyTagsToSnapshot", "Copy tags to snapshots", document["CopyTagsToSnapshot"])
+    )
     if scope == "cluster":
         _add_maintenance(form, database)
-    form.add(Checkbox(f"{scope}.DeletionProtection", "Enable deletion protection", document["DeletionProtection"]))
+    form.add(
+        Checkbox(f"{scope}.DeletionProtection", "Enable deletion protection", document["DeletionProtection"])
+    )
     return extras
 
 
@@ -158,20 +180,28 @@ def _add_security_groups(form: Form, aws: Aws, database: Database) -> ExtraParam
     def params() -> Document:
         if not form.is_changed("security_groups"):
             return {}
-        return {"VpcSecurityGroupIds": network.capture_group_ids(aws, names, network.vpc_reference(aws, subnet_group))}
+        return {
+            "VpcSecurityGroupIds": network.capture_group_ids(
+                aws, names, network.vpc_reference(aws, subnet_group)
+            )
+        }
 
     return params
 
 
 def _add_log_exports(form: Form, document: Document, version: Document) -> ExtraParams:
     current = document.get("EnabledCloudwatchLogsExports", [])
-    chosen = form.add(Checkboxes("log_exports", "Log exports", choices(*version["ExportableLogTypes"]), current))
+    chosen = form.add(
+        Checkboxes("log_exports", "Log exports", choices(*version["ExportableLogTypes"]), current)
+    )
     changes = {
         "EnableLogTypes": [name for name in chosen if name not in current],
         "DisableLogTypes": [name for name in current if name not in chosen],
     }
     configuration = {key: names for key, names in changes.items() if names}
-    return lambda: {"CloudwatchLogsExportConfiguration": configuration} if form.is_changed("log_exports") else {}
+    return lambda: (
+        {"CloudwatchLogsExportConfiguration": configuration} if form.is_changed("log_exports") else {}
+    )
 
 
 def _add_maintenance(form: Form, database: Database) -> None:

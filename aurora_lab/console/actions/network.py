@@ -32,7 +32,9 @@ class Network:
     @property
     def params(self) -> Document:
         """The parameters that differ from the API's defaults."""
-        params: Document = {} if self.subnet_group == DEFAULT_GROUP else {"DBSubnetGroupName": self.subnet_group}
+        params: Document = (
+            {} if self.subnet_group == DEFAULT_GROUP else {"DBSubnetGroupName": self.subnet_group}
+        )
         return params | ({"VpcSecurityGroupIds": list(self.security_groups)} if self.security_groups else {})
 
 
@@ -52,13 +54,17 @@ def add_network(form: Form, aws: Aws, engine: str) -> CreateNetwork:
     options = choices(*(name for name, group in subnet_groups.items() if group["VpcId"] == vpc))
     if vpc in (default_vpc, NEW):
         options.append(Choice(NEW, "Create new DB subnet group"))
-    subnet_group = form.add(Select("subnet_group", "DB subnet group", options, DEFAULT_GROUP, is_editable_later=False))
+    subnet_group = form.add(
+        Select("subnet_group", "DB subnet group", options, DEFAULT_GROUP, is_editable_later=False)
+    )
 
     modes = [
         Choice("existing", "Choose existing", "Use security groups that the VPC already has."),
         Choice(NEW, "Create new", "A new group lets in this machine on the database's port."),
     ]
-    mode = form.add(Radio("security_group_mode", "VPC security group (firewall)", modes[1:] if vpc == NEW else modes))
+    mode = form.add(
+        Radio("security_group_mode", "VPC security group (firewall)", modes[1:] if vpc == NEW else modes)
+    )
     existing = {} if mode == NEW else read_security_groups(aws, vpc)
     if mode == NEW:
         if not form.add(Text("security_group_name", "New VPC security group name")):
@@ -126,7 +132,9 @@ def add_inbound_rule(form: Form, aws: Aws, target: Target) -> Submit:
     port = database.document.get("Port") or database.document.get("Endpoint", {}).get("Port", 5432)
     form.heading("Add inbound rule", "Add rule", f"Let TCP connections in through the security group {name}.")
     port = form.add(Number("port", "Port", port))
-    source = form.add(Text("source", "Source", CLIENT_CIDR, help=f"A CIDR block. This machine is {CLIENT_CIDR}."))
+    source = form.add(
+        Text("source", "Source", CLIENT_CIDR, help=f"A CIDR block. This machine is {CLIENT_CIDR}.")
+    )
 
     def submit() -> Outcome:
         (group_id,) = capture_group_ids(aws, [name], vpc_reference(aws, subnet_group))
@@ -145,14 +153,20 @@ def remove_inbound_rule(form: Form, aws: Aws, target: Target) -> Submit:
     rule = next((rule for rule in rules if rule.key == target.name("rule")), None)
     if rule is None:
         raise NotFoundError(f"The security group {name} has no such rule.")
-    form.heading("Remove inbound rule", "Remove rule", f"Clients that only this rule of {name} lets in will time out.")
+    form.heading(
+        "Remove inbound rule", "Remove rule", f"Clients that only this rule of {name} lets in will time out."
+    )
     form.is_destructive = True
     form.table(("Protocol", "Ports", "Source"), [(rule.protocol, rule.ports, rule.source)])
 
     def submit() -> Outcome:
         source_names = [other for other, group in groups.items() if group["GroupId"] == rule.source]
-        group_ids = capture_group_ids(aws, list(dict.fromkeys([name, *source_names])), vpc_reference(aws, subnet_group))
-        permission = rule.permission | ({"UserIdGroupPairs": [{"GroupId": group_ids[-1]}]} if source_names else {})
+        group_ids = capture_group_ids(
+            aws, list(dict.fromkeys([name, *source_names])), vpc_reference(aws, subnet_group)
+        )
+        permission = rule.permission | (
+            {"UserIdGroupPairs": [{"GroupId": group_ids[-1]}]} if source_names else {}
+        )
         aws.call("ec2", "revoke_security_group_ingress", GroupId=group_ids[0], IpPermissions=[permission])
         return Outcome(f"Removed an inbound rule from {name}.", database_url(database))
 
@@ -189,7 +203,9 @@ def inbound_rules(group: Document) -> list[InboundRule]:
     }
     rules = []
     for permission in group["IpPermissions"]:
-        traffic = {name: permission[name] for name in ("IpProtocol", "FromPort", "ToPort") if name in permission}
+        traffic = {
+            name: permission[name] for name in ("IpProtocol", "FromPort", "ToPort") if name in permission
+        }
         for list_name, key in source_keys.items():
             sources = [source[key] for source in permission.get(list_name, ())]
             rules += [InboundRule(source, {**traffic, list_name: [{key: source}]}) for source in sources]
@@ -208,7 +224,9 @@ def _create_vpc(aws: Aws, undo: Undo, engine: str) -> tuple[str, list[str]]:
     subnet_ids: list[str] = []
     for number, zone in enumerate(catalog.availability_zones(aws, engine), 1):
         params = {"VpcId": vpc_id, "CidrBlock": NEW_SUBNET_CIDR.format(number), "AvailabilityZone": zone}
-        subnet_ids.append(aws.capture(f"subnet_id_{number}", ("Subnet", "SubnetId"), "ec2", "create_subnet", **params))
+        subnet_ids.append(
+            aws.capture(f"subnet_id_{number}", ("Subnet", "SubnetId"), "ec2", "create_subnet", **params)
+        )
         undo("ec2", "delete_subnet", SubnetId=subnet_ids[-1])
     return vpc_id, subnet_ids
 

@@ -24,12 +24,16 @@ def create_proxy(aws: Aws, database: Document, login: LoginSecret | None, networ
     with aws.rollback_on_error() as undo:
         if login is None:
             path = ("DBClusters", 0, "MasterUserSecret", "SecretArn")
-            secret_arn = aws.capture("secret_arn", path, "rds", "describe_db_clusters", DBClusterIdentifier=identifier)
+            secret_arn = aws.capture(
+                "secret_arn", path, "rds", "describe_db_clusters", DBClusterIdentifier=identifier
+            )
         else:
             secret = {"Name": f"{name}-login", "SecretString": login}
             secret_arn = aws.capture("secret_arn", ("ARN",), "secretsmanager", "create_secret", **secret)
             undo("secretsmanager", "delete_secret", SecretId=secret_arn, ForceDeleteWithoutRecovery=True)
-        role_arn = create_role(aws, undo, f"{name}-role", "rds.amazonaws.com", ["secretsmanager:GetSecretValue"])
+        role_arn = create_role(
+            aws, undo, f"{name}-role", "rds.amazonaws.com", ["secretsmanager:GetSecretValue"]
+        )
         subnet_ids = [
             aws.capture(
                 f"proxy_subnet_id_{index + 1}",
@@ -57,7 +61,9 @@ def create_proxy(aws: Aws, database: Document, login: LoginSecret | None, networ
 
 def delete_proxy(form: Form, aws: Aws, target: Target) -> Submit:
     name = target.name("proxy")
-    form.heading(f"Delete {name}?", "Delete", "Its clients lose their connections. Its secret and its role remain.")
+    form.heading(
+        f"Delete {name}?", "Delete", "Its clients lose their connections. Its secret and its role remain."
+    )
     add_delete_confirmation(form)
 
     def submit() -> Outcome:

@@ -17,7 +17,9 @@ NEW_LOGIN = ""
 
 
 def connect(form: Form, aws: Aws, target: Target) -> Submit:
-    description = "The query editor runs SQL through the RDS Data API, which reads the login from Secrets Manager."
+    description = (
+        "The query editor runs SQL through the RDS Data API, which reads the login from Secrets Manager."
+    )
     form.heading("Connect to database", "Connect to database", description)
     clusters = {
         database.identifier: database
@@ -37,7 +39,9 @@ def connect(form: Form, aws: Aws, target: Target) -> Submit:
     password = None
     if username == NEW_LOGIN:
         username = form.add(Text("username", "Enter database username", cluster.document["MasterUsername"]))
-        password = Password(form.add(Secret("password", "Enter database password")), password_variable(cluster.engine))
+        password = Password(
+            form.add(Secret("password", "Enter database password")), password_variable(cluster.engine)
+        )
     initial = cluster.document.get("DatabaseName") or ("" if cluster.engine == AURORA_MYSQL else "postgres")
     database = form.add(Text("database", "Enter the name of the database", initial))
 
@@ -50,17 +54,28 @@ def connect(form: Form, aws: Aws, target: Target) -> Submit:
                 if username in stored and not _is_managed(cluster, username):
                     previous = aws.read("secretsmanager", "get_secret_value", SecretId=name)["SecretString"]
                     params: Document = {"SecretId": name, "SecretString": login}
-                    secret_arn = aws.capture("secret_arn", ("ARN",), "secretsmanager", "put_secret_value", **params)
+                    secret_arn = aws.capture(
+                        "secret_arn", ("ARN",), "secretsmanager", "put_secret_value", **params
+                    )
                     undo("secretsmanager", "put_secret_value", SecretId=name, SecretString=previous)
                 else:
                     params = {"Name": name, "SecretString": login}
-                    secret_arn = aws.capture("secret_arn", ("ARN",), "secretsmanager", "create_secret", **params)
+                    secret_arn = aws.capture(
+                        "secret_arn", ("ARN",), "secretsmanager", "create_secret", **params
+                    )
                     undo("secretsmanager", "delete_secret", SecretId=name, ForceDeleteWithoutRecovery=True)
-            aws.call("rds-data", "execute_statement", **session_params(cluster, secret_arn, database), sql="SELECT 1")
+            aws.call(
+                "rds-data",
+                "execute_statement",
+                **session_params(cluster, secret_arn, database),
+                sql="SELECT 1",
+            )
         message = f"Connected to {cluster.identifier} as {username}."
         if password is not None:
             message += f" The login is now in Secrets Manager, as {_secret_name(cluster, username)}."
-        return Outcome(message, url_for("query.editor", cluster=cluster.identifier, user=username, database=database))
+        return Outcome(
+            message, url_for("query.editor", cluster=cluster.identifier, user=username, database=database)
+        )
 
     return submit
 
@@ -74,7 +89,9 @@ def capture_secret_arn(aws: Aws, cluster: Database, username: str) -> Variable:
 
 
 def session_params(cluster: Database, secret_arn: str, database: str) -> Document:
-    return {"resourceArn": cluster.arn, "secretArn": secret_arn} | ({"database": database} if database else {})
+    return {"resourceArn": cluster.arn, "secretArn": secret_arn} | (
+        {"database": database} if database else {}
+    )
 
 
 def _secret_name(cluster: Database, username: str) -> str:

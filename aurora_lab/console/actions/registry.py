@@ -71,7 +71,11 @@ def build_menu(database: Database) -> list[MenuItem]:
     if database.kind == "global":
         no_secondary = "" if len(database.children) > 1 else "Needs a secondary cluster"
         items = [
-            MenuItem("add-region", "Add AWS Region", busy or ("" if database.children else "Needs a primary cluster")),
+            MenuItem(
+                "add-region",
+                "Add AWS Region",
+                busy or ("" if database.children else "Needs a primary cluster"),
+            ),
             MenuItem("switch-over", "Switch over or fail over global database", busy or no_secondary),
         ]
     elif database.kind == "cluster":
@@ -94,7 +98,9 @@ def build_menu(database: Database) -> list[MenuItem]:
 
 
 def _cluster_items(cluster: Database, busy: str) -> list[MenuItem | None]:
-    no_instance = "" if any(instance.is_available for instance in cluster.children) else "Needs an available instance"
+    no_instance = (
+        "" if any(instance.is_available for instance in cluster.children) else "Needs an available instance"
+    )
     no_data_api = "" if cluster.document.get("HttpEndpointEnabled") else "Needs the RDS Data API"
     no_backup = "" if cluster.status == "stopped" else busy
     can_be_global = cluster.engine == AURORA_POSTGRESQL
@@ -112,4 +118,8 @@ def _cluster_items(cluster: Database, busy: str) -> list[MenuItem | None]:
 
 
 def _stop_or_start(database: Database, busy: str) -> MenuItem:
-    return MenuItem("start", "Start") if database.status == "stopped" else MenuItem("stop", "Stop temporarily", busy)
+    return (
+        MenuItem("start", "Start")
+        if database.status == "stopped"
+        else MenuItem("stop", "Stop temporarily", busy)
+    )

@@ -49,11 +49,13 @@ def instance_name(cluster: str, number: int) -> str:
 
 def add_password(form: Form, engine: str, label: str = "Master password") -> Password:
     """Add the fields of a self-managed password. Return the typed or generated password."""
-    if form.add(Checkbox("generate_password", "Auto generate a password", help="It is shown once, afterwards.")):
+    if form.add(
+        Checkbox("generate_password", "Auto generate a password", help="It is shown once, afterwards.")
+    ):
         alphabet = string.ascii_letters + string.digits
         generated = "".join(secrets.choice(alphabet) for _ in range(GENERATED_PASSWORD_LENGTH))
         return Password(generated, password_variable(engine))
-    typed = form.add(Secret("password", label, help="At least 8 characters, without /, \", @ and spaces."))
+    typed = form.add(Secret("password", label, help='At least 8 characters, without /, ", @ and spaces.'))
     if form.add(Secret("password_confirmation", "Confirm master password")) != typed:
         form.reject("password_confirmation", "The two passwords differ.")
     return Password(typed, password_variable(engine))
@@ -63,7 +65,9 @@ def generated_credentials(form: Form, username: str, password: str) -> dict[str,
     return {"username": username, "password": password} if form.value("generate_password") else {}
 
 
-def add_instance_class(form: Form, aws: Aws, engine: str, default: str, *, with_serverless: bool = True) -> str:
+def add_instance_class(
+    form: Form, aws: Aws, engine: str, default: str, *, with_serverless: bool = True
+) -> str:
     options = catalog.class_choices(aws, engine, with_serverless=with_serverless)
     if all(option.value != default for option in options):
         options += choices(default)
@@ -73,7 +77,9 @@ def add_instance_class(form: Form, aws: Aws, engine: str, default: str, *, with_
 def add_capacity(form: Form, current: Document | None = None) -> None:
     capacity, prefix = current or DEFAULT_CAPACITY, "cluster.ServerlessV2ScalingConfiguration"
     hint = "An Aurora capacity unit has about 2 GiB of memory. With a minimum of 0, an idle instance pauses."
-    form.add(Number(f"{prefix}.MinCapacity", "Minimum capacity (ACUs)", capacity["MinCapacity"], 0.5, help=hint))
+    form.add(
+        Number(f"{prefix}.MinCapacity", "Minimum capacity (ACUs)", capacity["MinCapacity"], 0.5, help=hint)
+    )
     form.add(Number(f"{prefix}.MaxCapacity", "Maximum capacity (ACUs)", capacity["MaxCapacity"], 0.5))
 
 
@@ -106,7 +112,9 @@ def add_priority(form: Form, label: str, default: int = 1) -> None:
     form.add(Select("instance.PromotionTier", label, tiers, default, help=hint))
 
 
-def add_parameter_group(form: Form, aws: Aws, kind: str, version: Document, current: str | None = None) -> None:
+def add_parameter_group(
+    form: Form, aws: Aws, kind: str, version: Document, current: str | None = None
+) -> None:
     """For a new database, the default group is left out of the call."""
     api = catalog.PARAMETER_GROUP_APIS[kind]
     options = catalog.parameter_group_choices(aws, kind, version["DBParameterGroupFamily"])

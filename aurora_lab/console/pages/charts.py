@@ -59,15 +59,22 @@ def load_charts(aws: Aws, database: Database) -> list[Chart]:
     sources = {CPU: instances, CONNECTIONS: instances}
     if database.cluster is not None:
         sources[REPLICA_LAG] = [instance for instance in instances if not instance.is_writer]
-        sources[CAPACITY] = [item for item in instances if item.document["DBInstanceClass"] == SERVERLESS_CLASS]
+        sources[CAPACITY] = [
+            item for item in instances if item.document["DBInstanceClass"] == SERVERLESS_CLASS
+        ]
     if database.kind == "cluster":
         sources |= {metric: [database] for metric in VOLUME_METRICS}
         sources[GLOBAL_LAG] = [database] if database.role == "Secondary cluster" else []
     # Whole periods, so that the points don't jitter from one refresh to the next.
-    end = datetime.fromtimestamp(math.ceil(datetime.now(UTC).timestamp() / PERIOD_SECONDS) * PERIOD_SECONDS, UTC)
+    end = datetime.fromtimestamp(
+        math.ceil(datetime.now(UTC).timestamp() / PERIOD_SECONDS) * PERIOD_SECONDS, UTC
+    )
     colors = {instance.key: index for index, instance in enumerate(instances)}
     return [
-        build_chart(metric, [(item.identifier, colors.get(item.key, 0), _read(aws, metric, item, end)) for item in items])
+        build_chart(
+            metric,
+            [(item.identifier, colors.get(item.key, 0), _read(aws, metric, item, end)) for item in items],
+        )
         for metric, items in sources.items()
         if items
     ]
@@ -80,7 +87,9 @@ def build_chart(metric: Metric, lines: Sequence[tuple[str, int, Sequence[tuple[f
     for label, color, points in lines:
         coordinates = [f"{share * WIDTH:.1f},{HEIGHT - value / top * HEIGHT:.1f}" for share, value in points]
         if coordinates:  # the first point is repeated, so that a single one is drawn as a dot
-            series.append(Series(label, color, f"M{coordinates[0]} L{' '.join(coordinates)}", _format(points[-1][1])))
+            series.append(
+                Series(label, color, f"M{coordinates[0]} L{' '.join(coordinates)}", _format(points[-1][1]))
+            )
     return Chart(metric, _format(top), series)
 
 
@@ -99,7 +108,9 @@ def _read(aws: Aws, metric: Metric, database: Database, end: datetime) -> list[t
         Statistics=["Average"],
     )
     points = response["Datapoints"]
-    return sorted((1 - (end - point["Timestamp"]) / span, point["Average"] * metric.factor) for point in points)
+    return sorted(
+        (1 - (end - point["Timestamp"]) / span, point["Average"] * metric.factor) for point in points
+    )
 
 
 def _round_up(value: float) -> float:

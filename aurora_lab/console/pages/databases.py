@@ -44,8 +44,13 @@ def maintenance_labels(aws: Aws) -> dict[str, str]:
 
 def maintenance_label(action: Document) -> str:
     labels = {"immediate": "in progress", "next-maintenance": "next window"}
-    return labels.get(action.get("OptInStatus", ""), "required" if "ForcedApplyDate" in action else "available")
+    return labels.get(
+        action.get("OptInStatus", ""), "required" if "ForcedApplyDate" in action else "available"
+    )
 
 
 def _matches(database: Database, text: str) -> bool:
-    return any(text in value.lower() for value in (database.identifier, database.status, database.role, database.engine))
+    return any(
+        text in value.lower()
+        for value in (database.identifier, database.status, database.role, database.engine)
+    )

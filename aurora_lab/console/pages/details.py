@@ -42,7 +42,9 @@ def show(kind: Kind, identifier: str) -> str:
 @blueprint.get("/<kind:kind>/<identifier>/security-groups")
 def security_groups(kind: Kind, identifier: str) -> str:
     aws = current_aws()
-    return render_template("part.html", panels=security_group_panels(aws, find_database(aws, kind, identifier)))
+    return render_template(
+        "part.html", panels=security_group_panels(aws, find_database(aws, kind, identifier))
+    )
 
 
 @blueprint.get("/<kind:kind>/<identifier>/charts")

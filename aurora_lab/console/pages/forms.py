@@ -38,7 +38,14 @@ def action(action: str) -> ResponseReturnValue:
     step = request.form.get(STEP_FIELD, "submit") if request.method == "POST" else "refresh"
     aws, form = current_aws(), Form(request.form, is_refresh=step == "refresh")
     submit = ACTIONS[action](form, aws, Target(aws, request.args))
-    page = {"title": form.title, "action": action, "form": form, "is_review": False, "error": None, "code": None}
+    page = {
+        "title": form.title,
+        "action": action,
+        "form": form,
+        "is_review": False,
+        "error": None,
+        "code": None,
+    }
     section = SECTIONS.get(action, "databases.index")
     cancel_url = url_for("databases.index" if action == "query" else section)
     page |= {"section_endpoint": section, "cancel_url": cancel_url}
@@ -54,7 +61,9 @@ def action(action: str) -> ResponseReturnValue:
         if isinstance(error, ApiError):
             form.attach(error)
         return render_template("form.html", **page | {"error": error, "code": recorded_code(aws)}), 422
-    return render_template("result.html", title=form.title, action=action, outcome=outcome, code=recorded_code(aws))
+    return render_template(
+        "result.html", title=form.title, action=action, outcome=outcome, code=recorded_code(aws)
+    )
 
 
 def recorded_code(aws: Aws) -> Code | None:

@@ -37,7 +37,9 @@ def read_snapshots(aws: Aws, kind: str) -> list[Snapshot]:
     return [Snapshot(kind, item[f"{structure}Identifier"], item[source_key], item) for item in documents]
 
 
-def snapshots_panel(panel_id: str, title: str, items: Sequence[Snapshot], actions: Sequence[Link] = ()) -> Panel:
+def snapshots_panel(
+    panel_id: str, title: str, items: Sequence[Snapshot], actions: Sequence[Link] = ()
+) -> Panel:
     rows = []
     for item in items:
         args, document = {"snapshot": item.name, "kind": item.kind}, item.document
@@ -49,18 +51,27 @@ def snapshots_panel(panel_id: str, title: str, items: Sequence[Snapshot], action
         rows.append((item.name, item.source, Status(document["Status"]), engine, created, Buttons(links)))
     columns = ("Snapshot name", "Database", "Status", "Engine", "Created", "")
     optional = ("Database", "Engine", "Created")
-    return Panel(panel_id, title, columns, rows, empty="No snapshots.", actions=actions, optional_columns=optional)
+    return Panel(
+        panel_id, title, columns, rows, empty="No snapshots.", actions=actions, optional_columns=optional
+    )
 
 
 @blueprint.get("/snapshots")
 def snapshots() -> str:
     aws = current_aws()
-    items = [item for kind in SNAPSHOT_APIS for item in read_snapshots(aws, kind) if _matches(item.name, item.source)]
+    items = [
+        item
+        for kind in SNAPSHOT_APIS
+        for item in read_snapshots(aws, kind)
+        if _matches(item.name, item.source)
+    ]
     manual = [item for item in items if item.document["SnapshotType"] == "manual"]
     return _render(
         "Snapshots",
         snapshots_panel("manual-snapshots", "Manual snapshots", manual),
-        snapshots_panel("system-snapshots", "System snapshots", [item for item in items if item not in manual]),
+        snapshots_panel(
+            "system-snapshots", "System snapshots", [item for item in items if item not in manual]
+        ),
         action=Link("Take snapshot", action_url("take-snapshot")),
     )
 
@@ -82,7 +93,10 @@ def automated_backups() -> str:
         if _matches(name):
             row = (name, window.get("EarliestTime"), window.get("LatestTime"), Buttons(links))
             (retained if is_retained else current).append(row)
-    columns, optional = ("Database", "Earliest restorable time", "Latest restorable time", ""), ["Earliest restorable time"]
+    columns, optional = (
+        ("Database", "Earliest restorable time", "Latest restorable time", ""),
+        ["Earliest restorable time"],
+    )
     return _render(
         "Automated backups",
         Panel("current-backups", "Current", columns, current, empty="No backups.", optional_columns=optional),
@@ -120,12 +134,18 @@ def subnet_groups() -> str:
             name,
             group["VpcId"],
             ", ".join(sorted({subnet["SubnetAvailabilityZone"]["Name"] for subnet in group["Subnets"]})),
-            Buttons([] if name == DEFAULT_GROUP else [Link("Delete", action_url("delete-subnet-group", group=name), name)]),
+            Buttons(
+                []
+                if name == DEFAULT_GROUP
+                else [Link("Delete", action_url("delete-subnet-group", group=name), name)]
+            ),
         )
         for group in current_aws().read_all("rds", "describe_db_subnet_groups", "DBSubnetGroups")
         if _matches(name := group["DBSubnetGroupName"])
     ]
-    return _render("Subnet groups", Panel("subnet-groups", "", ("Name", "VPC", "Availability Zones", ""), rows))
+    return _render(
+        "Subnet groups", Panel("subnet-groups", "", ("Name", "VPC", "Availability Zones", ""), rows)
+    )
 
 
 @blueprint.get("/parameter-groups")
@@ -155,16 +175,22 @@ def parameters(kind: str, name: str) -> str:
     rows = []
     for item in matches[:MAX_PARAMETERS]:
         parameter = item["ParameterName"]
-        edit = Link("Edit", action_url("edit-parameter", kind=kind, group=name, parameter=parameter), parameter)
+        edit = Link(
+            "Edit", action_url("edit-parameter", kind=kind, group=name, parameter=parameter), parameter
+        )
         buttons = Buttons([edit] if item["IsModifiable"] and not _is_default_group(name) else [])
         source = "Modified" if item.get("Source") == "user" else "Default"
         rows.append((parameter, item.get("ParameterValue"), item["ApplyType"].capitalize(), source, buttons))
     notes = ["A default group can't be changed: create your own."] if _is_default_group(name) else []
     if len(matches) > MAX_PARAMETERS:
-        notes.append(f"These are the first {MAX_PARAMETERS} of {len(matches)} parameters. Use the filter to find others.")
+        notes.append(
+            f"These are the first {MAX_PARAMETERS} of {len(matches)} parameters. Use the filter to find others."
+        )
     columns = ("Name", "Value", "Apply type", "Source", "")
     panel = Panel("parameters", api.label, columns, rows, note=" ".join(notes), optional_columns=["Source"])
-    return _render(name, panel, parent=Link("Parameter groups", url_for(".parameter_groups")), interval_ms=2000)
+    return _render(
+        name, panel, parent=Link("Parameter groups", url_for(".parameter_groups")), interval_ms=2000
+    )
 
 
 @blueprint.get("/events")
@@ -180,9 +206,15 @@ def code_history() -> str:
 
 
 def _render(
-    title: str, *panels: Panel, action: Link | None = None, parent: Link | None = None, interval_ms: int | None = None
+    title: str,
+    *panels: Panel,
+    action: Link | None = None,
+    parent: Link | None = None,
+    interval_ms: int | None = None,
 ) -> str:
-    return render_template("list.html", title=title, panels=panels, action=action, parent=parent, interval=interval_ms)
+    return render_template(
+        "list.html", title=title, panels=panels, action=action, parent=parent, interval=interval_ms
+    )
 
 
 def _matches(*values: str) -> bool:

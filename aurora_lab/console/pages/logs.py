@@ -21,11 +21,15 @@ def show(identifier: str) -> str:
     file = request.args.get("file", "")
     params = {"DBInstanceIdentifier": identifier, "LogFileName": file}
     # One more line than is shown tells whether there are earlier ones.
-    response = current_aws().read("rds", "download_db_log_file_portion", **params, NumberOfLines=MAX_LINES + 1)
+    response = current_aws().read(
+        "rds", "download_db_log_file_portion", **params, NumberOfLines=MAX_LINES + 1
+    )
     lines = response.get("LogFileData", "").splitlines(keepends=True)
     text = "".join(lines[-MAX_LINES:])
     is_cut = len(lines) > MAX_LINES or len(text) > MAX_CHARACTERS
-    return render_template("log.html", title=file, identifier=identifier, text=text[-MAX_CHARACTERS:], is_cut=is_cut)
+    return render_template(
+        "log.html", title=file, identifier=identifier, text=text[-MAX_CHARACTERS:], is_cut=is_cut
+    )
 
 
 @blueprint.get("/instances/<identifier>/log/download")

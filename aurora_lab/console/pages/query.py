@@ -60,7 +60,9 @@ def editor() -> ResponseReturnValue:
         except ConsoleError as failure:
             error = failure
     page = {"title": "Query editor", "cluster": cluster, "results": results, "error": error}
-    return render_template("query.html", **page, code=recorded_code(aws) if results else None), 422 if error else 200
+    return render_template(
+        "query.html", **page, code=recorded_code(aws) if results else None
+    ), 422 if error else 200
 
 
 def split_statements(script: str, engine: str) -> list[str]:
@@ -84,7 +86,9 @@ def _token_spans(script: str, engine: str) -> Iterator[tuple[int, int]]:
 
 def _run_script(aws: Aws, cluster: Database, script: str) -> list[Result]:
     if len(script) > MAX_SCRIPT_CHARACTERS:
-        raise ConsoleError(f"The script is longer than {MAX_SCRIPT_CHARACTERS:,} characters. Run it with psql instead.")
+        raise ConsoleError(
+            f"The script is longer than {MAX_SCRIPT_CHARACTERS:,} characters. Run it with psql instead."
+        )
     statements = split_statements(script, cluster.engine)
     if not 0 < len(statements) <= MAX_STATEMENTS:
         raise ConsoleError(f"Enter 1 to {MAX_STATEMENTS} SQL statements. This script has {len(statements)}.")
@@ -128,7 +132,10 @@ def _run_statement(aws: Aws, params: Document, sql: str, cells_left: int) -> Res
         return Result(sql, f"Success. Rows affected: {response.get('numberOfRecordsUpdated', 0):,}")
     columns = [column.get("label") or column.get("name", "") for column in response.get("columnMetadata", ())]
     records = response["records"]
-    values = [list(map(_field_text, record)) for record in records[: min(MAX_ROWS, cells_left // max(1, len(columns)))]]
+    values = [
+        list(map(_field_text, record))
+        for record in records[: min(MAX_ROWS, cells_left // max(1, len(columns)))]
+    ]
     rows = [[_shorten(value) for value in row] for row in values]
     notes = [f"Only the first {len(rows):,} rows are shown."] if len(rows) < len(records) else []
     notes += [f"Values are cut after {MAX_CELL_CHARACTERS:,} characters."] if rows != values else []

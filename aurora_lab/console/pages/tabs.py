@@ -42,7 +42,10 @@ def _connectivity(aws: Aws, database: Database) -> list[Panel]:
     else:
         return [Panel("endpoints", "Endpoints", ["Endpoint name"], empty="The instance has no endpoint yet.")]
     columns = ("Endpoint name", "Status", "Type", "Port", "")
-    panels = [Panel("endpoints", "Endpoints", columns, rows, actions=actions), _connect_panel(database, host, port)]
+    panels = [
+        Panel("endpoints", "Endpoints", columns, rows, actions=actions),
+        _connect_panel(database, host, port),
+    ]
     return [*panels, Panel("network", "Networking", facts=_network_facts(aws, database))]
 
 
@@ -56,22 +59,47 @@ def _endpoint_row(cluster: Database, endpoint: Document) -> tuple[object, ...]:
     if name := endpoint.get("DBClusterEndpointIdentifier"):
         label += f" ({endpoint['CustomEndpointType']})"
         links.append(Link("Delete", action_url("delete-endpoint", cluster, endpoint_name=name), name))
-    return Copyable(endpoint["Endpoint"]), Status(endpoint["Status"]), label, cluster.document["Port"], Buttons(links)
+    return (
+        Copyable(endpoint["Endpoint"]),
+        Status(endpoint["Status"]),
+        label,
+        cluster.document["Port"],
+        Buttons(links),
+    )
 
 
 def _connect_panel(database: Database, host: str, port: int) -> Panel:
     owner = (database.cluster or database).document
     user, name = owner["MasterUsername"], owner.get("DatabaseName") or owner.get("DBName")
     if database.engine == AURORA_MYSQL:
-        command = shlex.join(["mysql", "-h", host, "-P", str(port), "-u", user, "-p", *([name] if name else [])])
+        command = shlex.join(
+            ["mysql", "-h", host, "-P", str(port), "-u", user, "-p", *([name] if name else [])]
+        )
     else:
         command = shlex.join(["psql", "-h", host, "-p", str(port), "-U", user, "-d", name or "postgres"])
     if database.has_gateway:
-        token = ["aws", "rds", "generate-db-auth-token", "--hostname", host, "--port", str(port), "--username", user]
+        token = [
+            "aws",
+            "rds",
+            "generate-db-auth-token",
+            "--hostname",
+            host,
+            "--port",
+            str(port),
+            "--username",
+            user,
+        ]
         command = f'PGPASSWORD="$({shlex.join([*token, "--region", database.region])})" {command}'
     facts: dict[str, object] = {"Command": Copyable(command, "connect-command")}
     if "MasterUserSecret" in owner:
-        secret = ["--secret-id", owner["MasterUserSecret"]["SecretArn"], "--query", "SecretString", "--output", "text"]
+        secret = [
+            "--secret-id",
+            owner["MasterUserSecret"]["SecretArn"],
+            "--query",
+            "SecretString",
+            "--output",
+            "text",
+        ]
         facts["Password"] = Copyable(shlex.join(["aws", "secretsmanager", "get-secret-value", *secret]))
     has_tokens = owner.get("IAMDatabaseAuthenticationEnabled")
     return Panel(
@@ -98,12 +126,16 @@ def _network_facts(aws: Aws, database: Database) -> dict[str, object]:
 
 
 def security_group_panels(aws: Aws, database: Database) -> list[Panel]:
-    groups = {group["GroupId"]: group for group in aws.read_all("ec2", "describe_security_groups", "SecurityGroups")}
+    groups = {
+        group["GroupId"]: group for group in aws.read_all("ec2", "describe_security_groups", "SecurityGroups")
+    }
     panels = []
     for membership in database.document.get("VpcSecurityGroups", ()):
         group_id = membership["VpcSecurityGroupId"]
         if group_id not in groups:
-            panels.append(Panel(group_id, f"Security group {group_id}", note="EC2 has no group with this id."))
+            panels.append(
+                Panel(group_id, f"Security group {group_id}", note="EC2 has no group with this id.")
+            )
             continue
         name = groups[group_id]["GroupName"]
         rows = [
@@ -111,7 +143,15 @@ def security_group_panels(aws: Aws, database: Database) -> list[Panel]:
                 rule.protocol,
                 rule.ports,
                 f"Members of {groups[rule.source]['GroupName']}" if rule.source in groups else rule.source,
-                Buttons([Link("Remove", action_url("remove-inbound-rule", database, group=name, rule=rule.key), rule.key)]),
+                Buttons(
+                    [
+                        Link(
+                            "Remove",
+                            action_url("remove-inbound-rule", database, group=name, rule=rule.key),
+                            rule.key,
+                        )
+                    ]
+                ),
             )
             for rule in inbound_rules(groups[group_id])
         ]
@@ -137,7 +177,10 @@ def _logs_and_events(aws: Aws, database: Database) -> list[Panel]:
         return [_scaling_panel(aws, database), recent]
     rows = [
         (
-            Link(file["LogFileName"], url_for("logs.show", identifier=database.identifier, file=file["LogFileName"])),
+            Link(
+                file["LogFileName"],
+                url_for("logs.show", identifier=database.identifier, file=file["LogFileName"]),
+            ),
             datetime.fromtimestamp(file["LastWritten"] / 1000, UTC),
             f"{file['Size'] / 1000:,.1f} kB",
         )
@@ -155,10 +198,22 @@ def _scaling_panel(aws: Aws, cluster: Database) -> Panel:
     for policy in policies:
         name, configuration = policy["PolicyName"], policy["TargetTrackingScalingPolicyConfiguration"]
         metric = configuration.get("PredefinedMetricSpecification", {}).get("PredefinedMetricType")
-        links = [Link("Edit", action_url("auto-scaling", cluster, policy=name), name)] if metric in metrics else []
+        links = (
+            [Link("Edit", action_url("auto-scaling", cluster, policy=name), name)]
+            if metric in metrics
+            else []
+        )
         links.append(Link("Delete", action_url("delete-auto-scaling", cluster, policy=name), name))
         readers = f"{limits.get('MinCapacity')} to {limits.get('MaxCapacity')}"
-        rows.append((name, metrics.get(metric, "Custom"), f"{configuration['TargetValue']:g}", readers, Buttons(links)))
+        rows.append(
+            (
+                name,
+                metrics.get(metric, "Custom"),
+                f"{configuration['TargetValue']:g}",
+                readers,
+                Buttons(links),
+            )
+        )
     return Panel(
         "auto-scaling",
         "Auto scaling policies",
@@ -189,7 +244,9 @@ def _configuration(_aws: Aws, database: Database) -> list[Panel]:
         "IAM database authentication": owner["IAMDatabaseAuthenticationEnabled"],
         "Initial database name": owner.get("DatabaseName") or owner.get("DBName"),
         "Storage": STORAGE_NAMES.get(storage) or f"{document['AllocatedStorage']} GiB, {storage}",
-        "Encryption": (owner.get("KmsKeyId") or "With a key that AWS owns") if is_encrypted else "Not encrypted",
+        "Encryption": (owner.get("KmsKeyId") or "With a key that AWS owns")
+        if is_encrypted
+        else "Not encrypted",
     }
     interval = document.get("MonitoringInterval")
     monitoring = {
@@ -250,7 +307,10 @@ def _maintenance(aws: Aws, database: Database) -> list[Panel]:
             maintenance_label(action),
             Buttons(
                 [
-                    Link(label, action_url("apply-maintenance", database, maintenance=action["Action"], when=when))
+                    Link(
+                        label,
+                        action_url("apply-maintenance", database, maintenance=action["Action"], when=when),
+                    )
                     for when, label in OPT_IN_LABELS.items()
                 ]
             ),
@@ -278,7 +338,11 @@ def _maintenance(aws: Aws, database: Database) -> list[Panel]:
     }
     snapshots = [item for item in read_snapshots(aws, database.kind) if item.source == database.identifier]
     take = Link("Take snapshot", action_url("take-snapshot", database))
-    return [*panels, Panel("backup", "Backup", facts=backup), snapshots_panel("snapshots", "Snapshots", snapshots, [take])]
+    return [
+        *panels,
+        Panel("backup", "Backup", facts=backup),
+        snapshots_panel("snapshots", "Snapshots", snapshots, [take]),
+    ]
 
 
 def _tags(_aws: Aws, database: Database) -> list[Panel]:

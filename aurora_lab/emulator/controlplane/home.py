@@ -109,6 +109,11 @@ class Home:
         return self.folder / "region.sqlite3"
 
     @property
+    def objects_folder(self) -> Path:
+        """The folder with the content of the objects in users' S3 buckets."""
+        return self.folder / "region.objects"
+
+    @property
     def info_file(self) -> Path:
         """The file that is written when the region is ready, and removed when it stops."""
         return self.folder / "region.json"

@@ -67,6 +67,7 @@ class HttpApplications:
             before_hooks=_collect_moto_hooks(region, lambda component: component.before_moto_hooks),
             after_hooks=_collect_moto_hooks(region, lambda component: component.after_moto_hooks),
             long_poll_slots=self._long_poll_slots,
+            persist_in=region,
         )
         region.component(EventPublisher).attach_moto(moto.locked_backend)
         return moto

@@ -51,7 +51,9 @@ class ManagedSecret:
     password: str
     key_arn: str
     """The ARN of the secret's KMS key."""
-    rotation_days: int
+    rotation_days: float
+    rotation_rules: Mapping[str, Any]
+    """The schedule as Secrets Manager shows it."""
     rotation_enabled: bool
     """Whether the password is rotated automatically."""
     rotated_at: datetime
@@ -120,6 +122,7 @@ def next_rotation_time(region: RegionState, secret: ManagedSecret) -> datetime:
 def _build_managed_secret(cluster: Cluster) -> ManagedSecret:
     private, secret = cluster["_lab"], cluster["MasterUserSecret"]
     rotated_at = private.get("rotated_at") or cluster["ClusterCreateTime"]
+    days = private.get("rotation_days", DEFAULT_ROTATION_DAYS)
     return ManagedSecret(
         cluster["DBClusterIdentifier"],
         cluster["DBClusterArn"],
@@ -127,7 +130,8 @@ def _build_managed_secret(cluster: Cluster) -> ManagedSecret:
         cluster["MasterUsername"],
         private["master_password"],
         secret["KmsKeyId"],
-        private.get("rotation_days", DEFAULT_ROTATION_DAYS),
+        days,
+        private.get("rotation_rules") or {"AutomaticallyAfterDays": days},
         private.get("rotates", True),
         datetime.fromisoformat(rotated_at).astimezone(UTC),
     )
@@ -223,13 +227,13 @@ class PasswordRotator(ReconcilingComponent):
         region.wake_cluster(cluster)
         return started
 
-    def set_schedule(self, secret: ManagedSecret, days: int | None) -> None:
-        """Set the days between two rotations. None disables scheduled rotation."""
+    def set_schedule(self, secret: ManagedSecret, days: float | None, rules: Mapping[str, Any]) -> None:
+        """Set the days between two rotations, and the `rules` that they come from. None disables scheduled rotation."""
 
         def change(item: Cluster) -> None:
             item["_lab"]["rotates"] = days is not None
             if days is not None:
-                item["_lab"]["rotation_days"] = days
+                item["_lab"]["rotation_days"], item["_lab"]["rotation_rules"] = days, dict(rules)
 
         self.region.update_document(CLUSTER, secret.cluster, change)
         self.wake()

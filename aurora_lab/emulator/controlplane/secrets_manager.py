@@ -29,6 +29,7 @@ from aurora_lab.emulator.controlplane.notifications.persistence import (
     restore_moto_resources,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 RDS_OWNING_SERVICE = "rds"
@@ -43,8 +44,6 @@ RDS_ONLY_METHODS = (
     "update_secret_version_stage",
 )
 """moto's methods for the actions that only RDS may perform on a managed secret."""
-ROTATION_DAYS_FIELD = "AutomaticallyAfterDays"
-MAX_ROTATION_DAYS = 1000
 
 ARN_SUFFIX_LENGTH = len("-a1B2c3")
 """Secrets Manager appends such a suffix to the name in an ARN. Services also accept the ARN without it."""
@@ -123,10 +122,15 @@ def _sync_managed_secret(region: RegionState, backend: Any, secret: ManagedSecre
             value,
             description=moto_secret.description,
             tags=moto_secret.tags,
+            version_id=vars(moto_secret).pop("pending_version_id", None),
             kms_key_id=secret.key_arn,
         )
     moto_secret.rotation_requested, moto_secret.rotation_enabled = True, secret.rotation_enabled
-    moto_secret.auto_rotate_after_days = secret.rotation_days
+    # moto can describe only a schedule in days.
+    moto_secret.to_dict = lambda: {
+        **type(moto_secret).to_dict(moto_secret),
+        "RotationRules": dict(secret.rotation_rules),
+    }
     moto_secret.last_rotation_date = int(secret.rotated_at.timestamp())
     moto_secret.next_rotation_date = (
         int(next_rotation_time(region, secret).timestamp()) if secret.rotation_enabled else None
@@ -153,31 +157,30 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
             "This secret is managed by RDS. Change it with ModifyDBCluster, or rotate it with RotateSecret."
         )
 
-    def rotate(secret: ManagedSecret, params: dict[str, Any]) -> str:
+    def rotate(secret: ManagedSecret, params: dict[str, Any]) -> Any:
         rotator = region.component(PasswordRotator)
         if params.get("rotation_lambda_arn"):
             raise errors.InvalidRequestException("RDS rotates this secret itself, without a Lambda function.")
-        rules = params.get("rotation_rules") or {}
-        if unsupported := sorted(rules.keys() - {ROTATION_DAYS_FIELD}):
-            raise errors.InvalidParameterException(
-                f"RotationRules.{unsupported[0]} is not offered by this local region: use {ROTATION_DAYS_FIELD} "
-                "instead."
-            )
-        days = int(rules.get(ROTATION_DAYS_FIELD, secret.rotation_days))
-        if not 1 <= days <= MAX_ROTATION_DAYS:
-            raise errors.InvalidParameterException(
-                f"RotationRules.{ROTATION_DAYS_FIELD} must be within 1-{MAX_ROTATION_DAYS}."
-            )
-        rotator.set_schedule(secret, days)
-        if params.get("rotate_immediately", True) and not rotator.rotate(secret.cluster):
+        version_id = backend._from_client_request_token(params.get("client_request_token"))
+        rules = params.get("rotation_rules") or secret.rotation_rules
+        try:
+            rotator.set_schedule(secret, days_between_rotations(rules), rules)
+        except ValueError as error:
+            raise errors.InvalidParameterException(str(error)) from None
+        moto_secret = backend.secrets.get(secret.name)
+        if not params.get("rotate_immediately", True):
+            return moto_secret.to_short_dict()
+        if not rotator.rotate(secret.cluster):
             raise errors.InvalidRequestException(
                 f"DB cluster {secret.cluster} isn't available. Wait until it is, then rotate the secret."
             )
-        return str(backend.secrets.get(secret.name).to_short_dict())
+        # The version is added under this id once the cluster has the new password.
+        moto_secret.pending_version_id = version_id
+        return moto_secret.to_short_dict(version_id=version_id)
 
-    def cancel(secret: ManagedSecret, _params: dict[str, Any]) -> str:
-        region.component(PasswordRotator).set_schedule(secret, None)
-        return str(backend.secrets.get(secret.name).to_short_dict())
+    def cancel(secret: ManagedSecret, _params: dict[str, Any]) -> Any:
+        region.component(PasswordRotator).set_schedule(secret, None, {})
+        return backend.secrets.get(secret.name).to_short_dict()
 
     for name in RDS_ONLY_METHODS:
         setattr(backend, name, _wrap_moto_method(refuse, find_secret, getattr(backend, name)))

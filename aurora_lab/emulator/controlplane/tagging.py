@@ -22,6 +22,7 @@ from aurora_lab.emulator.controlplane.metadata.tags import (
     tags_to_dict,
     tags_to_list,
 )
+from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET, LOG_GROUP
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
 from aurora_lab.emulator.controlplane.notifications.subscriptions import EVENT_RULE, SNS_TOPIC
 from aurora_lab.emulator.controlplane.resources.documents import TAGS
@@ -29,17 +30,18 @@ from aurora_lab.emulator.controlplane.secrets_manager import SECRET
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import GLOBAL_DATABASE
+from aurora_lab.emulator.controlplane.state.kms_keys import KMS_KEY
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 Tags = dict[str, str]
-MOTO_SERVICES: Final[Mapping[str, Kind[Document] | None]] = {
+MOTO_SERVICES: Final[Mapping[str, Kind[Document]]] = {
     "cloudwatch": ALARM,
     "ec2": EC2_SECURITY_GROUP,
     "events": EVENT_RULE,
-    "kms": None,
-    "logs": None,
-    "s3": None,
+    "kms": KMS_KEY,
+    "logs": LOG_GROUP,
+    "s3": BUCKET,
     "secretsmanager": SECRET,
     "sns": SNS_TOPIC,
     "sqs": Kind("SqsQueue"),
@@ -64,7 +66,8 @@ def tagged_resources(region: RegionState, services: Iterable[str]) -> Iterator[t
         yield from ((item["arn"], item["tags"]) for item in region.store.all(DSQL_CLUSTER) if item["tags"])
     for service, kind in MOTO_SERVICES.items():
         # Loading one of moto's services takes seconds and memory, and an unused service has no tags.
-        is_used = f"moto.{service}.models" in sys.modules or bool(kind and region.store.all(kind))
+        owner = region.regions.first if service == "s3" else region
+        is_used = f"moto.{service}.models" in sys.modules or bool(owner.store.all(kind))
         if is_used and (not selected or service in selected):
             yield from _tagged_moto_resources(region, service)
 

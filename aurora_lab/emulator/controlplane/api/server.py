@@ -63,11 +63,15 @@ class _Parser(HTTPRequestParser):  # type: ignore[misc]
 
     def received(self, data: bytes) -> int:
         try:
-            return int(super().received(data))
+            consumed = int(super().received(data))
         except OSError as error:  # long bodies are kept in a file until they are complete
             log.warning("could not buffer a request's body: %s", error)
             self.error, self.completed = _InsufficientStorageError(str(error)), True
             return len(data)
+        if self.completed:
+            # After "100 Continue", waitress would wait for a body forever, as for boto3's upload of an empty object.
+            self.expect_continue = False
+        return consumed
 
     def parse_header(self, header_plus: bytes) -> None:
         try:
@@ -116,6 +120,10 @@ class _Channel(HTTPChannel):  # type: ignore[misc]
         # The peer's user can be identified only while the connection is open.
         self.unauthorized_uid = peers.unauthorized_peer_uid(connection)
         super().__init__(server, connection, *args, **kwargs)
+
+    def close(self) -> None:
+        """Also close the temporary file of a large response, which waitress leaves open when the server stops."""
+        self.handle_close()
 
     def check_client_disconnected(self) -> bool:
         """Return whether the client disconnected during its request. `waitress.client_disconnected` calls this.

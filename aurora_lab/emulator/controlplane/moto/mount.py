@@ -1,7 +1,7 @@
 """Serves supporting AWS services with moto on the region's port, and builds the region's WSGI application.
 
-moto is imported lazily at the first request to one of them, which costs 0.4 s and 20 MB. Its state is in memory and
-is lost when the region's process exits.
+moto is imported lazily at the first request to one of them, which costs 0.4 s and 20 MB. Its state is in memory.
+`persistence/` restores a service's resources at its first request, and commits each change before it is answered.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ import logging
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import partial
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
 
 from aurora_lab.emulator.controlplane.api.application import ApiApplication, FallbackServices
@@ -21,14 +23,24 @@ from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
 from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
 from aurora_lab.emulator.controlplane.moto.aws_managed_keys import patch_aws_managed_keys
-from aurora_lab.emulator.controlplane.moto.patches import patch_cloudwatch, patch_kms, patch_sns, patch_sqs
+from aurora_lab.emulator.controlplane.moto.patches import (
+    patch_cloudwatch,
+    patch_kms,
+    patch_sns,
+    patch_sqs,
+    patch_vpc_endpoint_services,
+)
 from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricBuffer, MetricSample
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Kind
 from aurora_lab.emulator.runtime.lazy_imports import botocore_model
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIApplication, WSGIEnvironment
+
+    from aurora_lab.emulator.controlplane.moto.persistence.records import Persister
 
 log = logging.getLogger(__name__)
 
@@ -42,6 +54,24 @@ Aurora's own services are excluded, because moto's versions don't behave like Au
 
 DOWNSTREAM_SERVICES: Final[Mapping[str, Sequence[str]]] = {"sns": ("sqs",), "events": ("sns", "logs")}
 """The services that each service delivers messages to. moto needs them to be loaded first."""
+
+PERSISTERS: Final = {
+    "ec2": "aurora_lab.emulator.controlplane.moto.persistence.ec2:open_persister",
+    "iam": "aurora_lab.emulator.controlplane.moto.persistence.iam:open_persister",
+    "kms": "aurora_lab.emulator.controlplane.moto.persistence.kms:open_persister",
+    "logs": "aurora_lab.emulator.controlplane.moto.persistence.logs:open_persister",
+    "s3": "aurora_lab.emulator.controlplane.moto.persistence.s3:open_persister",
+}
+GLOBAL_SERVICES: Final = ("iam", "s3")
+"""All Regions share one backend of these services, and so one persister."""
+
+RELATED_SERVICES: Final[Mapping[str, Mapping[str, str]]] = {
+    "ec2": {"kms": "kms:Key", "iam": "iam:InstanceProfile"},
+    "logs": {"s3": "s3:Bucket"},
+    "s3": {"sqs": "SqsQueue", "sns": "SnsTopic", "events": "EventRule"},
+    "sts": {"iam": "iam:User"},
+}
+"""The services whose backends moto uses directly. Each is restored, too, if it has records of the given kind."""
 
 MAX_METRIC_DATAPOINTS = 100_000
 """CloudWatch keeps only this many of the newest values. moto itself never drops any."""
@@ -61,6 +91,7 @@ class MotoMount:
         before_hooks: Mapping[str, Callable[[Any], None]] | None = None,
         after_hooks: Mapping[str, Callable[[Any], None]] | None = None,
         long_poll_slots: LongPollSlots | None = None,
+        persist_in: RegionState | None = None,
     ) -> None:
         """Set up moto for one AWS Region.
 
@@ -70,6 +101,7 @@ class MotoMount:
 
         `share_lock_with` is another Region's mount, because moto serves one request at a time in all Regions.
         `long_poll_slots` limits how many long polls may wait for a message at once.
+        Without `persist_in`, resources are kept only in memory.
         """
         self._metrics, self._account, self._region, self._alarms = metrics, account, region, alarms
         self._before_hooks, self._after_hooks = before_hooks or {}, after_hooks or {}
@@ -80,6 +112,11 @@ class MotoMount:
         )
         """Notified after each request, so that long polls check for a message again."""
         self._apps: dict[str, WSGIApplication] = {}
+        self._persist_in = persist_in
+        self._persisters: dict[tuple[str, str], Persister] = (
+            share_lock_with._persisters if share_lock_with is not None else {}
+        )
+        """The persisters of all Regions, by `_persister_key`."""
 
     def supports(self, service: str) -> bool:
         return service in MOTO_SERVICES
@@ -90,7 +127,8 @@ class MotoMount:
         environ = {**environ, "RAW_URI": environ.get("REQUEST_URI") or environ.get("PATH_INFO", "/")}
         try:
             with self._locked_app(service) as app:
-                response = _call_wsgi_app(app, environ)
+                persister, handler = self._find_persister(service), partial(_call_wsgi_app, app)
+                response = persister.serve(environ, handler) if persister else handler(environ)
         except NotImplementedError as error:
             raise not_implemented_error(f"This operation of {service}") from error
         except AssertionError as error:
@@ -108,6 +146,8 @@ class MotoMount:
     def locked_backend(self, service: str) -> Iterator[Any]:
         """Yield moto's backend for a service in this Region, for direct access under the lock."""
         with self._locked_app(service):
+            if persister := self._find_persister(service):
+                persister.mark_all()
             yield self._get_backend(service)
 
     @contextmanager
@@ -122,7 +162,12 @@ class MotoMount:
                 self._publish_alarms(self._alarms())
             if service in self._before_hooks:
                 self._before_hooks[service](self._get_backend(service))
-            yield app
+            try:
+                yield app
+            finally:  # A request that fails may have changed something first.
+                for name in (service, *RELATED_SERVICES.get(service, ())):
+                    if persister := self._find_persister(name):
+                        persister.save()
             if service in self._after_hooks:
                 self._after_hooks[service](self._get_backend(service))
             self._lock.notify_all()
@@ -160,10 +205,18 @@ class MotoMount:
     def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
             module = importlib.import_module("moto.moto_server.werkzeug_app")
-            self._apps[service] = module.create_backend_app(service)
             if service == "ec2":
-                with patch_default_vpc_ids():
-                    self._get_backend("ec2")
+                # Creating the application would create us-east-1's backend, with random ids.
+                for region in (self._region, "us-east-1"):
+                    with patch_default_vpc_ids():
+                        self._get_backend("ec2", region)
+            app = module.create_backend_app(service)
+            if service == "ec2":
+                patch_vpc_endpoint_services()
+            elif service == "iam":
+                resolve_name("aurora_lab.emulator.controlplane.moto.managed_policies:patch_iam")(
+                    self._get_backend("iam")
+                )
             elif service == "kms":
                 patch_kms(self._get_backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
                 patch_aws_managed_keys(self._get_backend("kms"))
@@ -175,13 +228,37 @@ class MotoMount:
                 patch_sns(self._get_backend("sns"))
             elif service == "events":
                 patch_eventbridge(self._get_backend("events"), self._get_backend)
+            self._restore(service, app)
+            self._apps[service] = app
+            self._restore_related(service)
         return self._apps[service]
 
-    def _get_backend(self, service: str) -> Any:
+    def _restore(self, service: str, app: WSGIApplication) -> None:
+        if self._persist_in is not None and service in PERSISTERS and self._find_persister(service) is None:
+            persister = resolve_name(PERSISTERS[service])(self._persist_in, self._get_backend(service), app)
+            self._persisters[self._persister_key(service)] = persister
+
+    def _restore_related(self, service: str) -> None:
+        if (region := self._persist_in) is None:
+            return
+        for related, kind in RELATED_SERVICES.get(service, {}).items():
+            owner = region.regions.first if related in GLOBAL_SERVICES else region
+            if related not in self._apps and owner.store.all(Kind(kind)):
+                with self._locked_app(related):
+                    log.debug("restored %s for %s", related, service)
+
+    def _persister_key(self, service: str) -> tuple[str, str]:
+        return service, "" if service in GLOBAL_SERVICES else self._region
+
+    def _find_persister(self, service: str) -> Persister | None:
+        return self._persisters.get(self._persister_key(service))
+
+    def _get_backend(self, service: str, region: str = "") -> Any:
+        region = region or self._region
         backends = importlib.import_module("moto.backends").get_backend(service)
         account_backends = backends[self._account]
         # Resources that belong to no Region are stored under their partition.
-        return account_backends[self._region if self._region in account_backends.regions else "aws"]
+        return account_backends[region if region in account_backends.regions else "aws"]
 
 
 def _metric_value_fields(sample: MetricSample) -> dict[str, Any]:

@@ -51,6 +51,16 @@ def patch_kms(backend: Any, arn_prefix: str) -> None:
     backend.get_key_id = get_key_id
 
 
+def patch_vpc_endpoint_services() -> None:
+    """Make DescribeVpcEndpointServices list services without loading moto's backend for each of them.
+
+    Those backends take seconds to load, and some need packages that the lab doesn't install. Only S3's entries are
+    taken from its backend, because it also has a gateway endpoint.
+    """
+    vpcs: Any = importlib.import_module("moto.ec2.models.vpcs")
+    vpcs.IMPLEMENTED_ENDPOINT_SERVICES = vpcs.COVERED_ENDPOINT_SERVICES = ["s3"]
+
+
 def patch_cloudwatch(backend: Any) -> None:
     """Make CloudWatch validate periods, statistics and times as AWS does.
 
@@ -87,12 +97,12 @@ def patch_cloudwatch(backend: Any) -> None:
     def validate_alarm_request(params: dict[str, Any]) -> None:
         _validate_alarm(params, errors.ValidationError)
 
-    backend.get_metric_statistics = _with_validation(
+    backend.get_metric_statistics = with_validation(
         validate_statistics_request, backend.get_metric_statistics
     )
-    backend.get_metric_data = _with_validation(validate_data_request, backend.get_metric_data)
+    backend.get_metric_data = with_validation(validate_data_request, backend.get_metric_data)
     backend.put_metric_alarm = _with_aws_alarm_state(
-        backend, _with_validation(validate_alarm_request, backend.put_metric_alarm)
+        backend, with_validation(validate_alarm_request, backend.put_metric_alarm)
     )
 
 
@@ -156,10 +166,10 @@ def patch_sns(backend: Any) -> None:
             raise not_implemented_error("The parameter PhoneNumber of Publish")
 
     backend.subscribe = subscribe_queue
-    backend.publish = _with_validation(validate_publish_request, backend.publish)
+    backend.publish = with_validation(validate_publish_request, backend.publish)
 
 
-def _with_validation(
+def with_validation(
     validate: Callable[[dict[str, Any]], None], method: Callable[..., Any]
 ) -> Callable[..., Any]:
     """Wrap a moto method so that `validate` is first called with its arguments by name."""

@@ -113,7 +113,9 @@ class ClusterPrivate(_GlobalField, total=False):
     """An upgrade that waits for the maintenance window."""
     rotated_at: str
     """The time at which RDS generated the managed master password."""
-    rotation_days: int
+    rotation_days: float
+    rotation_rules: dict[str, Any]
+    """The schedule as RotateSecret got it."""
     rotates: bool
     """Whether the managed password is rotated on a schedule."""
     renamed: bool

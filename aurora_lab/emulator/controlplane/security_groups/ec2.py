@@ -145,4 +145,4 @@ def _rule_to_document(rule: Any) -> Document:
 
 
 def _read_tags(resource: Any) -> dict[str, str]:
-    return {tag["key"]: tag["value"] for tag in resource.get_tags()}
+    return dict(resource.ec2_backend.tags.get(resource.id, {}))  # `get_tags` would search all of EC2's tags.

@@ -1,23 +1,22 @@
 """Looks up and validates the KMS keys that encrypt clusters and snapshots (FACTS 11.13, 11.16).
 
-moto provides KMS (see `moto/mount.py`). This module never imports moto, because no key exists until KMS has been
-used. It doesn't take moto's lock either, so callers may hold any other lock: each lookup copies a dictionary
-atomically.
+It reads the records that `moto/persistence/kms.py` stores, so it needs neither moto nor its lock.
 
-moto loses its keys when the region stops. An unknown key therefore doesn't affect an existing cluster, and is
-rejected only for a new cluster or snapshot.
+Older releases lost their keys when the region stopped. An unknown key therefore doesn't affect an existing cluster,
+and is rejected only for a new cluster or snapshot.
 """
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.resources.documents import EncryptableDocument
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, Kind
+
+KMS_KEY: Final = Kind[Document]("kms:Key")
 
 AWS_MANAGED_KEY = "alias/aws/rds"
 """The alias of the key that AWS manages for RDS. It can't be disabled or deleted."""
@@ -56,10 +55,14 @@ def find_kms_key(region: RegionState, name: str) -> KmsKey | None:
     for alias, key_id in AWS_MANAGED_KEY_IDS.items():
         if id_or_alias in (alias, key_id):
             return KmsKey(default_kms_key_arn(region, alias), ENABLED)
-    keys = _moto_keys(region)
-    match = keys.get(id_or_alias) or next((key for key in keys.values() if id_or_alias in key.aliases), None)
+    keys = region.store.view(KMS_KEY)
+    match = keys.get(id_or_alias) or next(
+        (key for key in keys.values() if id_or_alias in key["Aliases"]), None
+    )
     return (
-        None if match is None else KmsKey(match.arn, match.key_state, match.key_spec == "SYMMETRIC_DEFAULT")
+        None
+        if match is None
+        else KmsKey(match["Arn"], match["KeyState"], match["KeySpec"] == "SYMMETRIC_DEFAULT")
     )
 
 
@@ -67,13 +70,6 @@ def has_inaccessible_key(region: RegionState, document: EncryptableDocument) -> 
     """Return whether a cluster, snapshot or backup has a key that exists in KMS but isn't enabled."""
     key = find_kms_key(region, document["KmsKeyId"]) if document.get("KmsKeyId") else None
     return key is not None and key.state != ENABLED
-
-
-def _moto_keys(region: RegionState) -> Mapping[str, Any]:
-    backends = getattr(sys.modules.get("moto.kms.models"), "kms_backends", {})
-    # Indexing with `[]` would make moto create a missing backend.
-    backend = backends.get(region.account, {}).get(region.name)
-    return {} if backend is None else dict(backend.keys)
 
 
 def resolve_kms_key_param(region: RegionState, params: Any) -> None:

@@ -54,6 +54,10 @@ class RegionDirectory(ABC):
     def get(self, name: str) -> RegionState | None:
         """Return the open Region with this name, if any."""
 
+    @abstractmethod
+    def open(self, name: str) -> RegionState | None:
+        """Return the Region, creating it if necessary, or None if AWS has no such Region."""
+
 
 class RegionState(ABC):
     """The state of one Region. Any thread may call its methods."""

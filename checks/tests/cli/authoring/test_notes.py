@@ -8,10 +8,7 @@ from pathlib import Path
 import click.testing
 import pytest
 
-from aurora_lab.cli.authoring.build import (
-    build_learner_notebook,
-    build_solved_notebook,
-)
+from aurora_lab.cli.authoring.build import build_learner_notebook, build_solved_notebook
 from aurora_lab.cli.authoring.lint import lint_lesson
 from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.main import main

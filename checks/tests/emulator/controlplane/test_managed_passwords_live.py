@@ -88,10 +88,19 @@ def test_managed_password_rotates_on_request_and_cannot_be_changed_directly(regi
     assert [event["Message"] for event in events].count("Reset master credentials.") == 2
 
     # The calls with which Terraform creates and destroys an `aws_secretsmanager_secret_rotation`.
-    for rules in ({"AutomaticallyAfterDays": 1001}, {"ScheduleExpression": "rate(10 days)"}):
+    for rules in ({"AutomaticallyAfterDays": 1001}, {"ScheduleExpression": "rate(3 hours)"}):
         expect_aws_error(
             secrets.rotate_secret, "InvalidParameterException", SecretId=arn, RotationRules=rules
         )
+    rate = {"ScheduleExpression": "rate(15 days)", "Duration": "3h"}
+    rotated = secrets.rotate_secret(SecretId=arn, RotationRules=rate)
+    assert (rotated["ARN"], rotated["Name"]) == (arn, secrets.describe_secret(SecretId=arn)["Name"])
+    eventually(
+        lambda: secrets.get_secret_value(SecretId=arn)["VersionId"] == rotated["VersionId"],
+        "the version that RotateSecret returned is the current one",
+    )
+    region.wait_available(name)
+    assert secrets.describe_secret(SecretId=arn)["RotationRules"] == rate
     secrets.rotate_secret(SecretId=arn, RotationRules={"AutomaticallyAfterDays": 30}, RotateImmediately=False)
     description = secrets.describe_secret(SecretId=arn)
     assert (description["RotationEnabled"], description["RotationRules"]) == (

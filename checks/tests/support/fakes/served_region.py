@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import json
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
@@ -15,7 +16,7 @@ from aurora_lab.emulator.controlplane.interfaces import HttpApplications
 from support.api.stub_server import boto_client
 from support.fakes.region import FakeRegion, start_fake_region
 
-MOTO_SERVICES = ("sqs", "sns", "events", "logs", "cloudwatch", "secretsmanager")
+MOTO_SERVICES = ("sqs", "sns", "events", "cloudwatch", "secretsmanager")
 """moto keeps their state in memory for the whole process, so only one served region can run at a time."""
 
 
@@ -25,8 +26,8 @@ class ServedRegion:
     def __init__(self, region: FakeRegion, server: HttpServer) -> None:
         self.region, self.server = region, server
 
-    def boto_client(self, service: str) -> Any:
-        return boto_client(self.server, service)
+    def boto_client(self, service: str, region: str = "us-west-2") -> Any:
+        return boto_client(self.server, service, region)
 
     @cached_property
     def rds(self) -> Any:
@@ -68,8 +69,20 @@ def start_served_region(
     with start_region(folder) as region:
         for service in MOTO_SERVICES:
             get_backend(service)[region.account][region.name].reset()
+        _forget_persisted_services()
         server = start_http_server(HttpApplications(region, "fake", lambda: "", lambda: None).app)
         try:
             yield ServedRegion(region, server)
         finally:
             server.close()
+
+
+def _forget_persisted_services() -> None:
+    """Drop the backends in all Regions, without importing a service that no test has used."""
+    for service in ("ec2", "iam", "kms", "logs", "s3"):
+        if f"moto.{service}.models" in sys.modules:
+            backends = importlib.import_module("moto.backends").get_backend(service)
+            if service == "s3":
+                for _, _, backend in backends.iter_backends():
+                    backend.reset()
+            backends.clear()

@@ -88,8 +88,9 @@ def test_cluster_with_disabled_key_is_inaccessible_until_key_is_enabled(region: 
 
 
 def test_looking_up_default_or_unknown_key_does_not_import_moto_kms(monkeypatch: pytest.MonkeyPatch) -> None:
+    store = SimpleNamespace(view=lambda _kind: {})
     monkeypatch.delitem(sys.modules, "moto.kms.models", raising=False)
-    region = cast(Any, SimpleNamespace(name="us-west-2", account="123456789012"))
+    region = cast(Any, SimpleNamespace(name="us-west-2", account="123456789012", store=store))
     arn_prefix = "arn:aws:kms:us-west-2:123456789012"
     assert find_kms_key(region, "alias/aws/rds") == KmsKey(default_kms_key_arn(region), "Enabled")
     assert find_kms_key(region, f"{arn_prefix}:key/forgotten") is None
@@ -160,7 +161,7 @@ def test_cluster_without_key_for_seven_days_can_only_be_restored_from_backup() -
 
 
 @pytest.mark.ci("long scenes")
-def test_inaccessible_cluster_can_be_started_after_region_restart_forgets_key() -> None:
+def test_disabled_key_still_blocks_its_cluster_after_the_region_is_killed() -> None:
     with start_local_region() as region:
         key = create_key(region)
         lost, other = region.create_cluster(KmsKeyId=key), region.create_cluster(instances=0, KmsKeyId=key)
@@ -171,6 +172,8 @@ def test_inaccessible_cluster_can_be_started_after_region_restart_forgets_key() 
         region.kill()
         region.start()
         wait_for_status(region, lost, RECOVERABLE)
+        expect_aws_error(region.rds.start_db_cluster, NOT_ACCESSIBLE, DBClusterIdentifier=lost)
+        region.boto_client("kms").enable_key(KeyId=key)
         region.rds.start_db_cluster(DBClusterIdentifier=lost)
         region.wait_available(lost)
         assert region.query(region.describe_cluster(lost)["Endpoint"], "SELECT answer FROM kept") == [(42,)]

@@ -1,0 +1,50 @@
+"""Converts between the fields of stored records and the values in moto's objects."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from aurora_lab.emulator.controlplane.store import Document
+
+Fields = Mapping[str, str]
+"""The attribute of a moto object that corresponds to each field of a record."""
+
+MIN_MILLISECONDS = 1e11
+"""A Unix time above this is in milliseconds. In seconds, it would be after the year 5000."""
+
+
+def read_fields(model: Any, fields: Fields) -> Document:
+    return {field: getattr(model, attribute) for field, attribute in fields.items()}
+
+
+def write_fields(model: Any, record: Document, fields: Fields) -> None:
+    """Set the attributes from a record. If an older record lacks a field, the attribute keeps its default."""
+    for field, attribute in fields.items():
+        if field in record:
+            setattr(model, attribute, copy.deepcopy(record[field]))
+
+
+def dump_time(value: datetime | float) -> str:
+    """Return a time in ISO 8601. Depending on its version, moto uses datetimes, seconds or milliseconds."""
+    if not isinstance(value, datetime):
+        value = datetime.fromtimestamp(value / 1000 if value > MIN_MILLISECONDS else value, UTC)
+    return value.replace(tzinfo=value.tzinfo or UTC).isoformat()
+
+
+def load_time(text: str, like: datetime | float | None = None) -> Any:
+    """Return a stored time in the same representation as `like`. The default is a naive datetime in UTC."""
+    value = datetime.fromisoformat(text)
+    if isinstance(like, int | float):
+        return round(value.timestamp() * 1000) if like > MIN_MILLISECONDS else value.timestamp()
+    return value if like is not None and like.tzinfo else value.replace(tzinfo=None)
+
+
+def dump_tags(tags: Iterable[Mapping[str, str]]) -> dict[str, str]:
+    return {tag["Key"]: tag.get("Value", "") for tag in tags}
+
+
+def load_tags(tags: Mapping[str, str]) -> list[dict[str, str]]:
+    return [{"Key": key, "Value": value} for key, value in tags.items()]

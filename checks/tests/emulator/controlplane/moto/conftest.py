@@ -1,0 +1,3 @@
+from support.fakes.restartable_region import restartable
+
+__all__ = ["restartable"]

@@ -1,0 +1,39 @@
+"""Tests that log groups survive a restart."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from support.fakes.restartable_region import RestartableRegion
+
+
+def test_groups_keep_their_settings_and_streams(restartable: RestartableRegion) -> None:
+    logs = restartable.client("logs")
+    for name in ("/shop", "/gone"):
+        logs.create_log_group(logGroupName=name, tags={"team": "shop"})
+        logs.create_log_stream(logGroupName=name, logStreamName="web")
+    logs.delete_log_group(logGroupName="/gone")
+    logs.put_retention_policy(logGroupName="/shop", retentionInDays=7)
+    metric = {"metricName": "errors", "metricNamespace": "shop", "metricValue": "1"}
+    logs.put_metric_filter(
+        logGroupName="/shop", filterName="errors", filterPattern="ERROR", metricTransformations=[metric]
+    )
+    logs.put_resource_policy(policyName="events", policyDocument="{}")
+    arn = logs.describe_log_groups()["logGroups"][0]["logGroupArn"]
+    logs.tag_resource(resourceArn=arn, tags={"stage": "test"})
+
+    def describe() -> list[Any]:
+        logs = restartable.client("logs")
+        return [
+            restartable.client("resourcegroupstaggingapi").get_resources(ResourceTypeFilters=["logs"]),
+            logs.describe_log_groups(),
+            logs.describe_log_streams(logGroupName="/shop"),
+            logs.describe_metric_filters(),
+            logs.describe_resource_policies(),
+            logs.list_tags_for_resource(resourceArn=arn),
+        ]
+
+    restartable.assert_survives_restart(describe)
+    restartable.client("resourcegroupstaggingapi").untag_resources(ResourceARNList=[arn], TagKeys=["team"])
+    restartable.restart()
+    assert restartable.client("logs").list_tags_for_resource(resourceArn=arn)["tags"] == {"stage": "test"}
