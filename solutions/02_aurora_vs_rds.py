@@ -92,9 +92,16 @@ lab.predict("02.1", choice)
 #    `DBName` `shop`, **with a standby**, and the login from above (`**LOGIN`). Wait for it: `wait_for("rds-shop")`.
 # 2. Store the AZ of its standby in `standby`: you'll find it in what `instance("rds-shop")` returns.
 #
-# | Console | CLI | boto3 |
-# |---|---|---|
-# | the "Create database" form: engine, size, standby | `aws rds create-db-instance ... --multi-az` | `rds.create_db_instance(..., MultiAZ=True)` |
+# In boto3, step 1 is `rds.create_db_instance(..., MultiAZ=True)`; in the CLI, `create-db-instance --multi-az`.
+
+# %% [markdown]
+# **Or do step 1 in the console**, as in lesson 19. Click **Console** in the toolbar, and then **Create database**.
+# Switch the engine type from Aurora to **PostgreSQL**, and see which fields change. Choose **Dev/Test** and **Create a
+# standby instance**, and fill in the values above, with the user `baker` and the password `fresh-bread-1`. The
+# database's name is under **Additional configuration**.
+#
+# After you submit the form, click the answer cell, then **Show as code** and **Insert into notebook**. Write step 2
+# below the inserted code.
 
 # %% exercise="02.1"
 standby = ...
@@ -186,8 +193,8 @@ lab.predict("02.2", choice)
 # | RDS | `create-db-instance-read-replica` | `rds.create_db_instance_read_replica` |
 # | Aurora, for comparison | `create-db-instance` | `rds.create_db_instance(...)`, which `add` calls |
 #
-# For a replica, you also name the source: `SourceDBInstanceIdentifier`. In the console, you'll find both under
-# "Actions" for the existing database.
+# For a replica, you also name the source: `SourceDBInstanceIdentifier`. In the console, select each shop, and
+# compare their **Actions**: **Create read replica** for RDS, **Add reader** for Aurora.
 
 # %% exercise="02.2"
 rds_machines, aurora_machines = ..., ...
@@ -259,8 +266,8 @@ lab.predict("02.3", choice)
 # | RDS Multi-AZ | `reboot-db-instance --force-failover` | `rds.reboot_db_instance(..., ForceFailover=True)` |
 # | Aurora | `failover-db-cluster` | `rds.failover_db_cluster(DBClusterIdentifier=...)` |
 #
-# In the console, that's a reboot with failover, and a failover of the cluster. The script empties both tables first, so
-# you can run it as often as you like.
+# In the console, that's **Reboot** with failover for RDS, and **Failover** on an Aurora instance. The script empties
+# both tables first, so you can run it as often as you like.
 
 # %% exercise="02.3"
 fail_rds = partial(rds.failover_db_cluster, DBClusterIdentifier="rds-shop")

@@ -1,0 +1,77 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.region_view import RegionView
+
+from ..common import format_names
+from .common import CLUSTER, DATABASE, require_instance_available, require_museum, require_writer_name
+
+_TABLES_QUERY = "select tablename::text from pg_tables where schemaname = 'public'"
+_OTHER_DATABASES_QUERY = """select datname::text from pg_database
+  where datallowconn and not datistemplate and datname not in ('postgres', 'rdsadmin')"""
+
+_CREATE_TABLE = '-c "create table tickets (visitor text)"'
+_INSERT_ROWS = "-c \"insert into tickets values ('Ada'), ('Grace')\""
+
+
+def _psql_code(*options: str) -> str:
+    return "%%bash\n" + "".join(f'psql -q -h "$WRITER" {each}\n' for each in options)
+
+
+@exercise(
+    "19.2",
+    "Connect with psql",
+    hints=[
+        "This one is typed, not clicked: one psql command for each of the two statements.",
+        '`-h "$WRITER"` is the host, and `-c "..."` is a statement. In SQL, text goes between single quotes.',
+        "Almost the whole answer:\n"
+        'psql -h "$WRITER" -c "create table tickets (visitor text)"\n'
+        'psql -h "$WRITER" -c "insert into tickets values (\'Ada\'), ..."',
+    ],
+    wrong={
+        "no-table": Wrong(
+            _psql_code(f"-d museum {_CREATE_TABLE} {_INSERT_ROWS}"),
+            "If psql printed an error, start there. Note that `museum` is the cluster's name, and the database is "
+            "`postgres`. If your table has another name, run `alter table OLD rename to tickets`.",
+        ),
+        "other-database": Wrong(
+            _psql_code('-c "create database museum"', f"-d museum {_CREATE_TABLE} {_INSERT_ROWS}"),
+            "The lesson's later cells use the database `postgres`. Run your statements there: give psql only the "
+            'host, as in `psql -h "$WRITER" -c "..."`.',
+            _psql_code('-c "drop database museum with (force)"'),
+        ),
+        "empty": Wrong(
+            _psql_code(f"{_CREATE_TABLE} -c 'insert into tickets values (\"Ada\")'"),
+            "Add a row: `insert into tickets values ('Ada')`, with single quotes around the name. If you use "
+            "`begin`, also `commit`.",
+            _psql_code('-c "drop table tickets"'),
+        ),
+    },
+    prediction=Prediction(
+        "abc",
+        "c",
+        "Both use the same API, but the console fills in values of its own. It declines Extended Support, for "
+        "example, and the API's default accepts it [1.31].",
+        tempting="**a**. It's the same service, so people expect the same defaults.",
+        ask="You tried a cluster in the console, and now you script it. How do you get the same settings?",
+        question="You create one cluster in the console and one with the CLI, and choose only the name, the engine "
+        "and the login. Do their other settings match?",
+    ),
+)
+def check_tickets(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the table `tickets` has a committed row."""
+    writer = require_writer_name(require_museum(region))
+    require_instance_available(region.instances(CLUSTER)[writer])
+    tables = _list_tables(region, writer, DATABASE)
+    if "tickets" not in tables:
+        expected = f"A table `tickets` in the database `{DATABASE}`."
+        for (database,) in region.sql(writer, _OTHER_DATABASES_QUERY):
+            if "tickets" in _list_tables(region, writer, database):
+                raise Mistake("other-database", f"`tickets` is in the database `{database}`.", expected)
+        raise Mistake("no-table", f"The tables in `{DATABASE}`: {format_names(tables)}.", expected)
+    ((count,),) = region.sql(writer, "select count(*) from public.tickets")
+    if not count:
+        raise Mistake("empty", "The table `tickets` has no rows.", "At least one ticket.")
+    return Passed(f"You wrote to the cluster that you created. Rows in `tickets`: {count}.")
+
+
+def _list_tables(region: RegionView, instance: str, database: str) -> list[str]:
+    return [name for (name,) in region.sql(instance, _TABLES_QUERY, database=database)]

@@ -1,0 +1,461 @@
+# ---
+# jupyter:
+#   jupytext:
+#     formats: ipynb,py:percent
+#   aurora_lab:
+#     lesson: "19"
+#     title: Hands-on in the console
+#     minutes: 40
+#     objectives:
+#       - create a cluster, add a reader, fail over, resize and delete by clicking
+#       - find a cluster's endpoints, and connect to them with psql
+#       - turn each click into AWS CLI commands, and know where the console's defaults differ
+#     when_late: Skip 19.6. Nothing later depends on it.
+#   kernelspec:
+#     display_name: Python 3 (ipykernel)
+#     language: python
+#     name: python3
+# ---
+
+# %% [markdown] picture="19_one_api.png"
+# ## Three tools, one API
+#
+# ![The console, the AWS CLI and boto3 all call the RDS API, which manages the cluster. psql connects to the cluster's
+# endpoints](attachment:19_one_api.png)
+#
+# The **console** is AWS's website for managing your resources. It calls the same API as the CLI and boto3 did in
+# lesson 00. In this lesson, you run a museum's ticket database by clicking, and see the commands behind each click.
+#
+# Run the next cell. It sets the login for psql, and opens the lab's console beside this notebook. For more room, close
+# the file browser on the left.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 19.1 | 19.2 | 19.3 | 19.4 | 19.5 | 19.6 | 19.7 |
+# |---|---|---|---|---|---|---|---|
+# | minutes | 8 | 7 | 4 | 4 | 5 | 5 | 7 |
+#
+# Show Insert into notebook once on the projector. A check turns green without it, but a grader gives no points.
+
+# %%
+import os
+
+import boto3
+
+from aurora_lab import lab
+
+os.environ.update(PGUSER="postgres", PGPASSWORD="open-daily-19", PGDATABASE="postgres")
+rds = boto3.client("rds")
+lab.console()
+
+# %% [markdown]
+# ## 1 · Create a cluster
+#
+# **Predict.** In lesson 00, `aws rds create-db-cluster` created a cluster without instances. What does the console's
+# form create?
+#
+# - **a** the same: an empty cluster
+# - **b** a cluster and its writer instance
+# - **c** an instance without a cluster
+
+# %% predict="19.1"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("19.1", choice)
+
+# %% [markdown]
+# ### 19.1 Create a cluster
+#
+# In the console, click **Create database**, and choose **Easy create**. Fill in the form, and submit it.
+#
+# | field | value |
+# |---|---|
+# | Engine type | Aurora (PostgreSQL Compatible) |
+# | DB instance size | Dev/Test |
+# | DB cluster identifier | `museum` |
+# | Master username | `postgres` |
+# | Master password, twice | `open-daily-19` |
+#
+# A grader sees only this notebook, so **record each action** here:
+#
+# 1. Click the answer cell below.
+# 2. In the console's green banner, click **Show as code**, and then **Insert into notebook**. (If the banner is gone,
+#    look under **Code history**.)
+# 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done.
+
+# %% exercise="19.1" language="bash"
+# ### BEGIN SOLUTION
+# aws rds create-db-cluster --db-cluster-identifier museum --engine aurora-postgresql \
+#   --master-username postgres --master-user-password "$PGPASSWORD" \
+#   --backup-retention-period 7 \
+#   --engine-lifecycle-support open-source-rds-extended-support-disabled \
+#   --query DBCluster.Status --output text
+# aws rds create-db-instance --db-instance-identifier museum-instance-1 \
+#   --db-cluster-identifier museum --engine aurora-postgresql \
+#   --db-instance-class db.t4g.large --query DBInstance.DBInstanceStatus --output text
+# aws rds wait db-instance-available --db-instance-identifier museum-instance-1
+# ### END SOLUTION
+
+# %% check="19.1"
+lab.check("19.1")
+
+# %% [markdown]
+# Read the code in your answer cell. One click made two calls, and the console named the writer after the cluster
+# [1.29]. The last command waits for the instance; in the console, you watch the **Status** column instead.
+#
+# ## 2 · Compare, and connect
+#
+# **Predict.** The next cell creates a second cluster with the CLI, from only a name, an engine and a login. Will its
+# other settings match those of `museum`?
+#
+# - **a** yes: both use the API's defaults
+# - **b** the CLI refuses: it needs every setting
+# - **c** no: the console has its own defaults
+
+# %% predict="19.2"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("19.2", choice)
+
+# %% language="bash"
+# aws rds create-db-cluster --db-cluster-identifier from-cli --engine aurora-postgresql \
+#   --master-username "$PGUSER" --master-user-password "$PGPASSWORD" > /dev/null
+# aws rds wait db-cluster-available --db-cluster-identifier from-cli
+#
+# echo "cluster, days of backups, Extended Support:"
+# aws rds describe-db-clusters --output text --query \
+#   "DBClusters[].[DBClusterIdentifier, BackupRetentionPeriod, EngineLifecycleSupport]"
+#
+# aws rds delete-db-cluster --db-cluster-identifier from-cli --skip-final-snapshot > /dev/null
+
+# %% [markdown]
+# The CLI's cluster keeps backups for only one day [11.1]. It also accepts **Extended Support**, a fee for running an
+# old engine version, which the console declines [1.31]. So when you turn clicks into a script, copy the options, too.
+#
+# Now find out where to connect. In the console, click the name `museum`. The **Connectivity & security** tab lists the
+# cluster's endpoints. The next cell gets the same host names from the API, and stores them in `$WRITER` and `$READER`.
+
+# %%
+cluster = rds.describe_db_clusters(DBClusterIdentifier="museum")["DBClusters"][0]
+os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
+os.environ.update(PGUSER=cluster["MasterUsername"], PGPORT=str(cluster["Port"]))
+print("writer endpoint:", cluster["Endpoint"])
+print("reader endpoint:", cluster["ReaderEndpoint"])
+
+# %% [markdown]
+# ### 19.2 Connect with psql
+#
+# Sell the first tickets. In the answer cell, run these two statements through the writer endpoint. For each one, type
+# `psql -h "$WRITER" -c "..."` on a line of its own, with the statement in place of the dots.
+#
+# ```sql
+# create table tickets (visitor text)
+# insert into tickets values ('Ada'), ('Grace'), ('Edgar')
+# ```
+
+# %% exercise="19.2" language="bash"
+# ### BEGIN SOLUTION
+# psql -h "$WRITER" -c "create table tickets (visitor text)"
+# psql -h "$WRITER" -c "insert into tickets values ('Ada'), ('Grace'), ('Edgar')"
+# ### END SOLUTION
+
+# %% check="19.2"
+lab.check("19.2")
+
+# %% [markdown]
+# ## 3 · Add a reader
+#
+# A **reader** is an instance that answers queries but accepts no writes. It takes load off the writer, and can replace
+# it after a failure [4.7].
+#
+# **Predict.** The console has an action named **Add reader**. Which CLI command is behind it?
+#
+# - **a** `add-db-reader`
+# - **b** `create-db-instance`, as for the writer
+# - **c** `modify-db-cluster`, with a number of readers
+
+# %% predict="19.3"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("19.3", choice)
+
+# %% [markdown]
+# ### 19.3 Add a reader
+#
+# 1. Go back to **Databases**, and select the row `museum` with the round button at its left.
+# 2. Choose **Actions** > **Add reader**, and submit the form as it is.
+# 3. Record the action: click the answer cell, then **Show as code** and **Insert into notebook**. Run the cell.
+
+# %% exercise="19.3" language="bash"
+# ### BEGIN SOLUTION
+# aws rds create-db-instance --db-instance-identifier museum-instance-2 \
+#   --db-cluster-identifier museum --engine aurora-postgresql \
+#   --db-instance-class db.t4g.large --query DBInstance.DBInstanceStatus --output text
+# aws rds wait db-instance-available --db-instance-identifier museum-instance-2
+# ### END SOLUTION
+
+# %% check="19.3"
+lab.check("19.3")
+
+# %% [markdown]
+# ## 4 · Observe the endpoints
+#
+# Open **Live map** in the console, and follow the line from each endpoint to its instance.
+#
+# | endpoint | connects you to | use it for |
+# |---|---|---|
+# | writer endpoint | the current writer [3.1] | everything that writes |
+# | reader endpoint | a reader, or the writer if there is none [3.11] | queries that only read |
+# | instance endpoint | always the same instance [3.3] | troubleshooting |
+#
+# **Predict.** You sold the tickets before the reader existed. How many of them does it see?
+#
+# - **a** none: only newer rows
+# - **b** some: it's still copying them
+# - **c** all of them
+
+# %% predict="19.4"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("19.4", choice)
+
+# %% [markdown]
+# ### 19.4 Query the reader endpoint
+#
+# Run this query with psql through the **reader** endpoint. It shows which instance answers [7.34], and how many tickets
+# that instance sees.
+#
+# ```sql
+# select aurora_db_instance_identifier(), count(*) from tickets
+# ```
+
+# %% exercise="19.4" language="bash"
+# ### BEGIN SOLUTION
+# psql -h "$READER" -c "select aurora_db_instance_identifier(), count(*) from tickets"
+# ### END SOLUTION
+
+# %% check="19.4"
+lab.check("19.4")
+
+# %% [markdown]
+# ## 5 · Fail over
+#
+# In a **failover**, a reader becomes the writer. Aurora does that by itself when the writer fails. You can also ask for
+# one, to test your application.
+#
+# **Predict.** The CLI's command is `failover-db-cluster`. Which row do you select in the console to find **Failover**
+# under **Actions**?
+#
+# - **a** the cluster
+# - **b** an instance
+# - **c** either one
+
+# %% predict="19.5"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("19.5", choice)
+
+# %% [markdown]
+# ### 19.5 Fail over
+#
+# 1. Under **Databases**, open **Actions** for the cluster, and then for the reader. Where is **Failover**?
+# 2. Fail over once, and watch the **Role** column.
+# 3. Record the action in the answer cell, and run it.
+
+# %% exercise="19.5" language="bash"
+# ### BEGIN SOLUTION
+# aws rds failover-db-cluster --db-cluster-identifier museum \
+#   --target-db-instance-identifier museum-instance-2 --query DBCluster.Status --output text
+# aws rds wait db-cluster-available --db-cluster-identifier museum
+# aws rds wait db-instance-available --db-instance-identifier museum-instance-1
+# ### END SOLUTION
+
+# %% check="19.5"
+lab.check("19.5")
+
+# %% [markdown]
+# `$WRITER` still holds the same host name. See which instance answers there now, and whether a ticket is missing.
+
+# %% language="bash"
+# psql -h "$WRITER" -c "select aurora_db_instance_identifier(), count(*) from tickets"
+
+# %% [markdown]
+# The writer endpoint followed the writer, so an application keeps its settings. It does have to reconnect: a failover
+# closes the connections to the old writer [3.19].
+#
+# ## 6 · Modify an instance
+#
+# A new exhibition opens, and the reports need a larger reader. Each instance has a weekly **maintenance window**: half
+# an hour in which AWS may restart it [16.17].
+#
+# **Predict.** You choose a new instance class in the console, and accept everything else as proposed. When does the
+# class change?
+#
+# - **a** right away
+# - **b** in the next maintenance window
+# - **c** at the next failover
+
+# %% predict="19.6"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("19.6", choice)
+
+# %% [markdown]
+# ### 19.6 Resize the reader
+#
+# 1. Select the instance that is the reader **now**, and click **Modify**.
+# 2. Choose another **DB instance class**, such as `db.r6g.large`, and click **Continue**. (`t4g` classes are for light
+#    loads; `r6g` classes have more memory.)
+# 3. Read the summary, and see which schedule is selected. The exhibition can't wait: make the change happen now.
+# 4. Record the action in the answer cell, and run it.
+
+# %% exercise="19.6" language="bash"
+# ### BEGIN SOLUTION
+# aws rds modify-db-instance --db-instance-identifier museum-instance-1 \
+#   --db-instance-class db.r6g.large --apply-immediately \
+#   --query DBInstance.DBInstanceStatus --output text
+# aws rds wait db-instance-available --db-instance-identifier museum-instance-1
+# ### END SOLUTION
+
+# %% check="19.6"
+lab.check("19.6")
+
+# %% [markdown]
+# An instance is offline while its class changes [1.34]. To resize a writer with little downtime, resize a reader, and
+# then fail over to it.
+#
+# ## 7 · Delete the cluster
+#
+# On AWS, you pay for instances even while nobody uses them, so clean up.
+#
+# **Predict.** You delete the cluster in the console, and accept the form as proposed. What is left of the tickets?
+#
+# - **a** a snapshot, which is a backup that you can restore
+# - **b** nothing
+# - **c** a stopped cluster
+
+# %% predict="19.7"
+choice = "?"
+### BEGIN SOLUTION
+choice = "a"
+### END SOLUTION
+lab.predict("19.7", choice)
+
+# %% [markdown]
+# ### 19.7 Delete everything
+#
+# Use **Actions** > **Delete** three times. Record **each** action in the answer cell, and run it at the end.
+#
+# 1. Delete the reader. (Deleting the writer first would cause a needless failover.)
+# 2. Delete the writer.
+# 3. When both are gone, delete the cluster. Leave the form's options as they are.
+
+# %% exercise="19.7" language="bash"
+# ### BEGIN SOLUTION
+# for name in museum-instance-1 museum-instance-2; do
+#   aws rds delete-db-instance --db-instance-identifier "$name" \
+#     --query DBInstance.DBInstanceStatus --output text
+#   aws rds wait db-instance-deleted --db-instance-identifier "$name"
+# done
+# aws rds delete-db-cluster --db-cluster-identifier museum \
+#   --final-db-snapshot-identifier museum-final-snapshot \
+#   --query DBCluster.Status --output text
+# aws rds wait db-cluster-deleted --db-cluster-identifier museum
+# ### END SOLUTION
+
+# %% check="19.7"
+lab.check("19.7")
+
+# %% [markdown]
+# Open **Snapshots** in the console. The final snapshot stays, and AWS bills you for it until you delete it [11.5]. In
+# production, keep it: `--skip-final-snapshot` can leave you with no way back. Here, delete it now; you don't have to
+# record that.
+#
+# Did you record everything else? Press **Points** in the toolbar to see what a grader would give you.
+#
+# ## Summary
+#
+# | | console | CLI |
+# |---|---|---|
+# | a new cluster | comes with its writer [1.29] | is empty [1.26] |
+# | deletion protection, which blocks deleting the cluster | on for Production | off [1.30] |
+# | Extended Support | off | on [1.31] |
+# | a failover | select an instance | name the cluster [1.33] |
+# | a final snapshot | proposed | name it or skip it [1.36] |
+
+# %% [markdown]
+# ### Commands for work
+#
+# On AWS, these cost money. They use the default network, and let AWS Secrets Manager keep the password.
+#
+# ```bash
+# # Create database
+# aws rds create-db-cluster --db-cluster-identifier museum \
+#   --engine aurora-postgresql --master-username postgres \
+#   --manage-master-user-password \
+#   --backup-retention-period 7 --deletion-protection
+#
+# # The writer, then Add reader
+# for name in museum-1 museum-2; do
+#   aws rds create-db-instance --db-instance-identifier "$name" \
+#     --db-cluster-identifier museum --engine aurora-postgresql \
+#     --db-instance-class db.t4g.large
+#   aws rds wait db-instance-available --db-instance-identifier "$name"
+# done
+#
+# # Connectivity & security
+# aws rds describe-db-clusters --db-cluster-identifier museum \
+#   --query "DBClusters[0].[Endpoint, ReaderEndpoint]"
+# ```
+
+# %% [markdown]
+# Run these one at a time, and wait until the status is `available` again.
+#
+# ```bash
+# # Modify
+# aws rds modify-db-instance --db-instance-identifier museum-2 \
+#   --db-instance-class db.r6g.large --apply-immediately
+#
+# # Failover
+# aws rds failover-db-cluster --db-cluster-identifier museum \
+#   --target-db-instance-identifier museum-2
+#
+# # Delete
+# aws rds modify-db-cluster --db-cluster-identifier museum \
+#   --no-deletion-protection
+# aws rds delete-db-instance --db-instance-identifier museum-1
+# aws rds delete-db-instance --db-instance-identifier museum-2
+# aws rds delete-db-cluster --db-cluster-identifier museum \
+#   --final-db-snapshot-identifier museum-final
+# ```
+
+# %% [markdown]
+# ## What was real
+#
+# | real here | simulated here | only on AWS |
+# |---|---|---|
+# | the code behind each click | the console: AWS's words and steps, in the lab's design | AWS's pages, where Console-to-Code records your clicks [1.37] |
+# <!-- held by test_notebook_with_console_code_gets_full_points | test_notebook_with_console_code_gets_full_points -->
+# | psql, and the endpoints | a new cluster takes seconds | up to 20 minutes; a private cluster that your laptop can't reach [1.38] |
+# <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers | test_boto3_waiters_succeed_on_first_attempt -->
+# | a reader sees the writer's rows, and refuses writes | a new reader first copies the data; on AWS it doesn't [4.7] | one volume, shared by all instances |
+# <!-- held by test_readers_stream_writer_rows_and_reject_writes | test_start_reader_discards_incomplete_copy -->
+# | a failover loses no committed row | instance classes: all are equally fast | machines of that size, and bills |
+# <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
+
+# %% [markdown]
+# ## One more question
+#
+# Your failover was planned, and the writer was healthy. What happens to the tickets if it crashes in the middle of a
+# sale? In lesson 01, you'll crash one and find out.
