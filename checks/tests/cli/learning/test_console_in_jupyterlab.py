@@ -78,8 +78,8 @@ def test_console_opens_beside_lesson_and_its_calls_go_into_answer_cell(lesson_pa
 
     expect(console.locator("html")).to_have_attribute("data-theme", "light")
     page.get_by_role("menuitem", name="Settings").click()
-    page.get_by_role("menuitem", name="Theme").first.click()
-    page.get_by_role("menuitem", name="JupyterLab Dark", exact=True).click()
+    page.locator(".lm-Menu").get_by_text("Theme", exact=True).click()
+    page.locator(".lm-Menu").get_by_text("JupyterLab Dark", exact=True).click()
     expect(console.locator("html")).to_have_attribute("data-theme", "dark")
 
     page.locator(".lm-TabBar-tab", has_text="Aurora console").locator(".lm-TabBar-tabCloseIcon").click()
