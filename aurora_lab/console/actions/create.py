@@ -320,9 +320,13 @@ def _create(
     if not plan.is_aurora:
         instances = [database]
     elif form.value("reader"):
-        zone = next(
+        subnet_zones = {
+            item["SubnetAvailabilityZone"]["Name"] for item in instances[0]["DBSubnetGroup"]["Subnets"]
+        }
+        other_zones = [
             zone for zone in database["AvailabilityZones"] if zone != instances[0].get("AvailabilityZone")
-        )
+        ]
+        zone = next((zone for zone in other_zones if zone in subnet_zones), other_zones[0])
         instances.append(_create_instance(form, aws, database, 2, tags, AvailabilityZone=zone))
     for instance in instances:
         aws.record_wait("db_instance_available", DBInstanceIdentifier=instance["DBInstanceIdentifier"])

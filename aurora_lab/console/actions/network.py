@@ -10,10 +10,12 @@ from aurora_lab.console.actions.base import Outcome, Submit, Target
 from aurora_lab.console.actions.settings import Undo
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.context import database_url
-from aurora_lab.console.errors import NotFoundError
+from aurora_lab.console.databases import Database
+from aurora_lab.console.errors import NotFoundError, RegionUnavailableError
 from aurora_lab.console.fields import Checkboxes, Choice, Number, Radio, Select, Text, choices
 from aurora_lab.console.forms import Form
 from aurora_lab.console.steps import Document, Variable
+from aurora_lab.emulator.client import client
 
 CLIENT_CIDR = "172.31.0.10/32"
 """The address that the region's security groups see for programs on this machine."""
@@ -79,6 +81,8 @@ def add_network(form: Form, aws: Aws, engine: str) -> CreateNetwork:
         subnets = [subnet["SubnetIdentifier"] for subnet in subnet_groups[DEFAULT_GROUP]["Subnets"]]
         if vpc == NEW:
             vpc_id, subnets = _create_vpc(aws, undo, engine)
+            if form.params("instance").get("PubliclyAccessible"):
+                _make_vpc_public(aws, undo, vpc_id)
         elif vpc != default_vpc:
             vpc_id = _capture_vpc_id(aws, subnet_group)
         name = _create_subnet_group(aws, undo, identifier, subnets) if subnet_group == NEW else subnet_group
@@ -118,6 +122,18 @@ def read_subnet_group(aws: Aws, document: Document) -> Document:
     if isinstance(group, dict):
         return group
     return aws.read_all("rds", "describe_db_subnet_groups", "DBSubnetGroups", DBSubnetGroupName=group)[0]
+
+
+def blocked_reasons(aws: Aws, database: Database) -> list[str]:
+    """Return the region's explanations of which inbound rule a database lacks. AWS has no API for this."""
+    try:
+        reasons = client.read_blocked_instances(aws.connection.info, aws.region)
+    except client.RegionError as error:
+        raise RegionUnavailableError(str(error)) from error
+    instances = database.document.get("DBClusterMembers", [database.document])
+    return list(
+        dict.fromkeys(filter(None, (reasons.get(item.get("DBInstanceIdentifier")) for item in instances)))
+    )
 
 
 def vpc_reference(aws: Aws, subnet_group: Document) -> str:
@@ -229,6 +245,17 @@ def _create_vpc(aws: Aws, undo: Undo, engine: str) -> tuple[str, list[str]]:
         )
         undo("ec2", "delete_subnet", SubnetId=subnet_ids[-1])
     return vpc_id, subnet_ids
+
+
+def _make_vpc_public(aws: Aws, undo: Undo, vpc_id: str) -> None:
+    """Give a VPC the internet gateway and the DNS hostnames that a publicly accessible instance needs."""
+    gateway_id = aws.capture(
+        "gateway_id", ("InternetGateway", "InternetGatewayId"), "ec2", "create_internet_gateway"
+    )
+    undo("ec2", "delete_internet_gateway", InternetGatewayId=gateway_id)
+    aws.call("ec2", "attach_internet_gateway", InternetGatewayId=gateway_id, VpcId=vpc_id)
+    undo("ec2", "detach_internet_gateway", InternetGatewayId=gateway_id, VpcId=vpc_id)
+    aws.call("ec2", "modify_vpc_attribute", VpcId=vpc_id, EnableDnsHostnames={"Value": True})
 
 
 def _create_subnet_group(aws: Aws, undo: Undo, identifier: str, subnet_ids: list[str]) -> str:

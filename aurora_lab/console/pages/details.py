@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from flask import Blueprint, render_template, request
 
+from aurora_lab.console.actions.network import blocked_reasons
 from aurora_lab.console.actions.registry import build_menu
 from aurora_lab.console.context import current_aws
 from aurora_lab.console.databases import Kind, find_database, walk
@@ -42,8 +43,9 @@ def show(kind: Kind, identifier: str) -> str:
 @blueprint.get("/<kind:kind>/<identifier>/security-groups")
 def security_groups(kind: Kind, identifier: str) -> str:
     aws = current_aws()
+    database = find_database(aws, kind, identifier)
     return render_template(
-        "part.html", panels=security_group_panels(aws, find_database(aws, kind, identifier))
+        "part.html", panels=security_group_panels(aws, database), warnings=blocked_reasons(aws, database)
     )
 
 

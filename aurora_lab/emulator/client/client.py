@@ -249,6 +249,15 @@ def call_lab_api(home: Home, route: str, body: dict[str, Any] | None = None, sec
         ) from error
 
 
+def read_blocked_instances(info: RegionInfo, region: str) -> dict[str, str]:
+    """Return why security groups keep users' programs from each blocked instance of a Region. Raise RegionError."""
+    try:
+        # A region of an older release doesn't list them.
+        return dict(_send_request(info, f"closed?region={region}", None).get("instances", {}))
+    except (OSError, HTTPException, ValueError) as error:
+        raise RegionError(NOT_RUNNING_MESSAGE) from error
+
+
 def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, seconds: float = 60.0) -> Any:
     request = urllib.request.Request(
         f"{info.url}/_lab/{route}",

@@ -147,7 +147,10 @@ class LabApi:
                 "events": self._region.store.events,
                 "problems": lambda: {"problems": all_failure_causes(region)},
                 "outages": lambda: {"zones": sorted(zone_outages(region))},
-                "closed": lambda: {"closed": _blocked_connection_reasons(region)},
+                "closed": lambda: {
+                    "closed": _blocked_connection_reasons(region),
+                    "instances": find_blocked_instances(region),
+                },
                 "ledger": self._region.ledger.export,
                 "connections": lambda: self.recent_connections(query.get("host")),
                 "capacity": lambda: self.capacity_history(query.get("cluster", "")),

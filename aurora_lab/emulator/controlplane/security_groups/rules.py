@@ -39,14 +39,16 @@ class TrafficSource:
     """A client's IP addresses and security groups, which inbound rules are matched against."""
 
     description: str
-    addresses: Sequence[str]
+    address: str
+    """The client's address in the default VPC."""
     groups: Sequence[str]
     rule_option: str
     """The option of `authorize-security-group-ingress` that selects this client."""
+    other_addresses: Sequence[str] = ()
 
 
 USER_PROGRAMS = TrafficSource(
-    "your programs", ("172.31.0.10",), (DEFAULT_SECURITY_GROUP,), f"--source-group {DEFAULT_SECURITY_GROUP}"
+    "your programs", "172.31.0.10", (DEFAULT_SECURITY_GROUP,), f"--source-group {DEFAULT_SECURITY_GROUP}"
 )
 """Users' programs as an EC2 instance in the default VPC, with its default group."""
 
@@ -61,13 +63,15 @@ def user_programs_source(region: RegionState, vpc_id: str) -> TrafficSource:
     if vpc is None:
         return USER_PROGRAMS
     hosts = vpc["RunningInstances"]
-    addresses = [*USER_PROGRAMS.addresses, *(host["PrivateIpAddress"] for host in hosts)]
+    addresses = [host["PrivateIpAddress"] for host in hosts if host["PrivateIpAddress"]]
     groups = [*USER_PROGRAMS.groups, *(group for host in hosts for group in host["GroupIds"])]
     if vpc_id == DEFAULT_VPC_ID:
-        return replace(USER_PROGRAMS, addresses=addresses, groups=groups)
+        return replace(USER_PROGRAMS, other_addresses=addresses, groups=groups)
     addresses += [_host_address(block, CLIENT_HOST_NUMBER) for block in vpc["SubnetCidrBlocks"].values()]
     groups.append(vpc["DefaultGroupId"])
-    return TrafficSource(USER_PROGRAMS.description, addresses, groups, f"--cidr {vpc['CidrBlock']}")
+    return replace(
+        USER_PROGRAMS, other_addresses=addresses, groups=groups, rule_option=f"--cidr {vpc['CidrBlock']}"
+    )
 
 
 def proxy_traffic_source(region: RegionState, proxy: Proxy) -> TrafficSource:
@@ -79,7 +83,7 @@ def proxy_traffic_source(region: RegionState, proxy: Proxy) -> TrafficSource:
     # Older releases let a proxy have no group.
     groups = proxy["VpcSecurityGroupIds"] or [DEFAULT_SECURITY_GROUP]
     return TrafficSource(
-        f"proxy {proxy['DBProxyName']}", ["172.31.0.20", *addresses], groups, f"--source-group {groups[0]}"
+        f"proxy {proxy['DBProxyName']}", "172.31.0.20", groups, f"--source-group {groups[0]}", addresses
     )
 
 
@@ -156,7 +160,9 @@ def _covers_source(rule: Mapping[str, Any], source: TrafficSource) -> bool:
         return rule["source_group"].get("GroupId") in source.groups
     with suppress(ValueError):
         network = ipaddress.ip_network(rule["ip_range"].get("CidrIp", ""), strict=False)
-        return any(ipaddress.ip_address(address) in network for address in source.addresses if address)
+        return any(
+            ipaddress.ip_address(address) in network for address in (source.address, *source.other_addresses)
+        )
     return False  # a rule for IPv6 or for a prefix list
 
 
