@@ -39,7 +39,7 @@ class ConsoleHandler(JupyterHandler):
     _app: ClassVar[Any] = None
     _app_lock: ClassVar[threading.Lock] = threading.Lock()
 
-    async def prepare(self, **options: Any) -> Any:  # type: ignore[override]
+    async def prepare(self, **options: Any) -> Any:
         if self._is_cross_origin():
             self.current_user = self._jupyter_current_user = None
             raise web.HTTPError(403, "The console doesn't answer other web pages.")
