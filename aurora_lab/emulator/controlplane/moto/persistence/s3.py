@@ -152,7 +152,7 @@ class S3Persister:
         @functools.wraps(method)
         def wrapper(bucket_name: str, *args: Any, **kwargs: Any) -> Any:
             version = method(bucket_name, *args, **kwargs)
-            if version is not None:
+            if version in self._ids:  # Older versions of moto may return one part of an object.
                 self._marked_versions[version] = bucket_name
             return version
 

@@ -39,16 +39,17 @@ GRANTEE_FIELDS: Final = {"ID": "id", "URI": "uri", "DisplayName": "display_name"
 class ContentFile:
     """Replaces moto's buffer for an object's content. It holds neither the content nor an open file."""
 
-    def __init__(self, path: Path) -> None:
-        self._path, self._offset = path, 0
+    def __init__(self, path: Path, start: int, size: int) -> None:
+        self._path, self._start, self._size, self._offset = path, start, size, 0
 
     def seek(self, offset: int) -> None:
         self._offset = offset
 
     def read(self, size: int = -1) -> bytes:
         with self._path.open("rb") as file:
-            file.seek(self._offset)
-            data = file.read(size)
+            file.seek(self._start + self._offset)
+            remaining = self._size - self._offset
+            data = file.read(remaining if size < 0 else min(size, remaining))
         self._offset += len(data)
         return data
 
@@ -71,11 +72,12 @@ def write_content(version: Any, path: Path) -> None:
 def release_content(version: Any, path: Path) -> None:
     """Free moto's copies of a version's content, and make it read the file instead."""
     version._value_buffer.close()
-    version._value_buffer = ContentFile(path)
+    version._value_buffer = ContentFile(path, 0, version.size)
     # To list versions, moto makes deep copies, which would hold the content of the whole bucket in memory.
     version.__deepcopy__ = partial(_copy_without_content, version)
     if version.multipart:
         version.multipart.dispose()
+        version.multipart = _load_upload(version, _dump_upload(version.multipart), path)
 
 
 def _copy_without_content(version: Any, _memo: object) -> Any:
@@ -165,14 +167,31 @@ def _load_object(backend: Any, record: Document, path: Path) -> Any:
     version: Any = models.FakeKey(
         record["Key"], b"", etag=record["ETag"], bucket_name=record["Bucket"], **owner
     )
-    release_content(version, path)
     write_fields(version, record, OBJECT_FIELDS)
+    release_content(version, path)
     version.checksum_value, version.acl = record["Checksum"], load_acl(record["Grants"])
     version.metadata.clear()
     version.metadata.update(record["Headers"])
     version._expiry = record["RestoreExpiryDate"] and load_time(record["RestoreExpiryDate"])
-    if upload := record["Upload"]:
-        version.multipart = models.FakeMultipart(record["Key"], version.metadata, **owner)
-        version.multipart.id, version.multipart.completed_part_sizes = upload["UploadId"], upload["PartSizes"]
-        version.multipart.partlist = list(range(1, len(upload["PartSizes"]) + 1))
+    if record["Upload"]:
+        version.last_modified = load_time(record["LastModified"])  # The parts show it, too.
+        version.multipart = _load_upload(version, record["Upload"], path)
     return version
+
+
+def _load_upload(version: Any, record: Document, path: Path) -> Any:
+    owner: dict[str, Any] = {"account_id": version.account_id, "region_name": version.region_name}
+    upload: Any = models.FakeMultipart(version.name, version.metadata, **owner)
+    upload.id, upload.completed_part_sizes = record["UploadId"], record["PartSizes"]
+    upload.partlist = list(range(1, len(record["PartSizes"]) + 1))
+    if not hasattr(
+        upload, "get_part_range"
+    ):  # Older versions of moto serve a part from an object of its own.
+        start = 0
+        for number, size in enumerate(record["PartSizes"], 1):
+            part = upload.set_part(number, b"")
+            part._value_buffer.close()
+            part._value_buffer, part.contentsize = ContentFile(path, start, size), size
+            part.last_modified = version.last_modified
+            start += size
+    return upload

@@ -103,13 +103,14 @@ def test_objects_keep_their_versions_and_metadata(restartable: RestartableRegion
             read(s3, "copy"),
             read(s3, "menu", VersionId=versions[0]),
             read(s3, "dump", Range="bytes=-5"),
-            s3.head_object(**BUCKET, Key="dump", PartNumber=1),
+            s3.head_object(**BUCKET, Key="dump", PartNumber=2),
             s3.get_object_tagging(**BUCKET, Key="menu", VersionId=versions[0]),
             s3.get_object_acl(**BUCKET, Key="copy"),
         ]
 
     restartable.assert_survives_restart(describe)
     assert read(restartable.client("s3"), "dump")["Body"] == bytes(5 << 20) + b"end"
+    assert read(restartable.client("s3"), "dump", PartNumber=2)["Body"] == b"end"
 
 
 def test_only_current_content_stays_on_disk_and_is_private(restartable: RestartableRegion, s3: Any) -> None:
