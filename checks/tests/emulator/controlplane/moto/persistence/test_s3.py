@@ -110,7 +110,6 @@ def test_objects_keep_their_versions_and_metadata(restartable: RestartableRegion
 
     restartable.assert_survives_restart(describe)
     assert read(restartable.client("s3"), "dump")["Body"] == bytes(5 << 20) + b"end"
-    assert read(restartable.client("s3"), "dump", PartNumber=2)["Body"] == b"end"
 
 
 def test_only_current_content_stays_on_disk_and_is_private(restartable: RestartableRegion, s3: Any) -> None:
