@@ -397,25 +397,26 @@ lab.check("19.7")
 # %% [markdown]
 # ### Commands for work
 #
-# On AWS, these cost money. They use the default network, and let AWS Secrets Manager keep the password.
+# These build a cluster named `orders`, and cost money on AWS. They use the default network, and let AWS Secrets
+# Manager keep the password.
 #
 # ```bash
 # # Create database
-# aws rds create-db-cluster --db-cluster-identifier museum \
+# aws rds create-db-cluster --db-cluster-identifier orders \
 #   --engine aurora-postgresql --master-username postgres \
 #   --manage-master-user-password \
 #   --backup-retention-period 7 --deletion-protection
 #
 # # The writer, then Add reader
-# for name in museum-1 museum-2; do
+# for name in orders-1 orders-2; do
 #   aws rds create-db-instance --db-instance-identifier "$name" \
-#     --db-cluster-identifier museum --engine aurora-postgresql \
-#     --db-instance-class db.t4g.large
+#     --db-cluster-identifier orders --db-instance-class db.t4g.large \
+#     --engine aurora-postgresql
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
 #
 # # Connectivity & security
-# aws rds describe-db-clusters --db-cluster-identifier museum \
+# aws rds describe-db-clusters --db-cluster-identifier orders \
 #   --query "DBClusters[0].[Endpoint, ReaderEndpoint]"
 # ```
 
@@ -424,20 +425,20 @@ lab.check("19.7")
 #
 # ```bash
 # # Modify
-# aws rds modify-db-instance --db-instance-identifier museum-2 \
+# aws rds modify-db-instance --db-instance-identifier orders-2 \
 #   --db-instance-class db.r6g.large --apply-immediately
 #
 # # Failover
-# aws rds failover-db-cluster --db-cluster-identifier museum \
-#   --target-db-instance-identifier museum-2
+# aws rds failover-db-cluster --db-cluster-identifier orders \
+#   --target-db-instance-identifier orders-2
 #
 # # Delete
-# aws rds modify-db-cluster --db-cluster-identifier museum \
+# aws rds modify-db-cluster --db-cluster-identifier orders \
 #   --no-deletion-protection
-# aws rds delete-db-instance --db-instance-identifier museum-1
-# aws rds delete-db-instance --db-instance-identifier museum-2
-# aws rds delete-db-cluster --db-cluster-identifier museum \
-#   --final-db-snapshot-identifier museum-final
+# aws rds delete-db-instance --db-instance-identifier orders-1
+# aws rds delete-db-instance --db-instance-identifier orders-2
+# aws rds delete-db-cluster --db-cluster-identifier orders \
+#   --final-db-snapshot-identifier orders-final
 # ```
 
 # %% [markdown]
