@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Hashable
 from datetime import UTC, datetime
 from time import monotonic, sleep
@@ -17,6 +18,11 @@ REPORT_AFTER_SECONDS = 5.0
 POLL_SECONDS = 0.1
 PROGRESS_POLL_SECONDS = 1.0
 """How often to probe for progress. It is less frequent, because a probe costs the region some work."""
+PERMANENT_CONNECT_ERROR = re.compile(
+    r"invalid \w+ value|invalid integer value|could not match \d+ |password authentication failed|no password supplied"
+    r'|(database|role) "[^"]*" does not exist'
+)
+"""libpq gives a failed connection no SQLSTATE, so only the message tells a wrong setting from a server that is down."""
 
 
 class StillWaitingError(TimeoutError):
@@ -64,16 +70,28 @@ def wait_while(
         raise StillWaitingError(f"{reason} {then}")
 
 
+def is_permanent_error(error: BaseException | None) -> bool:
+    """Return whether a PostgreSQL client's error is caused by its settings or its SQL, so that a retry can't help."""
+    import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+    return isinstance(error, psycopg.ProgrammingError | psycopg.DataError) or (
+        isinstance(error, psycopg.OperationalError) and bool(PERMANENT_CONNECT_ERROR.search(str(error)))
+    )
+
+
 def query_with_retry(
     get_connect_params: Callable[[], dict[str, Any]],
     query: str,
     values: tuple[Any, ...],
     seconds: float,
     progress: ProgressProbe = lambda: None,
+    *,
+    login_may_change: bool = False,
 ) -> list[tuple[Any, ...]] | None:
     """Run a query, retrying while no server answers or the server is read-only, like a former writer.
 
-    Return the rows, or None if the statement returns none.
+    Return the rows, or None if the statement returns none. A refused login is retried only if `login_may_change`, as
+    a managed password does while it is rotated.
     """
     import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
@@ -88,6 +106,8 @@ def query_with_retry(
                 cursor = session.execute(query.encode(), values)
                 rows = cursor.fetchall() if cursor.description else None
         except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
+            if is_permanent_error(error) and not login_may_change:
+                raise
             errors.append(error)
             return f"No server is answering at {params['host']} yet."
         return ""

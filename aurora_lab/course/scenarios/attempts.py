@@ -31,9 +31,9 @@ class Attempts(list[tuple[float, str]]):
         from aurora_lab.testing.write_probe import longest_gap  # noqa: PLC0415 - that module imports psycopg, which is slow
 
         success_times = [at for at, error in self if not error]
-        return round(
-            longest_gap([*success_times, *(at for at, _ in self[-1:])]), 2
-        )  # the outage may be ongoing
+        # The outage may have begun before the first attempt, and may be ongoing.
+        first, last = ([at for at, _ in attempts] for attempts in (self[:1], self[-1:]))
+        return round(longest_gap([*first, *success_times, *last]), 2)
 
     def __str__(self) -> str:
         counts = Counter(error for _, error in self if error)
@@ -46,6 +46,7 @@ class ReconnectingClient:
     def __init__(self, connect: Callable[[], Any], query: str, *values: Any) -> None:
         self._connect, self._query, self._values = connect, query, values
         self._session: Any = None
+        self.last_error: Exception | None = None
 
     def attempt_query(self) -> str:
         """Run the query once. Return the error message, or "" on success."""
@@ -56,6 +57,7 @@ class ReconnectingClient:
             self._session.execute(self._query, self._values)
         except psycopg.Error as error:
             self.close()
+            self.last_error = error
             return summarize_error(error)
         return ""
 

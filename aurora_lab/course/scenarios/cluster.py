@@ -329,7 +329,14 @@ class LabCluster:
         seconds = QUERY_RETRY_SECONDS if can_connect else 0.0
         progress = cluster_progress_probe(self.rds, self.name)
         login_params = self._token_params if self._master_uses_iam(cluster) else self.managed_password_params
-        return query_with_retry(lambda: {**writer, **login_params(cluster)}, query, values, seconds, progress)
+        return query_with_retry(
+            lambda: {**writer, **login_params(cluster)},
+            query,
+            values,
+            seconds,
+            progress,
+            login_may_change=True,
+        )
 
     def _master_uses_iam(self, cluster: Document) -> bool:
         if cluster.get("InternetAccessGatewayEnabled"):

@@ -17,7 +17,7 @@ from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.lesson_11 import Sale, Sell, run_conflict_trials
 from aurora_lab.course.scenarios.load_plot import show_database_load
 from aurora_lab.course.scenarios.replays import replay_trial
-from aurora_lab.course.waiting import query_with_retry, wait_while
+from aurora_lab.course.waiting import is_permanent_error, query_with_retry, wait_while
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home, default_home
@@ -185,7 +185,7 @@ class LabHelpers:
                         break
                     except psycopg.Error as error:
                         session = None
-                        if timeout.expired(str(error)):
+                        if is_permanent_error(error) or timeout.expired(str(error)):
                             waited = time.monotonic() - waiting_since
                             print_line(f"Nobody took order {number} for {waited:.1f} s. {error}")
                             return None

@@ -17,7 +17,12 @@ from aurora_lab.course.scenarios.attempts import (
 )
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.faults import injected_faults
-from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending
+from aurora_lab.course.waiting import (
+    REPORT_AFTER_SECONDS,
+    cluster_progress_probe,
+    is_permanent_error,
+    poll_while_pending,
+)
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
@@ -41,7 +46,8 @@ class FailoverScenario(Scenario):
         """Run a query repeatedly, start `incident` after half a second, and return the attempts.
 
         The client keeps the connection from `connect()`. After an error, it opens a new one for the next attempt. The
-        watch ends once the query has been succeeding again for a while.
+        watch ends once the query has been succeeding again for a while. If the first attempt fails because of the
+        client's settings or its SQL, that error is raised, and there is no incident.
         """
         attempts = Attempts()
         if not callable(incident):
@@ -60,12 +66,21 @@ class FailoverScenario(Scenario):
         )
         progress = cluster_progress_probe(self.cluster.rds, self.cluster.name)
         timeout.expired(progress())
+        succeeded_at, reported = time.monotonic(), set[str]()
         while successes < RECOVERED_ATTEMPTS:
             if not has_failed and (now := time.monotonic()) >= no_error_deadline:
                 if not incident_timer.is_alive() and self.cluster.describe()["Status"] == "available":
                     break
                 no_error_deadline = now + 1.0  # on a busy machine, the incident may only be starting
             error = client.attempt_query()
+            if not attempts and client.last_error and is_permanent_error(client.last_error):
+                incident_timer.cancel()
+                raise client.last_error
+            if not error:
+                succeeded_at = time.monotonic()
+            elif error not in reported and time.monotonic() > succeeded_at + REPORT_AFTER_SECONDS:
+                reported.add(error)
+                print_line(f"Waiting: the client's attempts are failing ({error}).")
             has_failed = has_failed or bool(error)
             attempts.append((time.monotonic() - incident_at, error))
             successes = successes + 1 if has_failed and not error else 0

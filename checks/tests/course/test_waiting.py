@@ -92,3 +92,17 @@ def test_cluster_progress_changes_with_status_and_new_events_only() -> None:
     assert len(values) == 3
     rds.events *= 2
     assert probe() in values, "repeated events are not progress"
+
+
+@pytest.mark.usefixtures("clock")
+@pytest.mark.parametrize("login_may_change", [False, True])
+def test_query_retries_wrong_password_only_if_login_may_change(
+    monkeypatch: pytest.MonkeyPatch, login_may_change: bool
+) -> None:
+    refusal = psycopg.OperationalError(
+        'connection failed: FATAL:  password authentication failed for user "me"'
+    )
+    monkeypatch.setattr(psycopg, "connect", connect := MagicMock(side_effect=refusal))
+    with pytest.raises(psycopg.OperationalError, match="password"):
+        query_with_retry(lambda: {"host": "shop"}, "select 1", (), 30, login_may_change=login_may_change)
+    assert (connect.call_count > 1) == login_may_change

@@ -12,4 +12,7 @@ def test_attempts_report_longest_downtime_and_error_counts() -> None:
     assert Attempts([(0.0, ""), (0.5, "gone"), (3.0, "gone")]).gap == 3.0, (
         "downtime that hasn't ended counts too"
     )
+    assert Attempts([(0.0, "gone"), (3.0, "gone")]).gap == 3.0, (
+        "a client that never succeeded was down throughout"
+    )
     assert (Attempts().gap, str(Attempts())) == (0, "no errors")

@@ -1,0 +1,23 @@
+"""Tests that lesson 08's watch ends at once if the client's settings can never work."""
+
+from __future__ import annotations
+
+from unittest.mock import MagicMock
+
+import psycopg
+import pytest
+
+from aurora_lab.course.scenarios import lesson_08
+from aurora_lab.course.scenarios.lesson_08 import FailoverScenario
+
+
+@pytest.mark.parametrize("setting", [{"target_session_attrs": "read_write"}, {"conect_timeout": 2}])
+def test_watch_raises_invalid_setting_and_cancels_incident(
+    setting: dict[str, object], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lesson_08, "Timer", timer := MagicMock())
+    connect = MagicMock(side_effect=lambda: psycopg.connect(host="127.0.0.1", port=1, **setting))
+    with pytest.raises(psycopg.Error, match=next(iter(setting))):
+        FailoverScenario(MagicMock()).watch(connect, MagicMock(), "select 1")
+    assert connect.call_count == 1
+    timer.return_value.cancel.assert_called_once()
