@@ -59,7 +59,7 @@ lab.map()
 # - **b** a program on this machine
 # - **c** nobody: you have no account
 #
-# Put your letter between the quotes, and run the cell.
+# Click your choice, or put its letter between the quotes and run the cell.
 
 # %% predict="00.1"
 choice = "?"
@@ -138,9 +138,9 @@ lab.map()
 # ## 3 · The first instance
 #
 # An Aurora cluster is a **cluster volume**, which holds the data, plus **DB instances**, which run the queries [1.1]. A
-# cluster created through the API starts with no instances [1.26], as the map shows. (A number in brackets is a source:
-# run `lab.fact("1.26")` to see where the claim comes from. Ignore what the map says about storage nodes for now; that's
-# for lessons 01 and 04.)
+# cluster created through the API starts with no instances [1.26], as the map shows. (Brackets mark a claim's source:
+# click them, or run `lab.fact("1.26")`. A word with a dotted underline is a link to its definition. Ignore what the map
+# says about storage nodes for now; that's for lessons 01 and 04.)
 #
 # **Predict.** What can you do with a cluster that has no instance?
 #

@@ -39,7 +39,9 @@ Slot = tuple[str, str]
 """Where a learner's code runs, as (position, key). For IN and UNDER, the key is the id of one of the lesson's cells.
 For BELOW and RETRY, it is an exercise id.
 """
-ONLY_LAB_CALLS = re.compile(r"(?:\s*+lab\.(?:check|hint|map|console|fact|progress|resume)\([^()]*+\))*+\s*+")
+ONLY_LAB_CALLS = re.compile(
+    r"(?:\s*+lab\.(?:check|hint|map|console|fact|progress|resume|set_up)\([^()]*+\))*+\s*+"
+)
 """Matches a cell that contains only calls such as `lab.check` and `lab.hint`."""
 
 

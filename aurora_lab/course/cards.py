@@ -41,7 +41,7 @@ class Card:
         symbol = self.status.value[0]
         lines = [f"{symbol} {self.title}"] if self.title else []
         for label, text in (*self.rows, *self.collapsed_rows):
-            prefix = f"  {label + ':':<11} " if label else "  " if lines else f"{symbol} "
+            prefix = f"  {_punctuate(label):<11} " if label else "  " if lines else f"{symbol} "
             # Keep line breaks, because hints contain commands.
             first, *other_lines = text.splitlines() or [""]
             indent = " " * len(prefix)
@@ -116,8 +116,14 @@ def build_unchecked_card(exercise: str, title: str) -> Card:
     return Card(Status.PENDING, f"{exercise} {title}: not checked yet", (("", goal),))
 
 
+def _punctuate(label: str) -> str:
+    return label if label.endswith("?") else f"{label}:"
+
+
 def _html_row(label: str, text: str, symbol: str = "") -> str:
-    prefix = symbol + (f'<span style="opacity: 0.65">{html.escape(label)}: </span>' if label else "")
+    prefix = symbol + (
+        f'<span style="opacity: 0.65">{html.escape(_punctuate(label))} </span>' if label else ""
+    )
     first, *other_lines = text.splitlines() or [""]
     block = (
         f'<pre style="margin: 4px 0 4px 14px; overflow-x: auto">{html.escape(chr(10).join(other_lines))}</pre>'

@@ -57,16 +57,16 @@ class Fact:
         """Return the fact as a card with its source collapsed. `abbreviations` gives the sources' full names."""
         rows = [("", f"[{self.number}] {self.section}")]
         if self.source:
-            rows.append(("source", _strip_emphasis(self.source)))
+            rows.append(("source", strip_emphasis(self.source)))
         rows += [
-            (key, _strip_emphasis(abbreviations[key])) for key in self._cited_abbreviations(abbreviations)
+            (key, strip_emphasis(abbreviations[key])) for key in self._cited_abbreviations(abbreviations)
         ]
         if self.date:
             rows.append(("date", self.date))
         if self.confidence:
             meaning = CONFIDENCE_LEVELS.get(self.confidence, "")
             rows.append(("confidence", f"{self.confidence} ({meaning})" if meaning else self.confidence))
-        return Card(Status.INFO, "", (("", _strip_emphasis(self.text)),), collapsed_rows=tuple(rows))
+        return Card(Status.INFO, "", (("", strip_emphasis(self.text)),), collapsed_rows=tuple(rows))
 
     def _cited_abbreviations(self, abbreviations: Mapping[str, str]) -> list[str]:
         candidates = re.findall(r"(?<![\w`-])[A-Z][A-Z0-9+-]*(?![\w`])", self.source)
@@ -159,7 +159,7 @@ def _parse_row(section: str, cells: dict[str, str]) -> Fact:
     )
 
 
-def _strip_emphasis(text: str) -> str:
+def strip_emphasis(text: str) -> str:
     """Remove Markdown emphasis, which cards don't render."""
     # Two passes, because emphasis can be nested.
     return _EMPHASIS.sub(r"\2", _EMPHASIS.sub(r"\2", text))

@@ -1,20 +1,23 @@
-"""Writes the page that JupyterLab opens for a returning learner.
+"""Writes the page that JupyterLab opens first.
 
-It shows the next exercise, due review questions, the last shift and the progress in each lesson. It is a file in the
-learner's folder, rewritten at each start and after each solved exercise, answered question and shift.
+For a new learner, it introduces Aurora and offers the paths. Later, it shows the next exercise, due review questions,
+the last shift and the progress on the chosen path. It is a file in the learner's folder, rewritten at each start and
+after each chosen path, solved exercise, answered question and shift.
 """
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import quote
 
 from aurora_lab.course import notebooks
+from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
 from aurora_lab.course.places import (
+    GLOSSARY_PAGE,
     HOME_PAGE,
     WORKSPACE_ENV_VAR,
     CatalogEntry,
@@ -34,16 +37,28 @@ EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
 CONSOLE_LINK = "#open-console"
 """page_plugins.js opens the console for a click on a link to this address."""
 REVIEW_CELL = "from aurora_lab import lab\n\nlab.review()"
+PROGRESS_BAR_WIDTH = 20
+INTRODUCTION = """\
+**Amazon Aurora** is a database that AWS runs for you, and that is compatible with PostgreSQL or MySQL. Its servers
+keep no data themselves, but share one storage volume that has six copies in three locations. So you can add a
+server without copying data, and when one fails, another takes over without losing a commit.
+
+![One writer and two readers, in three locations, share one storage volume with six copies](pictures/aurora.svg)
+
+This course is for engineers who know SQL and a little Python, and are new to AWS. You create clusters, break them and
+repair them in a simulation, so you need no AWS account, and it costs nothing."""
 
 
 def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
     """Write the page to the learner's folder, and return its line about due questions. Raises OSError."""
-    lessons, solved_at = read_catalog(paths.lessons), ProgressLog(home).solved_exercises()
+    lessons, progress = read_catalog(paths.lessons), ProgressLog(home)
+    solved_at = progress.solved_exercises()
     due_line = format_due_count(len(ReviewSchedule(home, lessons).due_exercises()))
     (folder / HOME_PAGE).write_text(
-        render_home_page(lessons, solved_at, due_line, load_recent_shift(home)), encoding="utf-8"
+        render_home_page(lessons, solved_at, due_line, load_recent_shift(home), progress.chosen_path()),
+        encoding="utf-8",
     )
-    if not (folder / QUESTIONS_NOTEBOOK).exists():
+    if solved_at and not (folder / QUESTIONS_NOTEBOOK).exists():
         (folder / QUESTIONS_NOTEBOOK).write_text(
             notebooks.dumps(_build_questions_notebook()), encoding="utf-8"
         )
@@ -77,34 +92,100 @@ def render_home_page(
     solved_at: Mapping[str, str],
     due_line: str,
     shift: ShiftRecord | None = None,
+    path: LearningPath | None = None,
 ) -> str:
     """Return the page as Markdown. `due_line` comes from `format_due_count`, and `shift` is the most recent shift."""
-    lines = ["# Your lessons", ""]
-    if exercise := next_exercise(lessons, solved_at):
-        lesson = next(entry for entry in lessons if exercise in entry.exercises)
-        lines += [
-            f"**Next:** {_exercise_link(lesson, exercise)}, {_format_time_remaining(lesson, solved_at)}",
-            "",
+    if path is None and not solved_at:
+        sections = [
+            "# Learn Amazon Aurora, hands on",
+            INTRODUCTION,
+            "## Choose a path",
+            _format_paths(lessons),
         ]
+        sections += ["## All lessons", _format_lessons(lessons, solved_at)]
     else:
-        lines += ["You've solved everything.", ""]
+        sections = ["# Your lessons", *_format_next_steps(lessons, solved_at, due_line, shift, path)]
+        on_path = path.select(lessons) if path else list(lessons)
+        if path:
+            sections += [f"## Your path: {path.title}", _format_path_progress(on_path, solved_at)]
+        sections.append(_format_lessons(on_path, solved_at))
+        if others := [lesson for lesson in lessons if lesson not in on_path]:
+            sections += ["## Other lessons", _format_lessons(others, solved_at)]
+        sections += ["## Change your path" if path else "## Choose a path", _format_paths(lessons, path)]
+        sections += ["## What is Aurora?", INTRODUCTION]
+    console = f"[Open the console]({CONSOLE_LINK}) to create, watch and change clusters by clicking."
+    manual = f"How lessons and commands work: [README](README.md). What the terms mean: [Glossary]({GLOSSARY_PAGE})."
+    return "\n\n".join([*sections, console, manual]) + "\n"
+
+
+def _format_next_steps(
+    lessons: Sequence[CatalogEntry],
+    solved_at: Mapping[str, str],
+    due_line: str,
+    shift: ShiftRecord | None,
+    path: LearningPath | None,
+) -> Iterator[str]:
+    if exercise := next_exercise(lessons, solved_at, path):
+        lesson = next(entry for entry in lessons if exercise in entry.exercises)
+        # A link to the first exercise would skip the cell that sets the lesson up.
+        is_started = len(lesson.unsolved(solved_at)) < len(lesson.exercises)
+        link = _exercise_link(lesson, exercise) if is_started else _lesson_link(lesson)
+        yield f"**Next:** {link}, {_format_time_remaining(lesson, solved_at)}"
+    else:
+        yield "You've solved everything."
     if due_line:
-        lines += [f"**{due_line[0].upper()}{due_line[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})", ""]
+        yield f"**{due_line[0].upper()}{due_line[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})"
     if shift and (shift.outcomes or shift.again):
-        lines += [_format_last_shift(shift), ""]
+        yield _format_last_shift(shift)
     elif not any(
         lesson.unsolved_required(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS
     ):
-        lines += ["**You're ready for a night on call:** type `aurora-lab shift` in a terminal.", ""]
-    lines += ["| lesson | minutes | solved |", "|---|---|---|"]
+        yield "**You're ready for a night on call:** type `aurora-lab shift` in a terminal."
+
+
+def _format_paths(catalog: Sequence[CatalogEntry], chosen: LearningPath | None = None) -> str:
+    """Return a table of the paths. course_plugins.js recognizes a link by its class, and records the choice."""
+    rows = ["| If you have | You learn to | Lessons |", "|:--|:--|:--|"]
+    for path in LEARNING_PATHS.values():
+        if lessons := path.select(catalog):
+            link = (
+                f'<a class="aurora-lab-path-{path.id}" href="{quote(lessons[0].path.name)}">{path.title}</a>'
+            )
+            numbers = (
+                ", ".join(lesson.number for lesson in lessons)
+                if not path.has_all_lessons
+                else f"all {len(lessons)}"
+            )
+            rows.append(
+                f"| {f'**{path.title}** (your path)' if path == chosen else link} | {path.outcome} | {numbers} |"
+            )
+    return "\n".join(rows)
+
+
+def _format_path_progress(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
+    """Describe the progress on a path. Optional exercises don't count."""
+    total = sum(len(lesson.unsolved_required(())) for lesson in lessons)
+    unsolved = sum(len(lesson.unsolved_required(solved_at)) for lesson in lessons)
+    if not unsolved:
+        return "You've completed this path."
+    done = sum(not lesson.unsolved_required(solved_at) for lesson in lessons)
+    filled = PROGRESS_BAR_WIDTH * (total - unsolved) // total
+    bar = "█" * filled + "░" * (PROGRESS_BAR_WIDTH - filled)
+    return f"{bar} {done} of {len(lessons)} lessons done, {total - unsolved} of {total} required exercises solved"
+
+
+def _format_lessons(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
+    rows = ["| Lesson | Minutes | Solved |", "|:--|--:|:--|"]
     for lesson in lessons:
         solved = len(lesson.exercises) - len(lesson.unsolved(solved_at))
         marks = "".join("●" if name in solved_at else "○" for name in lesson.exercises)
-        link = f"[{lesson.number} {lesson.title}]({quote(lesson.path.name)})"
         state = "" if lesson.unsolved_required(solved_at) else "✓ "
-        lines.append(f"| {state}{link} | {lesson.minutes} | {marks} {solved} |")
-    lines += ["", f"[Open the console]({CONSOLE_LINK}) to create, watch and change clusters by clicking."]
-    return "\n".join([*lines, "", "How lessons and commands work: [README](README.md)", ""])
+        rows.append(f"| {state}{_lesson_link(lesson)} | {lesson.minutes} | {marks} {solved} |")
+    return "\n".join(rows)
+
+
+def _lesson_link(lesson: CatalogEntry) -> str:
+    return f"[{lesson.number} {lesson.title}]({quote(lesson.path.name)})"
 
 
 def _format_last_shift(shift: ShiftRecord) -> str:

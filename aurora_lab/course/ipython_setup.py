@@ -7,6 +7,7 @@ from typing import Any
 
 from IPython.core.inputtransformer2 import SystemAssign
 
+from aurora_lab.course.error_advice import shorten_script_tracebacks
 from aurora_lab.course.short_errors import shorten_tracebacks
 from aurora_lab.course.views.plots import register_plot_formatter
 
@@ -14,6 +15,7 @@ from aurora_lab.course.views.plots import register_plot_formatter
 def configure_ipython(shell: Any) -> None:
     """Shorten tracebacks, support `name = !command` in any IPython, and make plots follow the page's theme."""
     shorten_tracebacks()
+    shorten_script_tracebacks()
     enable_system_assign(shell)
     register_plot_formatter(shell)
 

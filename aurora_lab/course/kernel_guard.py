@@ -16,7 +16,7 @@ import json
 import os
 import re
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -37,6 +37,7 @@ def load_ipython_extension(shell: Any) -> None:
         if started_by_the_lab or _is_running_lesson(shell, info.raw_cell):
             shell.events.unregister("pre_run_cell", before_cell)
             _isolate_kernel(shell)
+            _explain_errors(shell)
 
     @cache
     def get_call_skipper() -> Any:
@@ -60,9 +61,23 @@ def is_lesson_notebook(path: Path) -> bool:
     return bool(_read_lesson_cells(path))
 
 
+def find_notebook_name(variables: Mapping[str, Any]) -> str:
+    """Return the path of the kernel's notebook as VS Code or JupyterLab gives it, or "" in other front ends."""
+    return str(variables.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
+
+
+def _explain_errors(shell: Any) -> None:
+    """Add advice to errors, if a person is at this kernel. Graders and nbval don't name their notebook."""
+    if notebook_name := find_notebook_name(shell.user_ns):
+        from aurora_lab.course import error_advice  # noqa: PLC0415
+
+        error_advice.shorten_script_tracebacks()
+        error_advice.show_advice_after_errors(shell, lambda: _read_lesson_cells(Path(notebook_name)))
+
+
 def _is_running_lesson(shell: Any, source: str) -> bool:
-    notebook_name = shell.user_ns.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
-    if notebook_name and (is_lesson := _is_lesson_by_name(str(notebook_name))) is not None:
+    notebook_name = find_notebook_name(shell.user_ns)
+    if notebook_name and (is_lesson := _is_lesson_by_name(notebook_name)) is not None:
         return is_lesson
     # nbconvert and nbclient don't tell a kernel which notebook it runs.
     return source.strip() in _all_lesson_cells()

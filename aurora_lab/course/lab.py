@@ -9,18 +9,22 @@ from __future__ import annotations
 import contextlib
 import functools
 import os
+import re
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.course.cards import Card, DisplayedCard, Status, format_passed_title, with_checkpoint_notice
-from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError
+from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError, is_being_graded
+from aurora_lab.course.error_advice import describe_error
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.home_page import record_solved
 from aurora_lab.course.kernel_connection import connect_to_region, print_to_stderr
+from aurora_lab.course.kernel_guard import find_notebook_name
 from aurora_lab.course.lesson_record import InvalidEvidenceError, LessonRecord, to_json_evidence
+from aurora_lab.course.notebooks import NotebookError
 from aurora_lab.course.output import print_line
 from aurora_lab.course.places import CatalogEntry, CourseError, find_places, read_catalog
 from aurora_lab.course.progress import ProgressLog, format_lesson_progress, progress_card
@@ -31,6 +35,7 @@ from aurora_lab.course.real_aws.plan import DEFAULT_BUDGET_DOLLARS, DEFAULT_EXPI
 from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
 from aurora_lab.course.region_view import DNS_TTL_SECONDS
 from aurora_lab.course.resume import is_answered_by_checkpoint, resume_lesson
+from aurora_lab.course.review import read_prediction
 from aurora_lab.course.review_prompt import review_in_notebook
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import build_drill_magic
@@ -39,6 +44,8 @@ from aurora_lab.course.scenarios.helpers import LabHelpers
 from aurora_lab.course.scenarios.mysql_helpers import MySqlHelpers
 from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE
 from aurora_lab.course.views.live_map import LiveMap, LiveMapManager
+from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
+from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home, default_home
@@ -54,6 +61,7 @@ CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "
 
 MISTAKES_WITHOUT_HINT = ("no-cluster", "not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
 """Mistakes that aren't about the exercise itself, so no hint is offered for them."""
+CHECK_OR_HINT_CELL = re.compile(r"\s*lab\.(check|hint)\([^()]*\)\s*")
 
 
 class CheckFailedError(Exception):
@@ -106,7 +114,10 @@ class Lab(LabHelpers, MySqlHelpers):
         self._namespace = namespace
         self._checker = checker
         self._metadata: dict[str, dict[str, Any]] = {}
-        self._maps = LiveMapManager(lambda: client.fetch_live_state(self._map_home))
+        self._last_error = ""
+        """How the learner's last cell failed, or "" if it didn't."""
+        self._maps = LiveMapManager(self._fetch_map_state)
+        self._map_has_log_positions = False
         self._map_home = home
         """The home that maps read from. `map` replaces it with a copy whose `region` is the AWS Region to show."""
         self.real_aws = RealAwsMagic(run=_run_cell, print_line=print_line)
@@ -165,7 +176,11 @@ class Lab(LabHelpers, MySqlHelpers):
                 Status.INFO,
                 f"Your first prediction, {recorded}, is the one that counts. Now do the experiment.",
             )
-        return Card(Status.INFO, f"Noted: {choice}. Now do the experiment.")
+        return Card(
+            Status.INFO,
+            f"Noted: {choice}. Now do the experiment.",
+            (("", f"The answer appears when the check of {exercise} passes."),),
+        )
 
     @_card_instead_of_error
     def answer(self, exercise: str, **evidence: Any) -> Card:
@@ -201,8 +216,16 @@ class Lab(LabHelpers, MySqlHelpers):
             return Card(Status.INFO, str(error))
 
     @_card_instead_of_error
-    def map(self, cluster: str | None = None, region: str = "") -> LiveMap | Card:
-        """Show a map of all clusters or of one, optionally in another AWS Region. A notebook's newest map is live."""
+    def map(
+        self, cluster: str | None = None, region: str = "", *, log_positions: bool | None = None
+    ) -> LiveMap | Card:
+        """Show a map of all clusters or of one, optionally in another AWS Region. It is live until the next cell runs.
+
+        `log_positions` shows or hides VCL, VDL and SCL. By default, they appear once you have begun lesson 04.
+        """
+        if log_positions is None:
+            log_positions = knows_log_positions(self._home, Path(find_notebook_name(self._namespace())).name)
+        self._map_has_log_positions = log_positions
         self._map_home = Home(self._home.folder)
         self._map_home.region = region
         live_map = self._maps.create_map(cluster)
@@ -283,6 +306,28 @@ class Lab(LabHelpers, MySqlHelpers):
         """After a kernel restart, restore the lesson's definitions up to the current exercise."""
         return resume_lesson(self._home, lesson, _ipython_shell())
 
+    @_card_instead_of_error
+    def set_up(self, exercise: str, *, delete_clusters: bool = False) -> Card:
+        """Take the region and this kernel to the start of an exercise, such as one that you skipped.
+
+        This deletes the region's clusters, so it first lists them and asks for `delete_clusters=True`. Your answers
+        and your progress are kept. While a notebook is being graded, it does nothing.
+        """
+        self._exercise_metadata(exercise)
+        if is_being_graded(self._home):
+            return Card(Status.INFO, "The grader does the exercises in order, so there is nothing to set up.")
+        if (shell := _ipython_shell()) is None:
+            raise CourseError(
+                f"`lab.set_up` only works in a notebook. In a terminal, run `aurora-lab {exercise}`."
+            )
+        from aurora_lab.course.exercise_setup import set_up_exercise  # noqa: PLC0415 - imports boto3
+
+        card = set_up_exercise(find_places(), exercise, shell.user_ns, delete_clusters)
+        if card.status is Status.PASS:
+            self._lesson_record(exercise).record_set_up(exercise)
+            self._last_error = ""
+        return card
+
     def cluster(self, name: str, region: str | None = None) -> LabCluster:
         """Return a cluster by name, with helpers to add an instance, wait, query the writer, or delete it."""
         return LabCluster(name, region, self.dns_ttl, self._inject_fault)
@@ -347,6 +392,21 @@ class Lab(LabHelpers, MySqlHelpers):
                 if any(recorded.get(name) != value for name, value in evidence.items()):
                     record.record_evidence(metadata["id"], evidence)
 
+    def _follow_cells(self, shell: Any) -> None:
+        """Register what the lab does before and after each cell."""
+        shell.events.register("pre_run_cell", self._maps.keep_newest_map)
+        shell.events.register("post_run_cell", self.record_evidence)
+        shell.events.register("post_run_cell", self._remember_error)
+
+    def _remember_error(self, result: Any) -> None:
+        if result and not CHECK_OR_HINT_CELL.fullmatch(result.info.raw_cell):
+            error = result.error_before_exec or result.error_in_exec
+            self._last_error = describe_error(error) if error else ""
+
+    def _fetch_map_state(self) -> LiveState:
+        state = client.fetch_live_state(self._map_home)
+        return state if self._map_has_log_positions else without_log_positions(state)
+
     def _to_real_seconds(self, seconds: float) -> float:
         """Convert seconds on the lab clock to real seconds."""
         try:
@@ -381,14 +441,7 @@ class Lab(LabHelpers, MySqlHelpers):
         rows = [("Seen", verdict["seen"])]
         prediction = record.entry(metadata["id"]).get("prediction")
         if metadata["why"]:
-            outcome = (
-                "You predicted that."
-                if prediction == metadata["right"]
-                else f"You predicted {prediction}; the answer is {metadata['right']}."
-                if prediction
-                else f"The answer is {metadata['right']}."
-            )
-            rows.append(("Prediction", f"{outcome} {metadata['why']}"))
+            rows += _prediction_rows(metadata, prediction)
         rows += self._lesson_progress_rows(metadata["id"].partition(".")[0])
         return Card(
             Status.PASS, format_passed_title(metadata["id"], metadata["title"]), tuple(rows), passed=True
@@ -413,12 +466,19 @@ class Lab(LabHelpers, MySqlHelpers):
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
     ) -> Card:
         rows = [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
-        passed = [name for name, entry in record.entries().items() if "passed" in entry]
-        if metadata["id"] in sorted(passed, key=lambda name: (len(name), name))[:-1]:
+        exercise, entries = metadata["id"], record.entries()
+        order = _exercises_in_order(exercise.partition(".")[0], [exercise, *entries])
+        index = order.index(exercise)
+        before, after = (
+            [entries.get(name, {}) for name in part] for part in (order[:index], order[index + 1 :])
+        )
+        if "passed" in entries.get(exercise, {}) and any("passed" in entry for entry in after):
             later = "Has a later exercise changed the region since you solved this one? Then there's nothing to fix."
             rows.append(("Why", f"{later} If not: {verdict['explanation']}".removesuffix(" If not: ")))
         elif verdict["explanation"]:
             rows.append(("Why", verdict["explanation"]))
+        if self._last_error:
+            rows.append(("Your last cell", self._last_error))
         if (
             self._namespace() and "boto3" not in self._namespace()
         ):  # every lesson imports boto3 in its first cell
@@ -433,6 +493,14 @@ class Lab(LabHelpers, MySqlHelpers):
             all_seen = record.entry(metadata["id"]).get("hints", 0) >= metadata["hints"]
             no_more_hints = f"You've seen all the hints. {self._solution_instructions(metadata['id'])}"
             rows.append(("Hint", no_more_hints if all_seen else self._format_hint_offer(metadata["id"])))
+        is_out_of_order = (
+            any(entry.keys() & {"passed", "tries"} for entry in after)
+            or any("set_up" in entry for entry in before)
+            or (verdict["name"] == "no-cluster" and any("passed" in entry for entry in before))
+        )
+        if is_out_of_order and self._namespace() and "passed" not in entries.get(exercise, {}):
+            offer = f'If other exercises have changed what this one needs, `lab.set_up("{exercise}")` restores it.'
+            rows.append(("Out of order?", offer))
         outcome = "solved before, but not anymore" if "passed" in record.entry(metadata["id"]) else "not yet"
         return Card(Status.FAIL, f"{metadata['id']} {metadata['title']}: {outcome}", tuple(rows))
 
@@ -443,6 +511,38 @@ class Lab(LabHelpers, MySqlHelpers):
         number = record.advance_hint(metadata["id"], metadata["hints"])
         hint = self._checker.request(op="hint", exercise=metadata["id"], number=number)
         return (f"Hint {number + 1} of {metadata['hints']}", hint["hint"])
+
+
+def _prediction_rows(metadata: Mapping[str, Any], predicted: str | None) -> list[tuple[str, str]]:
+    """Return card rows with a prediction's question and answer. The question is several cells above the card."""
+    try:
+        question, options = read_prediction(find_places().notebook_path(metadata["id"][:2]), metadata["id"])
+    except (CourseError, NotebookError):  # checks without a built notebook
+        question, options = "", {}
+
+    def describe(letter: str) -> str:
+        return f"{letter}: “{options[letter]}”" if letter in options else letter
+
+    answer = describe(metadata["right"])
+    if predicted == metadata["right"]:
+        outcome = f"You predicted that. The answer is {answer}."
+    elif predicted:
+        outcome = f"You predicted {describe(predicted)}; the answer is {answer}."
+    else:
+        outcome = f"The answer is {answer}."
+    return [
+        *([("Question", question)] if question else []),
+        ("Prediction", outcome),
+        ("Why", metadata["why"]),
+    ]
+
+
+def _exercises_in_order(lesson: str, recorded: Iterable[str]) -> list[str]:
+    """Return a lesson's exercises in the notebook's order, which isn't always that of their ids."""
+    listed = next(
+        (entry.exercises for entry in read_catalog(find_places().lessons) if entry.number == lesson), ()
+    )
+    return [*listed, *sorted(set(recorded) - set(listed), key=lambda name: (len(name), name))]
 
 
 def _ipython_shell() -> Any:
@@ -485,5 +585,5 @@ def connect() -> Lab:
         configure_ipython(shell)
         shell.register_magic_function(lab.real_aws.run_cell, magic_kind="cell", magic_name="real_aws")
         shell.register_magic_function(build_drill_magic(lab.cluster), magic_kind="cell", magic_name="drill")
-        shell.events.register("post_run_cell", lab.record_evidence)
+        lab._follow_cells(shell)
     return lab

@@ -97,6 +97,10 @@ class LessonRecord:
         """Record the time of the first pass."""
         self._update_entry(exercise, lambda entry: entry.setdefault("passed", iso_timestamp()))
 
+    def record_set_up(self, exercise: str) -> None:
+        """Record that the region was taken back to the start of this exercise."""
+        self._update_entry(exercise, lambda entry: entry.update(set_up=iso_timestamp()))
+
     def advance_hint(self, exercise: str, hint_count: int) -> int:
         """Count a request for a hint, and return the index of the hint to show."""
 

@@ -23,6 +23,9 @@ SHARED_CHECKS_FILES = ("common.py", "looks.py")
 HOME_PAGE = "Home.md"
 """The start page in the learner's folder, which says what to do next. See `home_page.py`."""
 
+GLOSSARY_PAGE = "Glossary.md"
+"""The copy of the glossary in the learner's folder."""
+
 
 class CourseError(Exception):
     """The course's files are missing or invalid. The message says which, and what to do."""
@@ -47,6 +50,10 @@ class CoursePaths:
     def solutions(self) -> Path:
         """The authored sources and the solved notebooks; in a checkout only."""
         return self.root / "solutions"
+
+    @property
+    def glossary(self) -> Path:
+        return self.root / "docs" / "learners" / "glossary.md"
 
     def shared_check_files(self) -> list[Path]:
         """Return the files with code that the checks of several lessons share."""

@@ -4,6 +4,7 @@
     05.1 known 2026-03-07T08:00:00.000Z       a review question was answered correctly
     05.1 slipped 2026-03-18T08:00:00.000Z     a review question was answered incorrectly
     05 begun anew 2026-03-20T05:06:07.000Z    the lesson was reset, so its earlier lines no longer count
+    path half-day chosen 2026-03-21T05:06:07.000Z
 
 The file is append-only, so two programs can write at once without losing anything. Unrecognized lines are ignored,
 which is also how earlier releases treat review lines. A power cut may leave half a line or NUL bytes. Text appended
@@ -18,6 +19,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 
 from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
 from aurora_lab.course.places import CatalogEntry
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
@@ -46,12 +48,7 @@ class ProgressLog:
     def history(self) -> dict[str, list[tuple[str, str]]]:
         """Return each solved exercise's (event, time) pairs: first "passed", then any "known" and "slipped"."""
         by_exercise: dict[str, list[tuple[str, str]]] = {}
-        try:
-            lines = self.path.read_text(encoding="utf-8", errors="replace").splitlines()
-        except OSError:
-            # Other code reports an unreadable home with a better message.
-            return by_exercise
-        for line in lines:
+        for line in self._read_lines():
             if match := re.fullmatch(rf"{TORN_PREFIX}(\d\d\.\d+)\s+{PASSED}\b\s*(\S*)\s*", line):
                 by_exercise.setdefault(match[1], [(PASSED, match[2])])
             elif match := re.fullmatch(
@@ -67,6 +64,20 @@ class ProgressLog:
                 }
         return by_exercise
 
+    def chosen_path(self) -> LearningPath | None:
+        """Return the path that the learner chose last, if any."""
+        chosen = (
+            re.fullmatch(rf"{TORN_PREFIX}path (\S+) chosen\b.*", line) for line in self._read_lines()[::-1]
+        )
+        return next(
+            (LEARNING_PATHS[match[1]] for match in chosen if match and match[1] in LEARNING_PATHS), None
+        )
+
+    def record_path(self, path: LearningPath) -> None:
+        """Record the learner's choice of a path. Raises OSError."""
+        if path != self.chosen_path():
+            self._append_line(f"path {path.id} chosen {iso_timestamp()}")
+
     def record_pass(self, exercise: str) -> None:
         """Record that an exercise is solved, unless it is recorded already. Raises OSError."""
         if exercise not in self.solved_exercises():
@@ -80,6 +91,13 @@ class ProgressLog:
         """Mark all exercises of a lesson as unsolved. Raises OSError."""
         if any(name.startswith(f"{lesson}.") for name in self.solved_exercises()):
             self._append_line(f"{lesson} {RESET} {iso_timestamp()}")
+
+    def _read_lines(self) -> list[str]:
+        try:
+            return self.path.read_text(encoding="utf-8", errors="replace").splitlines()
+        except OSError:
+            # Other code reports an unreadable home with a better message.
+            return []
 
     def _append_line(self, line: str) -> None:
         self.path.parent.mkdir(parents=True, exist_ok=True)
@@ -104,7 +122,7 @@ def progress_card(entries: Sequence[CatalogEntry], progress: ProgressLog) -> Car
         rows.append(
             (f"{entry.number} {entry.title}", f"{marks} {solved_in_lesson} of {len(entry.exercises)}")
         )
-    upcoming = next_exercise(entries, solved_at)
+    upcoming = next_exercise(entries, solved_at, progress.chosen_path())
     rows.append(("", f"Next is {upcoming}." if upcoming else "You've solved everything."))
     status = Status.INFO if upcoming else Status.PASS
     return Card(status, f"{solved} of {total} exercises solved", tuple(rows))
@@ -121,8 +139,15 @@ def format_lesson_progress(entry: CatalogEntry, solved_at: Mapping[str, str]) ->
     return f"{solved} The lesson is done{rest}."
 
 
-def next_exercise(entries: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str | None:
-    """Return the next exercise to do. Search the most recent lesson, then later ones, then earlier ones."""
+def next_exercise(
+    entries: Sequence[CatalogEntry], solved_at: Mapping[str, str], path: LearningPath | None = None
+) -> str | None:
+    """Return the next exercise to do. Search the most recent lesson, then later ones, then earlier ones.
+
+    Until `path` is complete, only its lessons are searched.
+    """
+    if path and any(entry.unsolved_required(solved_at) for entry in path.select(entries)):
+        entries = path.select(entries)
     last = max(reversed(list(solved_at)), key=lambda name: solved_at[name], default="").partition(".")[0]
     start = next((index for index, entry in enumerate(entries) if entry.number == last), 0)
     rotated = (*entries[start:], *entries[:start])

@@ -13,6 +13,7 @@ from pathlib import Path
 from random import Random
 
 from aurora_lab.course.exercises import Prediction, load_lesson
+from aurora_lab.course.facts import strip_emphasis
 from aurora_lab.course.notebooks import cell_mark, read
 from aurora_lab.course.places import CatalogEntry, CoursePaths
 from aurora_lab.course.progress import FORGOTTEN, ProgressLog
@@ -72,6 +73,15 @@ def load_question(paths: CoursePaths, exercise: str) -> Question:
         prediction.right,
         _clean_explanation(prediction),
     )
+
+
+def read_prediction(notebook: Path, exercise: str) -> tuple[str, dict[str, str]]:
+    """Return a prediction's question as the lesson asks it, and its options by letter. Raises NotebookError."""
+    prose = _read_prediction_markdown(notebook, exercise)
+    paragraph = _parse_question_text(prose).rpartition("\n\n")[2]
+    question = " ".join(paragraph.removeprefix("**Predict** first.").split())
+    options = {letter: strip_emphasis(option) for letter, option in _parse_options(prose)}
+    return strip_emphasis(question), options
 
 
 def _read_prediction_markdown(notebook: Path, exercise: str) -> str:

@@ -6,6 +6,7 @@ IPython calls in every front end.
 
 from __future__ import annotations
 
+import sys
 import traceback
 from types import TracebackType
 
@@ -14,9 +15,13 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 NOTEBOOK_MODULE = "__main__"
 """The module in which a notebook's cells run."""
-ALREADY_EXISTS_HINT = (
-    "The resource already exists, perhaps because this cell was run before. The rest of the cell was not run. If "
-    "you restarted the kernel, `lab.resume()` restores the cell's definitions."
+RAN_BEFORE_ADVICE = (
+    "The resource already exists, and this line has run before. The rest of the cell was not run. To run it, put `#` "
+    "in front of the call that creates the resource, and run the cell again."
+)
+EXISTED_BEFORE_ADVICE = (
+    "The resource already exists, and the rest of the cell was not run. If you are continuing after a kernel restart, "
+    "run `lab.resume()` instead of this cell. Otherwise, leave out the call that creates it."
 )
 
 
@@ -29,10 +34,18 @@ def shorten_tracebacks(*error_types: type[Exception]) -> None:
 def _render_short_traceback(error: BaseException) -> list[str]:
     """Return the error's name and message, and the notebook lines in its traceback."""
     lines = [f"\x1b[31m{_error_name(error)}\x1b[0m: {_error_message(error)}"]
-    lines += [f"    line {number}: {source}" for number, source in _notebook_lines(error.__traceback__)]
+    notebook_lines = _notebook_lines(error.__traceback__)
+    lines += [f"    line {number}: {source}" for number, source in notebook_lines]
     if _error_name(error).endswith(("AlreadyExists", "AlreadyExistsFault")):
-        lines.append(ALREADY_EXISTS_HINT)
+        ran_before = notebook_lines and _has_run_before(notebook_lines[0][1])
+        lines.append(RAN_BEFORE_ADVICE if ran_before else EXISTED_BEFORE_ADVICE)
     return lines
+
+
+def _has_run_before(line: str) -> bool:
+    """Return whether a line of the running cell was also in an earlier cell that this kernel ran."""
+    history = getattr(sys.modules[NOTEBOOK_MODULE], "In", [])
+    return bool(line) and any(line in cell for cell in history[:-1])
 
 
 def _error_name(error: BaseException) -> str:

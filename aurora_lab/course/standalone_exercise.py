@@ -36,11 +36,16 @@ class StandaloneExercise:
     """The statements to run first, in the notebook's kernel. Some fail, as they do in the lesson."""
 
 
-def build_standalone_exercise(paths: CoursePaths, exercise: str, transform: Transform) -> StandaloneExercise:
-    """Extract an exercise from its lesson. Raise CourseError if it doesn't exist."""
+def build_standalone_exercise(
+    paths: CoursePaths, exercise: str, transform: Transform, answered: Notebook | None = None
+) -> StandaloneExercise:
+    """Extract an exercise from its lesson. Raise CourseError if it doesn't exist.
+
+    The setup uses the answers in `answered`, or else the solutions.
+    """
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     earlier, section = _split_at_exercise(
-        notebooks.read(paths.source_path(lesson.id).with_suffix(".ipynb")), exercise
+        answered or notebooks.read(paths.source_path(lesson.id).with_suffix(".ipynb")), exercise
     )
     notebook = notebooks.read(paths.notebook_path(lesson.id))
     title = TITLE_TEMPLATE.format(

@@ -20,6 +20,7 @@ COPY aurora_lab /tmp/source/aurora_lab
 COPY lessons /tmp/source/lessons
 COPY checks /tmp/source/checks
 COPY docker /tmp/source/docker
+COPY docs/learners/glossary.md /tmp/source/docs/learners/
 RUN python3 -m venv /tmp/uv \
     && /tmp/uv/bin/pip install --no-cache-dir uv \
     && cd /tmp/source \

@@ -37,6 +37,7 @@ SERVER_EXTENSIONS = (
     "jupyter_server_terminals",
     "aurora_lab.cli.learning.points_server",
     "aurora_lab.cli.learning.console_server",
+    "aurora_lab.cli.learning.course_server",
 )
 DISABLED_EXTENSIONS = {
     # Tools for developers and instructors, which a development environment includes.

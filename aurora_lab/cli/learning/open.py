@@ -17,7 +17,9 @@ from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.reverse_proxy import detect_reverse_proxy
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.course.glossary import read_glossary
 from aurora_lab.course.places import (
+    GLOSSARY_PAGE,
     HOME_PAGE,
     CoursePaths,
     find_places,
@@ -55,9 +57,9 @@ def open_command(
 ) -> None:
     """Start the region and open the lessons in JupyterLab.
 
-    LESSON is a number or a name. By default, the first lesson opens, or your home page once you have solved
-    something. An exercise, such as 08.4, opens on its own: the region's clusters are removed, and the region is
-    prepared for that exercise.
+    LESSON is a number or a name. By default, your home page opens, which says where to start or continue. An
+    exercise, such as 08.4, opens on its own: the region's clusters are removed, and the region is prepared for that
+    exercise.
 
     The address goes to standard output, and everything else to standard error. Ctrl-C stops JupyterLab, but the
     region keeps running.
@@ -68,9 +70,7 @@ def open_command(
     folder = prepare_workspace(workspace, paths.lessons).folder
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
-    # A returning learner starts on the home page, which says how to continue.
-    is_returning = lesson is None and ProgressLog(home).solved_exercises()
-    notebook = HOME_PAGE if is_returning else selected_lesson.name if selected_lesson else None
+    notebook: str | None = selected_lesson.name if lesson and selected_lesson else HOME_PAGE
     browser = not no_browser and jupyter.can_open_browser(os.environ)
 
     def start_and_prepare() -> tuple[str, str | None, list[str]]:
@@ -87,7 +87,7 @@ def open_command(
 
     if port is None and (running_url := session.find_running_server()) is not None:
         _, notebook, setup_code = start_and_prepare()
-        _write_home_page(home, paths, folder)
+        update_home_page(home, paths, folder)
         _run_setup_code(session, running_url, notebook, setup_code)
         click.echo("JupyterLab is already running at:", err=True)
         _print_address(session.browser_url(running_url, notebook), browser)
@@ -97,7 +97,7 @@ def open_command(
         # Starting the region and importing JupyterLab are the slowest steps, so run them concurrently.
         threading.Thread(target=jupyter.import_lab_app, daemon=True).start()
         region, notebook, setup_code = start_and_prepare()
-        due_message = _write_home_page(home, paths, folder, hide_answers=True)
+        due_message = update_home_page(home, paths, folder, hide_answers=True)
 
         def on_ready(address: str) -> None:
             if setup_code:  # don't block JupyterLab's event loop
@@ -136,10 +136,8 @@ def _print_address(address: str, open_browser: bool) -> None:
         click.launch(address)
 
 
-def _write_home_page(home: Home, paths: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
-    """Write a returning learner's home page. Return a message about the review questions that are due."""
-    if not ProgressLog(home).solved_exercises():
-        return ""
+def update_home_page(home: Home, paths: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
+    """Write the learner's home page. Return a message about the review questions that are due."""
     # Imported late, because it needs modules that JupyterLab has loaded by now.
     from aurora_lab.course import home_page  # noqa: PLC0415
 
@@ -173,7 +171,8 @@ def prepare_workspace(folder: Path | None, lessons_dir: Path) -> Workspace:
     """Copy new and changed lessons to the workspace, and return it. Raise CommandError if it isn't writable."""
     workspace = Workspace(resolve_workspace(folder))
     try:
-        report = workspace.refresh(lessons_dir)
+        glossary = read_glossary(CoursePaths(lessons_dir.parent))
+        report = workspace.refresh(lessons_dir, {GLOSSARY_PAGE: glossary.encode()} if glossary else {})
     except OSError as error:
         reason = (
             "the disk is full" if error.errno in DISK_FULL_ERRNOS else (error.strerror or str(error)).lower()

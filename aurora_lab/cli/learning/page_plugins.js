@@ -222,6 +222,7 @@
     return (await version.get())();
   }
 
+  const coursePlugins = import(new URL("course_plugins.js", document.currentScript.src));
   window._JUPYTERLAB = window._JUPYTERLAB ?? {};
   window._JUPYTERLAB["aurora-lab"] = {
     init: async (scope) => {
@@ -229,6 +230,7 @@
     },
     get: async () => {
       const plugins = [homeTab, points, await createConsolePlugin()];
+      plugins.push(...(await (await coursePlugins).createPlugins(library)));
       return () => ({ __esModule: true, default: plugins });
     },
   };

@@ -9,6 +9,8 @@ import shutil
 from pathlib import Path
 
 SCRIPT = Path(__file__).with_suffix(".js")
+MODULES = ("course_plugins.js", "course_plugins.css")
+"""Files that the script loads from its own folder."""
 PACKAGE_JSON = {
     "name": "aurora-lab",
     "version": "1.0.0",
@@ -23,5 +25,6 @@ def install_extension(data_dir: Path) -> None:
     """Copy the extension into a Jupyter data directory. Raise OSError on failure."""
     folder = data_dir / "labextensions" / "aurora-lab"
     (folder / "static").mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(SCRIPT, folder / "static" / SCRIPT.name)
+    for name in (SCRIPT.name, *MODULES):
+        shutil.copyfile(SCRIPT.with_name(name), folder / "static" / name)
     (folder / "package.json").write_text(json.dumps(PACKAGE_JSON), encoding="utf-8")

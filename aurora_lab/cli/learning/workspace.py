@@ -19,7 +19,7 @@ import json
 import os
 import re
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -103,12 +103,15 @@ class Workspace:
         """The file with the hash of each course file as it was copied."""
         return self.folder / ".aurora-lab" / "manifest.json"
 
-    def refresh(self, lessons_dir: Path) -> RefreshReport:
-        """Copy or update the course's files, as the module docstring describes. Raise OSError on failure."""
+    def refresh(self, lessons_dir: Path, extra_files: Mapping[str, bytes] | None = None) -> RefreshReport:
+        """Copy or update the course's files, as the module docstring describes. Raise OSError on failure.
+
+        `extra_files` has the contents, by name, of files that aren't in `lessons_dir`.
+        """
         report = RefreshReport()
         self.manifest_path.parent.mkdir(parents=True, exist_ok=True)
         hashes = self._read_manifest()
-        for name, content in _read_course_files(lessons_dir):
+        for name, content in (*_read_course_files(lessons_dir), *(extra_files or {}).items()):
             self._refresh_file(name, content, hashes, report)
         self._write_manifest(hashes)
         return report

@@ -10,9 +10,14 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning import jupyter
-from aurora_lab.cli.learning.open import activate_jupyter_session, choose_lesson, prepare_workspace
+from aurora_lab.cli.learning.open import (
+    activate_jupyter_session,
+    choose_lesson,
+    prepare_workspace,
+    update_home_page,
+)
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
-from aurora_lab.course.places import find_places
+from aurora_lab.course.places import HOME_PAGE, find_places
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.grader import forked
@@ -45,8 +50,6 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
     Otherwise it prints its address, with a token.
     """
     paths = find_places()
-    lesson = choose_lesson(paths.lessons, None)
-    notebook = lesson.name if lesson else None
     folder = prepare_workspace(workspace, paths.lessons).folder
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
@@ -65,10 +68,13 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
         session.write_config()
         os.chdir(folder)
         if HUB_URL_VARIABLE in os.environ:
-            serve_for_jupyterhub(session, notebook)
+            # In a class, the instructor chooses the path.
+            lesson = choose_lesson(paths.lessons, None)
+            serve_for_jupyterhub(session, lesson.name if lesson else None)
         else:
+            update_home_page(home, paths, folder, hide_answers=True)
             with jupyter.reserve_port(port) as jupyter_port:
-                jupyter.serve_jupyterlab(session, notebook, jupyter_port, False, on_ready, ip=ip)
+                jupyter.serve_jupyterlab(session, HOME_PAGE, jupyter_port, False, on_ready, ip=ip)
     finally:
         # Stop the region together with JupyterLab. That frees its memory when the learner has left, and shuts it down
         # cleanly before a stopping container kills it.

@@ -6,7 +6,7 @@ const container = document.getElementById("live-map");
 const errorLine = document.getElementById("live-map-error");
 let frame;
 let onChange;
-const model = { get: () => frame, on: (_, callback) => (onChange = callback) };
+const model = { get: (name) => (name === "shown" ? frame : undefined), on: (_, callback) => (onChange = callback) };
 
 async function fetchFrame() {
   const response = await fetch(`${container.dataset.frameUrl}?width=${container.clientWidth}`).catch(() => null);

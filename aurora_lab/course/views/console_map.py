@@ -12,6 +12,7 @@ import flask
 
 from aurora_lab.console.host import NavEntry
 from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.map_frames import Frame, FrameSequence
 from aurora_lab.course.views.svg_map import NARROW_WIDTH, STYLE_ATTRIBUTE, WIDTH
 from aurora_lab.course.views.text_map import LiveState
@@ -57,16 +58,21 @@ class RegionFrames:
                 and time.monotonic() - self._polled_at[region] < MAX_POLL_GAP_SECONDS
             )
             if not is_continued:
-                self._sequences[region] = FrameSequence(client.fetch_live_state(home))
+                self._sequences[region] = FrameSequence(_fetch_state(home))
             else:
                 self._sequences[region].advance(_fetch_state_or_none(home), datetime.now().astimezone())
             self._polled_at[region] = time.monotonic()
             return self._sequences[region].last
 
 
+def _fetch_state(home: Home) -> LiveState:
+    state = client.fetch_live_state(home)
+    return state if knows_log_positions(home) else without_log_positions(state)
+
+
 def _fetch_state_or_none(home: Home) -> LiveState | None:
     try:
-        return client.fetch_live_state(home)
+        return _fetch_state(home)
     except RegionError:
         return None
 

@@ -36,6 +36,8 @@ function render({ model, el }) {
   const root = make("section", "all", el);
   root.setAttribute("aria-label", "Live map of the region");
   const note = make("p", "note", root);
+  const toggle = make("button", "toggle", root);
+  let isFollowing = false;
   const picture = make("div", "picture", root);
   picture.setAttribute("role", "img");
   const said = make("div", "said", root);
@@ -65,7 +67,11 @@ function render({ model, el }) {
     while (said.children.length > lines.length) said.firstChild.remove();
   };
   const update = () => {
-    const shown = model.get("shown");
+    const [live, kept] = [model.get("shown"), model.get("kept")];
+    const canFollow = live.state !== "still";
+    const shown = kept?.svg && !(isFollowing && canFollow) ? kept : live;
+    toggle.hidden = !(kept?.svg && canFollow);
+    set(toggle, shown === live ? "Show it as it was" : "Show it live");
     root.dataset.state = shown.state;
     if (drawn !== shown.svg) {
       redraw(picture, drawn, shown.svg);
@@ -80,9 +86,14 @@ function render({ model, el }) {
     }
     set(words, shown.words);
   };
-  model.on("change:shown", update);
+  toggle.addEventListener("click", () => {
+    isFollowing = !isFollowing;
+    update();
+  });
+  const events = ["change:shown", "change:kept"];
+  for (const event of events) model.on(event, update);
   update();
-  return () => model.off("change:shown", update);
+  return () => events.forEach((event) => model.off(event, update));
 }
 
 export default { render };

@@ -1,7 +1,8 @@
 """A notebook's live map, which a background thread of the kernel keeps up to date.
 
 The thread polls the region four times a second and sends only changes, so the map updates while a cell runs. Only a
-kernel's newest map is live. Without widgets, the map is a static picture.
+kernel's newest map is live. Once another cell starts, the widget keeps the state that the text next to it describes,
+and offers the live state with a button. Without widgets, the map is a static picture.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from datetime import datetime
 from typing import Any
 
 from aurora_lab.course.views.cluster_map import ClusterMap, render_map, select_resources
-from aurora_lab.course.views.map_frames import Frame, FrameSequence
+from aurora_lab.course.views.map_frames import STOPPED, Frame, FrameSequence
 from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client.client import RegionError
 
@@ -112,6 +113,16 @@ class LiveMapManager:
     def __init__(self, fetch_state: FetchState) -> None:
         self._fetch_state = fetch_state
         self._updater: MapUpdater | None = None
+        self._newest_widget: Any = None
+
+    def keep_newest_map(self, *_: object) -> None:
+        """Make the newest map keep its current state, unless it already keeps one. Call this before each cell."""
+        if (widget := self._newest_widget) is not None and not widget.kept:
+            widget.kept = {
+                **widget.shown,
+                "state": STOPPED,
+                "note": f"The region as it was at {_now():%H:%M:%S}.",
+            }
 
     def create_map(self, cluster: str | None = None) -> LiveMap:
         """Return a map of one cluster, or of all. Raises RegionError."""
@@ -143,6 +154,7 @@ class LiveMapManager:
             previous.stop(SUPERSEDED_REASON)
         atexit.register(self._updater.stop)
         self._updater.start()
+        self._newest_widget = widget
         return widget
 
 

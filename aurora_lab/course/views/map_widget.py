@@ -14,3 +14,5 @@ class MapWidget(anywidget.AnyWidget):
     _esm = Path(__file__).with_name("live_map.js")
     _css = Path(__file__).with_name("live_map.css")
     shown = traitlets.Dict().tag(sync=True)
+    kept = traitlets.Dict().tag(sync=True)
+    """If set, this earlier frame is displayed instead, until the learner asks for the live one."""

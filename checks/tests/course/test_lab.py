@@ -9,6 +9,7 @@ import sys
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
 
@@ -16,7 +17,7 @@ import pytest
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.cards import Card, Status
-from aurora_lab.course.checker import CheckerUnavailableError
+from aurora_lab.course.checker import CheckerUnavailableError, grading_info_path
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError, Lab
 from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError
@@ -153,7 +154,58 @@ def test_passed_check_compares_prediction_with_right_answer(notebook: FakeNotebo
     notebook.variables["x"] = 3
     card = notebook.lab.check("99.1")
     assert card.passed
-    assert "You predicted a; the answer is b. Because of [1.1]." in repr(card)
+    assert card.rows[1:3] == (
+        ("Prediction", "You predicted a; the answer is b."),
+        ("Why", "Because of [1.1]."),
+    )
+
+
+def test_passed_check_quotes_question_and_options(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(EXERCISE_INFO, "id", "01.5")
+    notebook.lab.predict("01.5", "a")
+    notebook.variables["x"] = 3
+    rows = dict(notebook.lab.check("01.5").rows)
+    assert rows["Question"].endswith("how many with three?")
+    assert rows["Prediction"] == "You predicted a: “1, then 3”; the answer is b: “6, then 6”."
+
+
+@pytest.mark.parametrize(("tried", "is_offered"), [("08.2", False), ("08.4", False), ("08.5", True)])
+def test_failed_check_offers_setup_after_exercise_further_down(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch, tried: str, is_offered: bool
+) -> None:
+    """Lesson 08 has 08.4 above 08.3."""
+    monkeypatch.setitem(EXERCISE_INFO, "id", "08.3")
+    notebook.variables["x"] = 4
+    notebook.lab._lesson_record(tried).record_failure(tried, "some-mistake")
+    assert ('`lab.set_up("08.3")`' in repr(notebook.lab.check("08.3"))) == is_offered
+
+
+def test_failed_check_offers_setup_after_earlier_exercise_was_set_up(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(EXERCISE_INFO, "id", "01.8")
+    notebook.variables["x"] = 4
+    notebook.lab._lesson_record("01.5").record_set_up("01.5")
+    assert '`lab.set_up("01.8")`' in repr(notebook.lab.check("01.8"))
+
+
+def test_set_up_does_nothing_while_notebook_is_graded(notebook: FakeNotebook, tmp_path: Path) -> None:
+    grading_info_path(Home(tmp_path)).parent.mkdir(exist_ok=True)
+    grading_info_path(Home(tmp_path)).touch()
+    assert "nothing to set up" in repr(notebook.lab.set_up("99.1", delete_clusters=True))
+
+
+def test_failed_check_mentions_error_until_another_cell_succeeds(notebook: FakeNotebook) -> None:
+    def run(source: str, error: Exception | None = None) -> str:
+        info = SimpleNamespace(raw_cell=source)
+        notebook.lab._remember_error(SimpleNamespace(info=info, error_before_exec=None, error_in_exec=error))
+        return dict(notebook.lab.check("99.1").rows).get("Your last cell", "")
+
+    assert "`KeyError`" in run("x = {}[1]", KeyError(1))
+    assert "`KeyError`" in run('lab.check("99.1")')
+    assert run("x = 4") == ""
 
 
 def test_predict_accepts_only_valid_letter_and_keeps_first_prediction(notebook: FakeNotebook) -> None:

@@ -27,7 +27,7 @@ shell.run_line_magic("colors", "nocolor")
 shown = []
 for cell in json.load(sys.stdin):
     with capture_output() as captured:
-        shell.run_cell(cell)
+        shell.run_cell(cell, store_history=True)
     shown.append(captured.stdout)
 print(json.dumps(shown))
 """
@@ -55,6 +55,29 @@ def test_aws_error_shows_code_message_and_failing_line() -> None:
     assert "raise ClientError" in lines[2]
     assert len(lines) == 3
     assert exists_error.splitlines()[-1].startswith("The resource already exists")
+
+
+def test_existing_resource_suggests_resume_only_if_line_has_not_run_in_this_kernel() -> None:
+    first, second = run_cells("create('DBInstanceAlreadyExists')", "x = 1\ncreate('DBInstanceAlreadyExists')")
+    assert "lab.resume()" in first
+    assert "this line has run before" in second
+    assert "restart" not in second
+
+
+def test_failed_shell_cell_shows_its_own_error_without_traceback() -> None:
+    _, failed, python, other = run_cells(
+        "from aurora_lab.course.error_advice import shorten_script_tracebacks\nshorten_script_tracebacks()",
+        "%%bash\necho no such cluster\nexit 254",
+        "%%bash\nrds.create_db_instance(Engine='aurora-postgresql')",
+        "import subprocess\nsubprocess.run(['false'], check=True)",
+    )
+    assert failed.splitlines()[0] == "no such cluster"
+    assert failed.splitlines()[1].startswith(
+        "The shell cell failed. Its last command failed, with exit code 254."
+    )
+    assert len(failed.splitlines()) == 2
+    assert "`rds.create_db_instance(Engine='aurora-postgresql')` is Python" in python
+    assert "Traceback" in other
 
 
 def test_psycopg_and_parameter_errors_show_no_library_frames() -> None:

@@ -19,7 +19,7 @@ EXECUTION_COUNT = re.compile(r"\[\d+\]")
 WRITER_PATTERN = re.compile(r"the writer endpoint leads to ([\w-]+)")
 
 
-def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover() -> None:
+def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request() -> None:
     require_chromium()
     source = read_source(find_places().source_path("01"))
     cells = [cell for cell in source.cells if cell.kind == "code"]
@@ -30,12 +30,13 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover() -> None:
         code_cells = page.locator(".jp-Notebook .jp-CodeCell")
         expect(code_cells).to_have_count(len(cells))
         expect(page.locator("img[alt^='Left: a primary']")).to_be_visible()
-        # This map is displayed two exercises before the writer is killed, and stays live.
+        # This map is displayed two exercises before the writer is killed, and can be switched back to live.
         earlier_map = code_cells.nth(indexes["answer", "01.5"]).locator("[role=img].aurora-lab-map-picture")
         writers: list[str] = []
         for number, cell in enumerate(cells):
             code_cell = code_cells.nth(number)
             if number == indexes["answer", "01.7"]:
+                code_cells.nth(indexes["answer", "01.5"]).get_by_role("button", name="Show it live").click()
                 writers.append(_writer_on_map(earlier_map))
             run_cell(
                 page, code_cell, strip_solution_markers(cell.source) if cell.role in LEARNER_ROLES else None
@@ -48,6 +49,9 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover() -> None:
                 expect(earlier_map).not_to_have_attribute("aria-label", before)
                 writers.append(_writer_on_map(earlier_map))
         assert len(set(writers)) == 2
+        assert _writer_on_map(earlier_map) == writers[0], (
+            "a newer map is live, so this one shows its own state again"
+        )
         expect_output(code_cells.last, "01 What Aurora is: ●●●●●●●●● 9 of 9")
         assert "Traceback" not in page.content()
 

@@ -65,10 +65,24 @@ def lab() -> Iterator[JupyterLab]:
     shutil.rmtree(folder)
 
 
-def test_printed_url_opens_first_lesson(lab: JupyterLab) -> None:
-    assert urlsplit(lab.url).path == "/lab/tree/05_hands_on_psql.ipynb"
+def test_printed_url_opens_home_page(lab: JupyterLab) -> None:
+    assert urlsplit(lab.url).path == "/lab/tree/Home.md"
     assert "JupyterLab" in lab.call_api("lab/tree/05_hands_on_psql.ipynb")
-    assert [item["name"] for item in lab.call_api("api/contents")["content"]] == ["05_hands_on_psql.ipynb"]
+    names = {item["name"] for item in lab.call_api("api/contents")["content"]}
+    assert names == {"05_hands_on_psql.ipynb", "Home.md"}
+
+
+def test_choosing_path_needs_token_and_known_id(lab: JupyterLab) -> None:
+    for body, token, status in (
+        ({"id": "day"}, "", "403"),
+        ({"id": "weekend"}, None, "400"),
+        ({"id": []}, None, "400"),
+    ):
+        with pytest.raises(urllib.error.HTTPError, match=status) as refused:
+            lab.call_api("aurora-lab/learning-path", body, token)
+        refused.value.close()
+    lab.call_api("aurora-lab/learning-path", {"id": "day"})
+    assert "## Your path: A day" in lab.call_api("api/contents/Home.md")["content"]
 
 
 def test_missing_or_wrong_token_gets_403(lab: JupyterLab) -> None:
@@ -145,7 +159,7 @@ def test_second_open_reuses_server_and_ctrl_c_stops_it_cleanly(tmp_path: Path, r
             check=True,
         )
         assert "JupyterLab is already running" in again.stderr
-        assert again.stdout.strip() == first.url.replace("05_hands_on_psql", "07_auto_scaling")
+        assert again.stdout.strip() == first.url.replace("Home.md", "07_auto_scaling.ipynb")
         output = first.shut_down()
         assert first.process.returncode == 0
     assert output.splitlines()[-1] == (

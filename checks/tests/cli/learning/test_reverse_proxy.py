@@ -82,7 +82,7 @@ def test_codespace_url_works_and_foreign_host_or_origin_is_rejected(
     public_host = f"fuzzy-disco-x1-{port}.app.github.dev"
     environ = {**learner_environment(tmp_path), **CODESPACE}
     with start_jupyterlab(
-        tmp_path, environ, "--port", str(port), url_prefix=f"https://{public_host}/lab/tree/05_"
+        tmp_path, environ, "--port", str(port), url_prefix=f"https://{public_host}/lab/tree/Home.md"
     ) as lab:
         page = urlsplit(lab.url)._replace(scheme="", netloc="").geturl().lstrip("/")
         # Codespaces forwards Host and rewrites Origin. Other proxies may rewrite neither, or only Host.

@@ -118,7 +118,7 @@ def test_compose_command_serves_lessons_and_exits_cleanly_on_stop(container_skip
 
         (url,) = eventually(address, "JupyterLab says where it is", TIMEOUT_SECONDS)
         lab = JupyterLab(None, url, Path())
-        assert url.startswith(f"http://127.0.0.1:{port}/lab/tree/00_")
+        assert url.startswith(f"http://127.0.0.1:{port}/lab/tree/Home.md")
         assert "us-west-2" in run_in_kernel(lab, "!aurora-lab status")
         container.stop(timeout=60)
         assert container.wait()["StatusCode"] == 0, container.logs().decode()

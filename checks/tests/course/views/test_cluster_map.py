@@ -7,17 +7,21 @@ import copy
 import re
 import xml.etree.ElementTree as ET
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
 import pytest
 from rich.console import Console
 
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.map_changes import describe_changes
 from aurora_lab.course.views.map_frames import FrameSequence
 from aurora_lab.course.views.svg_map import NARROW_WIDTH
 from aurora_lab.course.views.terminal_map import render_terminal_map
 from aurora_lab.course.views.text_map import format_connection
+from aurora_lab.emulator.controlplane.home import Home
 
 ZONES = ["us-west-2a", "us-west-2b", "us-west-2c"]
 SVG = "{http://www.w3.org/2000/svg}"
@@ -312,3 +316,16 @@ def test_terminal_map_shows_instances_storage_nodes_and_endpoints(width: int) ->
 def test_format_connection_names_endpoint_type_from_host(host: str, expected: str) -> None:
     line = format_connection({"at": NOW.isoformat(), "host": host, "instance": "shop-1"})
     assert line.partition(" through ")[2] == expected
+
+
+def test_log_positions_are_hidden_until_storage_lesson(tmp_path: Path) -> None:
+    state = region_state(cluster())
+    hidden = render_map(without_log_positions(state))
+    for word in ("VCL", "VDL", "SCL", "0/1A0"):
+        assert word in render_map(state).svg
+        assert word not in hidden.svg + hidden.text
+    home = Home(tmp_path)
+    assert knows_log_positions(home, "04_the_storage_layer.ipynb")
+    assert not knows_log_positions(home, "05_hands_on_psql.ipynb")
+    ProgressLog(home).record_pass("04.1")
+    assert knows_log_positions(home, "05_hands_on_psql.ipynb")

@@ -42,6 +42,7 @@ def test_map_follows_failover_while_cell_runs_and_is_saved_as_picture(lesson_pag
 
     scratch = find_code_cell(lesson_page, 'lab.predict("05.1"')
     run_cell(lesson_page, scratch, CREATE_CLUSTER + CELL_MARKER)
+    live.get_by_role("button", name="Show it live").click()
     expect(picture.locator("path.al-writer[data-to=shop-1]")).to_have_count(1)
     expect(picture.locator("path.al-reader[data-to=shop-2]")).to_have_count(1)
     expect_output(scratch, "made")

@@ -17,7 +17,9 @@ pytestmark = [pytest.mark.browser]
 SCRIPT = Path(live_map.__file__).with_suffix(".js")
 RENDER_WIDGET = """async ([script, shown]) => {
     const {default: widget} = await import("data:text/javascript;base64," + btoa(unescape(encodeURIComponent(script))));
-    const model = {get: () => shown, on: (_, update) => { window.show = next => { shown = next; update(); }; }};
+    const traits = {shown, kept: {}};
+    const on = (_, update) => { window.show = (next, trait = "shown") => { traits[trait] = next; update(); }; };
+    const model = {get: name => traits[name], on};
     widget.render({model, el: document.body});
     window.first = document.querySelector("text");
 }"""
@@ -60,3 +62,15 @@ def test_update_reuses_dom_nodes_unless_svg_structure_changes(page: Page) -> Non
     assert show_frame(page, frame(23, extra="<path d='M 0 0'/>")) == [True, False]
     assert show_frame(page, frame(24)) == [True, False]
     assert page.locator("pre").last.text_content() == "24 ms"
+
+
+def test_kept_frame_stays_until_learner_asks_for_live_one(page: Page) -> None:
+    page.evaluate(RENDER_WIDGET, [SCRIPT.read_text(encoding="utf-8"), frame(1)])
+    text, button = page.locator("svg text"), page.get_by_role("button")
+    assert button.count() == 0
+    page.evaluate("([kept, live]) => { show(kept, 'kept'); show(live); }", [frame(1), frame(2)])
+    assert text.text_content() == "<1> ms"
+    button.click()
+    assert text.text_content() == "<2> ms"
+    page.evaluate("last => show(last)", frame(3) | {"state": "still"})
+    assert (text.text_content(), button.count()) == ("<1> ms", 0)

@@ -1,0 +1,340 @@
+// Adds links, buttons and labels to the lessons and the home page. page_plugins.js loads this module.
+// It only changes what JupyterLab shows. The files stay plain notebooks, and each button stands for code that one can type.
+
+const HOME_PAGE = "Home.md";
+const PATH_CLASS = /\baurora-lab-path-([\w-]+)/;
+const CHOICE = /^(choice\s*=\s*)(["'])(.*?)\2/m;
+const CITATION = /\s?\[(\d+\.\d+)\]/g;
+const NOT_PROSE = "a, button, code, pre, h1, h2, h3, h4, mjx-container, .aurora-lab-option";
+const SHOW_ELAPSED_AFTER_SECONDS = 3;
+// The calls that get a button where a card quotes them. A card may quote a learner's data, so each pattern is exact.
+const ACTIONS = [
+  [/^lab\.hint\("\d\d\.\d+"\)$/, "Show a hint"],
+  [/^lab\.resume\(\)$/, "Restore definitions"],
+  [/^lab\.set_up\("\d\d\.\d+"\)$/, "Set it up again"],
+  [/^lab\.set_up\("\d\d\.\d+", delete_clusters=True\)$/, "Delete and set up"],
+];
+
+const markOf = (cell) => cell.model.getMetadata("aurora_lab") ?? {};
+const sourceOf = (cell) => cell.model.sharedModel.getSource();
+const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
+
+export async function createPlugins(library) {
+  const [{ NotebookActions }, { ServerConnection }, { showErrorMessage }] = await Promise.all(
+    ["notebook", "services", "apputils"].map((name) => library(`@jupyterlab/${name}`)),
+  );
+  document.head.append(create("link", { rel: "stylesheet", href: new URL("course_plugins.css", import.meta.url) }));
+
+  async function request(app, route, init = {}) {
+    const settings = app.serviceManager.serverSettings;
+    const response = await ServerConnection.makeRequest(`${settings.baseUrl}aurora-lab/${route}`, init, settings);
+    const body = await response.json();
+    if (!response.ok) throw new Error(body.message);
+    return body;
+  }
+
+  // Elsewhere, a path's link just opens its first lesson.
+  function activateHomePage(app) {
+    const onClick = async (event) => {
+      const id = event.target.closest?.(".jp-MarkdownViewer a")?.className.match(PATH_CLASS)?.[1];
+      if (!id) return;
+      event.preventDefault();
+      event.stopPropagation();
+      try {
+        await request(app, "learning-path", { method: "POST", body: JSON.stringify({ id }) });
+        const page = [...app.shell.widgets("main")].find((widget) => widget.context?.path === HOME_PAGE);
+        await page?.context.revert();
+        page?.node.querySelector(".jp-MarkdownViewer")?.scrollTo(0, 0);
+      } catch (error) {
+        showErrorMessage("Your path wasn't saved", error.message);
+      }
+    };
+    document.addEventListener("click", onClick, { capture: true });
+  }
+
+  function activateLessons(app) {
+    let references;
+    app.docRegistry.addWidgetExtension("Notebook", {
+      createNew: (panel, context) => {
+        context.ready.then(async () => {
+          if (!context.model.getMetadata("aurora_lab")?.lesson) return;
+          const lesson = new LessonPage(panel, NotebookActions);
+          references ??= request(app, "references").catch(() => (references = undefined));
+          lesson.addReferences(await references);
+        });
+      },
+    });
+    showElapsedTime(NotebookActions);
+  }
+
+  return [
+    { id: "aurora-lab:home-page", autoStart: true, activate: activateHomePage },
+    { id: "aurora-lab:lessons", autoStart: true, activate: activateLessons },
+  ];
+}
+
+class LessonPage {
+  #panel;
+  #actions;
+  #references;
+  #terms = [];
+  #linked = new WeakSet();
+  #isScheduled = false;
+
+  constructor(panel, actions) {
+    this.#panel = panel;
+    this.#actions = actions;
+    // JupyterLab renders cells as they scroll into view, and again whenever they run.
+    const observer = new MutationObserver(() => this.#schedule());
+    observer.observe(panel.content.node, { childList: true, subtree: true });
+    panel.content.model.contentChanged.connect(() => this.#schedule());
+    panel.disposed.connect(() => observer.disconnect());
+    this.#schedule();
+  }
+
+  addReferences(references) {
+    if (!references) return;
+    this.#references = references;
+    this.#terms = Object.entries(references.terms)
+      .sort(([one], [other]) => other.length - one.length) // "reader endpoint" before "reader"
+      .map(([spelling, card]) => ({ pattern: termPattern(spelling), card }));
+    this.#schedule();
+  }
+
+  #schedule() {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    requestAnimationFrame(() => {
+      this.#isScheduled = false;
+      if (!this.#panel.isDisposed) this.#decorate();
+    });
+  }
+
+  #decorate() {
+    const cells = this.#panel.content.widgets;
+    cells.forEach((cell, index) => {
+      const { role, exercise } = markOf(cell);
+      if (role === "answer") {
+        cell.node.dataset.auroraLabAnswer = exercise;
+        cell.node.style.setProperty("--aurora-lab-label", JSON.stringify(`Your answer to ${exercise}`));
+      }
+      if (role === "prediction") this.#addOptions(cell, cells.slice(0, index).findLast(isMarkdown));
+      for (const code of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML code")) {
+        this.#addButton(cell, code);
+      }
+    });
+    if (!this.#references) return;
+    cells.forEach((cell, index) => {
+      const prose = cell.node.querySelector(".jp-MarkdownOutput");
+      if (prose && this.#isNew(prose)) {
+        this.#linkCitations(prose);
+        this.#linkTerms(prose, sectionSoFar(cells, index));
+      }
+      if (markOf(cell).role !== "check") return;
+      for (const card of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML")) {
+        if (this.#isNew(card)) this.#linkCitations(card);
+      }
+    });
+  }
+
+  // Rendering again keeps the container, and replaces its children.
+  #isNew(container) {
+    const first = container.firstElementChild;
+    return Boolean(first && !this.#linked.has(first) && this.#linked.add(first));
+  }
+
+  // Makes the options above a prediction's cell clickable. A click edits and runs that cell, as a learner would.
+  #addOptions(cell, question) {
+    const chosen = sourceOf(cell).match(CHOICE)?.[3].trim().toLowerCase();
+    if (!question || chosen === undefined) return;
+    const outputs = cell.model.outputs;
+    const isRecorded = /^[a-z]$/.test(chosen) && outputs.length > 0 && outputs.get(0).type !== "error";
+    for (const label of question.node.querySelectorAll(".jp-MarkdownOutput ul > li > strong:first-child")) {
+      const [letter, item] = [label.textContent, label.parentElement];
+      if (!/^[a-z]$/.test(letter)) continue;
+      if (!item.classList.contains("aurora-lab-option")) {
+        item.classList.add("aurora-lab-option");
+        Object.assign(item, { role: "button", tabIndex: 0 });
+        onActivate(item, () => item.ariaDisabled === "true" || this.#predict(cell, letter));
+        item.addEventListener("dblclick", (event) => event.stopPropagation());
+      }
+      // Only the first prediction counts.
+      Object.assign(item, { ariaPressed: String(letter === chosen), ariaDisabled: String(isRecorded) });
+    }
+  }
+
+  async #predict(cell, letter) {
+    const { content, sessionContext } = this.#panel;
+    cell.model.sharedModel.setSource(sourceOf(cell).replace(CHOICE, `$1"${letter}"`));
+    content.deselectAll();
+    content.activeCellIndex = content.widgets.indexOf(cell);
+    await sessionContext.ready;
+    await this.#actions.runCells(content, [cell], sessionContext);
+  }
+
+  #addButton(cell, code) {
+    if (this.#linked.has(code)) return;
+    this.#linked.add(code);
+    const call = code.textContent;
+    const label = ACTIONS.find(([pattern]) => pattern.test(call))?.[1];
+    if (!label) return;
+    const button = create("button", { className: "aurora-lab-button", textContent: label, title: call });
+    onActivate(button, async () => {
+      button.disabled = true;
+      try {
+        await this.#runBelow(cell, call);
+      } catch (error) {
+        cell.model?.outputs.add({ output_type: "stream", name: "stderr", text: `${error.message}\n` });
+      } finally {
+        button.disabled = false;
+      }
+    });
+    code.parentElement.append(create("div", { className: "aurora-lab-actions" }));
+    code.parentElement.lastChild.append(button);
+  }
+
+  // Runs a call of `lab`, and adds what it shows to a cell's outputs.
+  async #runBelow(cell, call) {
+    const { context, sessionContext } = this.#panel;
+    if (call.startsWith("lab.set_up")) await context.save(); // It may need the earlier answers.
+    await sessionContext.ready;
+    const kernel = sessionContext.session?.kernel;
+    if (!kernel) throw new Error("This notebook has no kernel. Choose Kernel > Restart Kernel, and try again.");
+    const code = `from aurora_lab import lab\n__import__("IPython").display.display(${call})`;
+    const future = kernel.requestExecute({ code, silent: true, store_history: false, stop_on_error: false });
+    future.onIOPub = ({ header: { msg_type: type }, content: { transient, ...content } }) => {
+      if (["stream", "display_data", "error"].includes(type)) cell.model?.outputs.add({ output_type: type, ...content });
+    };
+    await future.done;
+  }
+
+  #linkCitations(container) {
+    for (let node of proseNodes(container, "a, button, code, pre")) {
+      let offset = 0;
+      for (const { 0: text, 1: number, index } of [...node.data.matchAll(CITATION)]) {
+        const card = this.#references.facts[number];
+        if (!card) continue;
+        const link = createReference("source", "aurora-lab-citation", card);
+        link.ariaLabel = `Source ${number}`;
+        node = replaceText(node, index - offset, text.length, link);
+        offset = index + text.length;
+      }
+    }
+  }
+
+  // Links each term once in a section. `earlier` is the section's text above this cell.
+  #linkTerms(container, earlier) {
+    for (const { pattern, card } of this.#terms) {
+      const isExplained = earlier.search(pattern) >= 0;
+      earlier = earlier.replace(pattern, " ");
+      if (isExplained) continue;
+      for (const node of proseNodes(container, NOT_PROSE)) {
+        const match = [...node.data.matchAll(pattern)].find((found) => !this.#isInLongerTerm(node.data, found));
+        if (!match) continue;
+        replaceText(node, match.index, match[0].length, createReference(match[0], "aurora-lab-term", card));
+        break;
+      }
+    }
+  }
+
+  #isInLongerTerm(text, { 0: word, index }) {
+    const covers = (other) =>
+      other[0].length > word.length && other.index <= index && other.index + other[0].length >= index + word.length;
+    return this.#terms.some(({ pattern }) => [...text.matchAll(pattern)].some(covers));
+  }
+}
+
+const isMarkdown = (cell) => cell.model.type === "markdown";
+
+// The prose from the last heading of level 2 to the cell at `index`, without the parts that get no links.
+function sectionSoFar(cells, index) {
+  const sources = cells.slice(0, index + 1).filter(isMarkdown).map(sourceOf);
+  const start = Math.max(0, sources.findLastIndex((source) => /^## /m.test(source)));
+  return sources
+    .slice(start, -1)
+    .join("\n")
+    .replace(/`[^`]*`|!?\[[^\]]*\]\([^)]*\)|^#.*|^- \*\*[a-z]\*\* .*/gm, " ");
+}
+
+function termPattern(spelling) {
+  const letters = [...spelling].map((char) => {
+    if (/[a-z]/.test(char)) return `[${char}${char.toUpperCase()}]`;
+    return char === " " ? "\\s+" : char.replace(/[^\w-]/, "\\$&");
+  });
+  return new RegExp(`(?<![\\w-])(?!(?<=[Ff]or )instance\\b)${letters.join("")}(?:e?s)?(?![\\w-])`, "g");
+}
+
+function proseNodes(container, excluded) {
+  const walker = document.createTreeWalker(container, NodeFilter.SHOW_TEXT);
+  const nodes = [];
+  while (walker.nextNode()) if (!walker.currentNode.parentElement.closest(excluded)) nodes.push(walker.currentNode);
+  return nodes;
+}
+
+// Replaces a part of a text node with an element, and returns the text node that follows it.
+function replaceText(node, start, length, element) {
+  const part = node.splitText(start);
+  const rest = part.splitText(length);
+  part.replaceWith(element);
+  return rest;
+}
+
+// JupyterLab handles Enter on the document, to edit the cell, and skips elements with this attribute.
+function onActivate(element, action) {
+  element.dataset.lmSuppressShortcuts = "true";
+  element.addEventListener("click", (event) => {
+    event.preventDefault();
+    event.stopPropagation();
+    action();
+  });
+  element.addEventListener("keydown", (event) => {
+    if (!["Enter", " "].includes(event.key) || event.shiftKey || event.ctrlKey) return;
+    event.preventDefault();
+    event.stopPropagation();
+    element.click();
+  });
+}
+
+// A link that shows a card next to itself. The server has escaped all text in the card.
+function createReference(text, className, card) {
+  const link = create("a", { textContent: text, className, role: "button", tabIndex: 0, ariaHasPopup: "dialog" });
+  onActivate(link, () => {
+    const popover = create("div", { className: "aurora-lab-popover", popover: "auto", role: "dialog", innerHTML: card });
+    Object.assign(popover, { ariaLabel: link.ariaLabel ?? text, tabIndex: -1 });
+    for (const details of popover.querySelectorAll("details")) details.open = true;
+    popover.addEventListener("toggle", ({ newState }) => newState === "closed" && popover.remove());
+    popover.addEventListener("keydown", ({ key }) => key === "Escape" && link.focus());
+    document.body.append(popover);
+    popover.showPopover();
+    const [anchor, size] = [link.getBoundingClientRect(), popover.getBoundingClientRect()];
+    const fitsBelow = anchor.bottom + size.height + 12 < innerHeight;
+    popover.style.left = `${Math.max(8, Math.min(anchor.left, innerWidth - size.width - 8))}px`;
+    popover.style.top = `${fitsBelow ? anchor.bottom + 4 : Math.max(8, anchor.top - size.height - 4)}px`;
+    popover.focus();
+  });
+  return link;
+}
+
+// Says below a running cell how long it has been running. `[*]` alone is easy to miss.
+function showElapsedTime(actions) {
+  const queues = new Map();
+  actions.executionScheduled.connect((_, { notebook, cell }) => {
+    if (!notebook.model.getMetadata("aurora_lab")?.lesson || isMarkdown(cell)) return;
+    if (!queues.has(notebook)) queues.set(notebook, []);
+    queues.get(notebook).push({ cell });
+  });
+  const isPending = ({ cell }) => !cell.isDisposed && cell.model.executionState === "running";
+  setInterval(() => {
+    for (const [notebook, queue] of queues) {
+      for (const entry of queue) if (!isPending(entry)) delete entry.cell.node.dataset.auroraLabRunning;
+      const pending = queue.filter(isPending);
+      if (!pending.length) {
+        queues.delete(notebook);
+        continue;
+      }
+      queues.set(notebook, pending);
+      const seconds = Math.round((performance.now() - (pending[0].startedAt ??= performance.now())) / 1000);
+      if (seconds >= SHOW_ELAPSED_AFTER_SECONDS) pending[0].cell.node.dataset.auroraLabRunning = seconds;
+    }
+  }, 500);
+}

@@ -1,0 +1,77 @@
+"""A Jupyter Server extension for course_plugins.js: the glossary, the facts, and the choice of a path."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+from jupyter_server.auth.decorator import authorized
+from jupyter_server.base.handlers import APIHandler
+from jupyter_server.utils import url_path_join
+from tornado import web
+
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.facts import load_facts
+from aurora_lab.course.glossary import load_terms
+from aurora_lab.course.learning_paths import LEARNING_PATHS
+from aurora_lab.course.places import find_places
+from aurora_lab.course.progress import ProgressLog
+from aurora_lab.emulator.controlplane.home import Home, default_home
+
+
+def render_references() -> dict[str, Any]:
+    """Return the HTML card for each spelling of a glossary term, and for each fact by its number."""
+    facts = load_facts()
+    return {
+        "terms": {
+            spelling: Card(Status.INFO, term.name, (("", term.definition),))._repr_html_()
+            for term in load_terms(find_places())
+            for spelling in term.spellings
+        },
+        "facts": {
+            number: fact.to_card(facts.abbreviations)._repr_html_() for number, fact in facts.rows.items()
+        },
+    }
+
+
+class ReferencesHandler(APIHandler):
+    auth_resource = "contents"
+
+    @web.authenticated
+    @authorized
+    def get(self) -> None:
+        self.finish(json.dumps(render_references()))
+
+
+class LearningPathHandler(APIHandler):
+    """Records `{"id": …}` as the learner's path, and rewrites the home page."""
+
+    auth_resource = "contents"
+
+    @web.authenticated
+    @authorized
+    def post(self) -> None:
+        from aurora_lab.course.home_page import refresh_home_page  # noqa: PLC0415 - slow import
+
+        body: Any = self.get_json_body()
+        path_id = body.get("id") if isinstance(body, dict) else None
+        if not isinstance(path_id, str) or path_id not in LEARNING_PATHS:
+            raise web.HTTPError(400, f"Specify a path's id: {', '.join(LEARNING_PATHS)}.")
+        home = Home(default_home())
+        try:
+            ProgressLog(home).record_path(LEARNING_PATHS[path_id])
+        except OSError as error:
+            raise web.HTTPError(500, f"Your progress file can't be written ({error.strerror}).") from error
+        refresh_home_page(home, Path(self.contents_manager.root_dir))
+        self.finish("{}")
+
+
+def _load_jupyter_server_extension(server: Any) -> None:
+    root = url_path_join(server.web_app.settings["base_url"], "aurora-lab")
+    routes = [(f"{root}/references", ReferencesHandler), (f"{root}/learning-path", LearningPathHandler)]
+    server.web_app.add_handlers(".*$", routes)
+
+
+def _jupyter_server_extension_points() -> list[dict[str, str]]:
+    return [{"module": __name__}]
