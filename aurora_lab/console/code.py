@@ -110,7 +110,7 @@ def _shorthand(value: Any) -> str:
     if isinstance(value, Variable):
         return _shell_scalar(value)
     if isinstance(value, str):
-        return value if SHORTHAND_VALUE_PATTERN.fullmatch(value) else ""
+        return value if SHORTHAND_VALUE_PATTERN.fullmatch(value) and not _needs_input_json(value) else ""
     return "" if isinstance(value, list) else json.dumps(value)
 
 

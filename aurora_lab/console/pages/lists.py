@@ -79,7 +79,8 @@ def snapshots() -> str:
 @blueprint.get("/automated-backups")
 def automated_backups() -> str:
     aws = current_aws()
-    current, retained = [], []
+    current: list[Sequence[object]] = []
+    retained: list[Sequence[object]] = []
     for backup in (
         *aws.read_all("rds", "describe_db_cluster_automated_backups", "DBClusterAutomatedBackups"),
         *aws.read_all("rds", "describe_db_instance_automated_backups", "DBInstanceAutomatedBackups"),

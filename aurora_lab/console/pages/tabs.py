@@ -20,7 +20,6 @@ from aurora_lab.console.pages.panels import Buttons, Copyable, Link, Panel, Stat
 from aurora_lab.console.steps import Document
 
 RECENT_EVENT_MINUTES = 14 * 24 * 60
-ENDPOINT_TYPES = {"WRITER": "Writer", "READER": "Reader", "CUSTOM": "Custom"}
 STORAGE_NAMES = {"aurora": "Aurora Standard", "aurora-iopt1": "Aurora I/O-Optimized"}
 
 
@@ -55,7 +54,7 @@ def _read_endpoints(aws: Aws, cluster: Database) -> list[Document]:
 
 
 def _endpoint_row(cluster: Database, endpoint: Document) -> tuple[object, ...]:
-    label, links = ENDPOINT_TYPES.get(endpoint["EndpointType"], endpoint["EndpointType"]), []
+    label, links = endpoint["EndpointType"].capitalize(), []
     if name := endpoint.get("DBClusterEndpointIdentifier"):
         label += f" ({endpoint['CustomEndpointType']})"
         links.append(Link("Delete", action_url("delete-endpoint", cluster, endpoint_name=name), name))
