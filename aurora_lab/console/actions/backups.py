@@ -25,7 +25,7 @@ SNAPSHOT_APIS = {
     "instance": ("db_snapshot", "DBSnapshot"),
 }
 """For each kind of source: the noun in operations' names, and the name of the structure."""
-DERIVED_NAME_HINT = "This names the writer. The cluster gets the same name with -cluster appended."
+DERIVED_NAME_HINT = "This names the writer. The cluster will be named NAME-cluster."
 
 RestoreCluster = Callable[..., Outcome]
 """Takes the operation, the names of the cluster and its writer, and the parameters that name the source."""
@@ -125,9 +125,7 @@ def restore_to_point_in_time(form: Form, aws: Aws, target: Target) -> Submit:
         source = {"SourceDBClusterIdentifier": database.identifier}
     source |= _add_restore_time(form, document, "RestoreToTime")
     form.section("Settings")
-    name = form.add(
-        Text("name", "DB cluster identifier", help="The writer gets this name with -instance-1 appended.")
-    )
+    name = form.add(Text("name", "DB cluster identifier", help="Its writer will be named NAME-instance-1."))
     restore = _add_cluster_settings(form, aws, document, instance_class)
     return lambda: restore(
         "restore_db_cluster_to_point_in_time", name, settings.instance_name(name, 1), **source

@@ -59,7 +59,6 @@ EXPRESS_SETTINGS = (
     ("Backups", "Kept for 1 day"),
     ("Deletion protection", "Off"),
 )
-ADVANCED_INSIGHTS_RETENTION_DAYS = 465
 EXTENDED_SUPPORT = "open-source-rds-extended-support"
 
 
@@ -106,7 +105,6 @@ def create_database(form: Form, aws: Aws, target: Target) -> Submit:
         ("cluster", "DBClusterIdentifier") if plan.is_aurora else ("instance", "DBInstanceIdentifier")
     )
     hint = "Letters, digits and hyphens, with a letter first."
-    hint += " The writer gets this name with -instance-1 appended." if plan.is_aurora else ""
     form.add(Text(f"{plan.scope}.{param}", f"DB {noun} identifier", name, help=hint))
     password = _add_credentials(form, plan)
     with form.preset(is_easy):
@@ -251,15 +249,8 @@ def _add_connectivity(form: Form, aws: Aws, plan: _Plan) -> CreateNetwork:
 
 def _add_monitoring(form: Form, plan: _Plan, version: Document) -> None:
     form.section("Monitoring")
-    modes = (
-        Choice("advanced", "Advanced", "Keeps 15 months of load data, for a fee."),
-        Choice("standard", "Standard", "Keeps 7 days of load data."),
-    )
     default = "advanced" if plan.is_production and plan.is_aurora else "standard"
-    if (
-        form.add(Radio(f"{plan.scope}.DatabaseInsightsMode", "Database Insights", modes, default))
-        == "standard"
-    ):
+    if settings.add_insights_mode(form, plan.scope, default) == "standard":
         form.add(Checkbox(f"{plan.scope}.EnablePerformanceInsights", "Enable Performance Insights", True))
     settings.add_enhanced_monitoring(form, plan.is_production)
     log_types = choices(*version.get("ExportableLogTypes", ()))
@@ -356,8 +347,7 @@ def _database_params(form: Form, plan: _Plan, password: Password | None) -> Docu
         "StorageEncrypted": True if "KmsKeyId" in params or not plan.is_aurora else None,
     }
     if params["DatabaseInsightsMode"] == "advanced":
-        optional["EnablePerformanceInsights"] = True
-        optional["PerformanceInsightsRetentionPeriod"] = ADVANCED_INSIGHTS_RETENTION_DAYS
+        optional |= settings.ADVANCED_INSIGHTS_PARAMS
     return params | {name: value for name, value in optional.items() if value is not None}
 
 

@@ -47,7 +47,7 @@ def add_region(form: Form, aws: Aws, target: Target) -> Submit:
     regions = [name for name in aws_regions() if all(name != member.region for member in members)]
     proposed = next((name for name in PROPOSED_REGIONS if name in regions), None)
     region = form.add(Select("secondary_region", "Secondary Region", choices(*regions), proposed))
-    hint = "Its first instance gets this name with -instance-1 appended."
+    hint = "Its first instance will be named NAME-instance-1."
     name = form.add(Text("name", "DB cluster identifier", f"{primary.identifier}-{region}", help=hint))
     classes = (instance.document["DBInstanceClass"] for instance in primary.children)
     capacity = primary.document.get("ServerlessV2ScalingConfiguration")

@@ -105,6 +105,8 @@ def _add_database_settings(form: Form, aws: Aws, database: Database) -> list[Ext
         form.add(Checkbox(f"{scope}.EnableIAMDatabaseAuthentication", "IAM database authentication", is_on))
     if scope == "cluster":
         form.add(Checkbox("data_api", "Enable the RDS Data API", document.get("HttpEndpointEnabled", False)))
+    if scope == "cluster":
+        extras.append(_add_monitoring(form, aws, database))
     form.section("Additional configuration")
     if scope == "cluster":
         settings.add_parameter_group(form, aws, "cluster", version, document["DBClusterParameterGroup"])
@@ -142,20 +144,35 @@ def _add_instance_settings(form: Form, aws: Aws, instance: Database) -> list[Ext
     version = catalog.describe_version(aws, instance.engine, document["EngineVersion"])
     group = document["DBParameterGroups"][0]["DBParameterGroupName"]
     settings.add_parameter_group(form, aws, "instance", version, group)
-    form.section("Monitoring and maintenance")
-    has_insights = document.get("PerformanceInsightsEnabled", False)
-    form.add(Checkbox("instance.EnablePerformanceInsights", "Enable Performance Insights", has_insights))
-    if cluster is None or not cluster.document.get("MonitoringInterval"):
-        settings.add_enhanced_monitoring(form, bool(document.get("MonitoringInterval")))
+    monitoring = _add_monitoring(form, aws, instance)
+    form.section("Maintenance")
     _add_maintenance(form, instance)
-
-    def monitoring() -> Document:
-        if not form.is_changed("enhanced_monitoring"):
-            return {}
-        with aws.rollback_on_error() as undo:
-            return settings.prepare_monitoring(form, aws, undo) or {"MonitoringInterval": 0}
-
     return [monitoring]
+
+
+def _add_monitoring(form: Form, aws: Aws, database: Database) -> ExtraParams:
+    """An Aurora instance gets only the settings that its cluster doesn't impose."""
+    document, scope = database.document, database.kind
+    owner = (database.cluster or database).document
+    form.section("Monitoring")
+    mode = owner.get("DatabaseInsightsMode", "standard")
+    if owner is document:
+        mode = settings.add_insights_mode(form, scope, mode)
+    if mode == "standard":
+        is_on = document.get("PerformanceInsightsEnabled", False)
+        form.add(Checkbox(f"{scope}.EnablePerformanceInsights", "Enable Performance Insights", is_on))
+    if owner is document or not owner.get("MonitoringInterval"):
+        settings.add_enhanced_monitoring(form, bool(document.get("MonitoringInterval")))
+
+    def params() -> Document:
+        becomes_advanced = mode == "advanced" and form.is_changed(f"{scope}.DatabaseInsightsMode")
+        insights = settings.ADVANCED_INSIGHTS_PARAMS if becomes_advanced else {}
+        if not form.is_changed("enhanced_monitoring"):
+            return insights
+        with aws.rollback_on_error() as undo:
+            return insights | (settings.prepare_monitoring(form, aws, undo) or {"MonitoringInterval": 0})
+
+    return params
 
 
 def _add_version(form: Form, aws: Aws, database: Database) -> tuple[Document, ExtraParams]:

@@ -6,7 +6,7 @@ from flask import url_for
 
 from aurora_lab.console.actions.base import Outcome, Submit, Target, add_delete_confirmation
 from aurora_lab.console.actions.network import Network
-from aurora_lab.console.actions.settings import create_role
+from aurora_lab.console.actions.settings import create_role, policy_document
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.catalog import unused_name
 from aurora_lab.console.forms import Form
@@ -31,9 +31,11 @@ def create_proxy(aws: Aws, database: Document, login: LoginSecret | None, networ
             secret = {"Name": f"{name}-login", "SecretString": login}
             secret_arn = aws.capture("secret_arn", ("ARN",), "secretsmanager", "create_secret", **secret)
             undo("secretsmanager", "delete_secret", SecretId=secret_arn, ForceDeleteWithoutRecovery=True)
-        role_arn = create_role(
-            aws, undo, f"{name}-role", "rds.amazonaws.com", ["secretsmanager:GetSecretValue"]
-        )
+        role = f"{name}-role"
+        role_arn = create_role(aws, undo, role, "rds.amazonaws.com")
+        policy = policy_document(Action="secretsmanager:GetSecretValue", Resource="*")
+        aws.call("iam", "put_role_policy", RoleName=role, PolicyName=role, PolicyDocument=policy)
+        undo("iam", "delete_role_policy", RoleName=role, PolicyName=role)
         subnet_ids = [
             aws.capture(
                 f"proxy_subnet_id_{index + 1}",

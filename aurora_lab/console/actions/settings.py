@@ -27,8 +27,16 @@ DEFAULT_CAPACITY = {"MinCapacity": 0.5, "MaxCapacity": 16}
 GENERATED_PASSWORD_LENGTH = 20
 MAX_IDENTIFIER_LENGTH = 63
 MONITORING_ROLE = "rds-monitoring-role"
-MONITORING_ACTIONS = ("logs:CreateLogGroup", "logs:CreateLogStream", "logs:PutLogEvents")
+MONITORING_POLICY_ARN = "arn:aws:iam::aws:policy/service-role/AmazonRDSEnhancedMonitoringRole"
 MONITORING_INTERVAL_SECONDS = 60
+ADVANCED_INSIGHTS_PARAMS: Document = {
+    "EnablePerformanceInsights": True,
+    "PerformanceInsightsRetentionPeriod": 465,
+}
+INSIGHTS_MODES = (
+    Choice("advanced", "Advanced", "Keeps 15 months of load data, for a fee."),
+    Choice("standard", "Standard", "Keeps 7 days of load data."),
+)
 STORAGE_TYPES = (
     Choice("aurora-iopt1", "Aurora I/O-Optimized", "Instances and storage cost more, and I/O is included."),
     Choice("aurora", "Aurora Standard", "You also pay for each read and write of the storage."),
@@ -102,7 +110,7 @@ def add_zone(form: Form, aws: Aws, engine: str) -> None:
 
 def add_public_access(form: Form, default: bool = False) -> None:
     options = (Choice(True, "Yes"), Choice(False, "No"))
-    hint = "On AWS, this gives the instance a public IP address. Here, every endpoint is on this machine."
+    hint = "On AWS, this gives the instance a public IP address."
     form.add(Select("instance.PubliclyAccessible", "Public access", options, default, help=hint))
 
 
@@ -139,6 +147,10 @@ def add_tags(form: Form, current: Sequence[Document] = ()) -> list[Document]:
     return tags
 
 
+def add_insights_mode(form: Form, scope: str, default: str) -> str:
+    return str(form.add(Radio(f"{scope}.DatabaseInsightsMode", "Database Insights", INSIGHTS_MODES, default)))
+
+
 def add_enhanced_monitoring(form: Form, default: bool) -> None:
     hint = f"Needs the IAM role {MONITORING_ROLE}, which the console creates if it is missing."
     form.add(Checkbox("enhanced_monitoring", "Enable Enhanced Monitoring", default, help=hint))
@@ -153,20 +165,19 @@ def prepare_monitoring(form: Form, aws: Aws, undo: Undo) -> Document:
     except ApiError as error:
         if error.code != "NoSuchEntity":
             raise
-        arn = create_role(aws, undo, MONITORING_ROLE, "monitoring.rds.amazonaws.com", MONITORING_ACTIONS)
+        arn = create_role(aws, undo, MONITORING_ROLE, "monitoring.rds.amazonaws.com")
+        aws.call("iam", "attach_role_policy", RoleName=MONITORING_ROLE, PolicyArn=MONITORING_POLICY_ARN)
+        undo("iam", "detach_role_policy", RoleName=MONITORING_ROLE, PolicyArn=MONITORING_POLICY_ARN)
     return {"MonitoringInterval": MONITORING_INTERVAL_SECONDS, "MonitoringRoleArn": arn}
 
 
-def create_role(aws: Aws, undo: Undo, name: str, principal: str, actions: Sequence[str]) -> str:
-    """Create a role that an AWS service assumes, with an inline policy. Return its ARN."""
-    trust = _policy(Principal={"Service": principal}, Action="sts:AssumeRole")
+def create_role(aws: Aws, undo: Undo, name: str, principal: str) -> str:
+    """Create a role that an AWS service assumes. Return its ARN."""
+    trust = policy_document(Principal={"Service": principal}, Action="sts:AssumeRole")
     role = aws.call("iam", "create_role", RoleName=name, AssumeRolePolicyDocument=trust)["Role"]
     undo("iam", "delete_role", RoleName=name)
-    permissions = _policy(Action=list(actions), Resource="*")
-    aws.call("iam", "put_role_policy", RoleName=name, PolicyName=name, PolicyDocument=permissions)
-    undo("iam", "delete_role_policy", RoleName=name, PolicyName=name)
     return str(role["Arn"])
 
 
-def _policy(**statement: object) -> str:
+def policy_document(**statement: object) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", **statement}]})
