@@ -56,7 +56,7 @@ class Page:
         return self.text("#form-error") or self.text("#error-message")
 
     def follow(self, label: str) -> Page:
-        links = [link for link in self.soup.select("main a") if text_of(link) == label]
+        links = [link for link in (self.soup.main or self.soup).select("a") if text_of(link) == label]
         assert links, f"no link {label!r} in: {self.text()}"
         return self.console.get(str(links[0]["href"]))
 
@@ -118,6 +118,9 @@ class Page:
             elif control.has_attr("checked"):
                 data.add(str(control["name"]), str(control.get("value", "on")))
         return data
+
+    def run_sql(self, sql: str, **fields: str) -> Page:
+        return self.send("", sql=sql, **fields)
 
     def send(self, step: str, **fields: str) -> Page:
         data = self.form_data()

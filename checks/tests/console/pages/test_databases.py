@@ -1,0 +1,40 @@
+"""Tests of the page Databases."""
+
+from __future__ import annotations
+
+from support.console_client import ConsoleClient, text_of
+from support.fakes.rds_instances import FakeRdsRegion
+
+
+def test_tree_has_clusters_with_their_instances_and_rds_instances(
+    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+) -> None:
+    assert "No databases in us-west-2 yet" in console_client.get("databases").text()
+    fake_lab.create_cluster("shop", 2)
+    fake_lab.create_rds_instance()
+    assert [row[1:5] for row in console_client.get("databases").rows("#tree")] == [
+        ["pg", "Available", "Instance", "PostgreSQL"],
+        ["shop", "Available", "Regional cluster", "Aurora PostgreSQL"],
+        ["shop-1", "Available", "Writer instance", "Aurora PostgreSQL"],
+        ["shop-2", "Available", "Reader instance", "Aurora PostgreSQL"],
+    ]
+    assert [row[1] for row in console_client.get("databases?q=SHOP-2").rows("#tree")] == [
+        "shop",
+        "shop-1",
+        "shop-2",
+    ]
+
+
+def test_menu_depends_on_the_selected_row(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+    fake_lab.create_cluster("shop")
+    fake_lab.create_cluster("empty", 0)
+
+    def disabled(selected: str) -> list[str]:
+        page = console_client.get(f"databases?selected={selected}")
+        assert page.soup.select("input[checked]")
+        return list(map(text_of, page.soup.select("#actions [aria-disabled]")))
+
+    assert disabled("cluster:shop") == ["Query Needs the RDS Data API"]
+    assert disabled("instance:shop-1") == ["Failover Needs a reader"]
+    assert "Add reader Needs an available instance" in disabled("cluster:empty")
+    assert console_client.get("databases").text("#actions .menu-items") == "Select a database first."

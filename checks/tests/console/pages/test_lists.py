@@ -1,0 +1,41 @@
+"""Tests that long lists are cut with a note, and can be filtered."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+from aurora_lab.console.pages.lists import MAX_PARAMETERS
+from aurora_lab.console.pages.panels import MAX_EVENTS, events_panel
+from support.console_client import ConsoleClient
+from support.fakes.rds_instances import FakeRdsRegion
+
+DEFAULT_GROUP = "parameter-groups/cluster/default.aurora-postgresql17"
+
+
+def test_default_group_is_cut_and_has_nothing_to_edit(console_client: ConsoleClient) -> None:
+    page = console_client.get(DEFAULT_GROUP)
+    assert len(page.rows("#parameters")) == MAX_PARAMETERS
+    assert "Use the filter" in page.text(".panel-note")
+    assert not page.soup.select(".row-buttons a")
+    assert "work_mem" in [
+        row[0] for row in console_client.get(f"{DEFAULT_GROUP}?q=work_mem").rows("#parameters")
+    ]
+
+
+def test_events_are_filtered_by_source(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+    fake_lab.create_cluster("shop", 2)
+    assert {row[1] for row in console_client.get("events?q=shop-2").rows("#events")} == {"shop-2"}
+
+
+def test_newest_events_come_first_and_older_rows_keep_their_ids() -> None:
+    events = [
+        {"Date": datetime(2026, 1, 1, tzinfo=UTC), "Message": number} for number in range(MAX_EVENTS + 1)
+    ]
+    panel = events_panel("Events", events, with_source=False)
+    assert (panel.rows[0][1], len(panel.rows), panel.note) == (
+        MAX_EVENTS,
+        MAX_EVENTS,
+        "These are the newest 200 of 201 events.",
+    )
+    before, after = (events_panel("", events[:count], with_source=False).keyed_rows() for count in (2, 3))
+    assert after[1:] == before
