@@ -31,6 +31,7 @@ LESSON, EXERCISE = "01", "01.8"
 CLUSTER = "bakery"
 FAILOVER_PATTERN = re.compile(r"(us-\w+-\d\w) failed, (\S+) took over")
 INSTANCE_AZ_PATTERN = re.compile(r"([\w-]+) in (us-\w+-\d\w)")
+PREDICTION_ROWS = re.compile(r"Question:|Prediction:")
 POLL_SECONDS = 0.02
 MIN_FRAME_SECONDS, LAST_FRAME_SECONDS, SLOWDOWN_FACTOR = 1.1, 4.5, 2.0
 DARK_THEME = "--al-ink:#e6e9ef;--al-dim:#a4adba;--al-ground:#161a21;--al-panel:#232934"
@@ -56,7 +57,7 @@ def _read_solved_card(paths: CoursePaths) -> list[str]:
         for output in cell.get("outputs", ()):
             text = "".join(output.get("data", {}).get("text/plain", ""))
             if f" {EXERCISE} " in text.partition("\n")[0] and "passed" in text:
-                return [line.strip() for line in text.partition("Prediction:")[0].splitlines()]
+                return [line.strip() for line in PREDICTION_ROWS.split(text)[0].splitlines()]
     raise LookupError(f"the solved notebook of lesson {LESSON} has no card for {EXERCISE}")
 
 
