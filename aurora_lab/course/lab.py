@@ -43,7 +43,7 @@ from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.helpers import LabHelpers
 from aurora_lab.course.scenarios.mysql_helpers import MySqlHelpers
 from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE
-from aurora_lab.course.views.live_map import LiveMap, LiveMapManager
+from aurora_lab.course.views.live_map import FETCH_TIMEOUT_SECONDS, LiveMap, LiveMapManager
 from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client import client
@@ -404,7 +404,7 @@ class Lab(LabHelpers, MySqlHelpers):
             self._last_error = describe_error(error) if error else ""
 
     def _fetch_map_state(self) -> LiveState:
-        state = client.fetch_live_state(self._map_home)
+        state = client.fetch_live_state(self._map_home, FETCH_TIMEOUT_SECONDS)
         return state if self._map_has_log_positions else without_log_positions(state)
 
     def _to_real_seconds(self, seconds: float) -> float:

@@ -12,6 +12,7 @@ import flask
 
 from aurora_lab.console.host import NavEntry
 from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.live_map import FETCH_TIMEOUT_SECONDS
 from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.map_frames import Frame, FrameSequence
 from aurora_lab.course.views.svg_map import NARROW_WIDTH, STYLE_ATTRIBUTE, WIDTH
@@ -66,7 +67,7 @@ class RegionFrames:
 
 
 def _fetch_state(home: Home) -> LiveState:
-    state = client.fetch_live_state(home)
+    state = client.fetch_live_state(home, FETCH_TIMEOUT_SECONDS)
     return state if knows_log_positions(home) else without_log_positions(state)
 
 

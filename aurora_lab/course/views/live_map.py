@@ -22,6 +22,12 @@ from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client.client import RegionError
 
 POLL_SECONDS = 0.25
+FETCH_TIMEOUT_SECONDS = 10.0
+"""Generous, because after a gap between polls the region measures before it responds. On a busy machine, one short
+timeout would therefore cause the next.
+"""
+MAX_FAILED_UPDATES = 8
+"""How many updates in a row may fail before the map stops."""
 MAP_MODE_ENV_VAR = "AURORA_LAB_MAP"
 """If set to `still`, maps are static. Used while notebooks are built or graded."""
 SUPERSEDED_REASON = "a newer map is live"
@@ -41,14 +47,19 @@ class MapUpdater(threading.Thread):
     def run(self) -> None:
         """Poll until stopped.
 
-        An error stops the map with a message, because a traceback would appear under an unrelated cell.
+        A lasting error stops the map with a message, because a traceback would appear under an unrelated cell.
         """
+        failures = 0
         while not self._stop_event.wait(POLL_SECONDS):
             try:
                 self._poll_once()
             except Exception as error:
-                with suppress(Exception):
-                    self.stop(f"an update failed ({type(error).__name__}: {error})")
+                failures += 1
+                if failures >= MAX_FAILED_UPDATES:
+                    with suppress(Exception):
+                        self.stop(f"an update failed ({type(error).__name__}: {error})")
+            else:
+                failures = 0
 
     def stop(self, reason: str = "") -> None:
         """Stop updating. If `reason` is given, send a last frame that shows it to the learner."""

@@ -226,9 +226,9 @@ def fetch_clock_scale(home: Home) -> float:
         return float(region_status(home)["scale"])
 
 
-def fetch_live_state(home: Home) -> dict[str, Any]:
+def fetch_live_state(home: Home, seconds: float = LIVE_STATE_TIMEOUT_SECONDS) -> dict[str, Any]:
     """Return the region's current state for the live map. Raise RegionError on a timeout."""
-    response = call_lab_api(home, "live", seconds=LIVE_STATE_TIMEOUT_SECONDS)
+    response = call_lab_api(home, "live", seconds=seconds)
     assert isinstance(response, dict)
     return response
 

@@ -30,7 +30,7 @@ def states(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     """The state of each Region. One without a state doesn't answer."""
     by_region = {"us-west-2": region_state("creating")}
 
-    def fetch_live_state(home: Home) -> dict[str, Any]:
+    def fetch_live_state(home: Home, _seconds: float) -> dict[str, Any]:
         if home.region not in by_region:
             raise RegionError(NOT_RUNNING_MESSAGE)
         return by_region[home.region]
