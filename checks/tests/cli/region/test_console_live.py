@@ -20,11 +20,13 @@ COMMAND = [sys.executable, "-m", "aurora_lab.cli", "console", "--no-browser"]
 pytestmark = marks.slow("aurora_lab/console/", "aurora_lab/cli/region/console.py")
 
 
-def test_printed_address_opens_the_console_and_ctrl_c_leaves_the_region_running(region: LocalRegion) -> None:
+def test_printed_address_opens_the_console_and_ctrl_c_leaves_the_region_running(
+    embedded_region: LocalRegion,
+) -> None:
     browser = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor()
     )
-    command = [*COMMAND, "--home", str(region.home.folder)]
+    command = [*COMMAND, "--home", str(embedded_region.home.folder)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
@@ -38,12 +40,12 @@ def test_printed_address_opens_the_console_and_ctrl_c_leaves_the_region_running(
             process.send_signal(signal.SIGINT)
         assert "The region keeps running" in process.communicate()[1]
     assert process.returncode == 0
-    assert region.rds.describe_db_clusters()["DBClusters"] == []
+    assert embedded_region.rds.describe_db_clusters()["DBClusters"] == []
 
 
-def test_taken_port_gets_one_clear_error(region: LocalRegion) -> None:
+def test_taken_port_gets_one_clear_error(embedded_region: LocalRegion) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
-        result = run_command([*COMMAND, "--home", region.home.folder, "--port", str(port)])
+        result = run_command([*COMMAND, "--home", embedded_region.home.folder, "--port", str(port)])
     assert result.returncode != 0
     assert f"Port {port} is taken" in result.stderr
