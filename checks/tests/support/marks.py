@@ -25,6 +25,7 @@ clusters = _ci_unless_changed(
     "aurora_lab/emulator/controlplane/branches.py",
     "aurora_lab/emulator/dataplane/",
 )
+console = _ci_unless_changed("the console", "aurora_lab/console/")
 drill = _ci_unless_changed("the drill", "aurora_lab/testing/drill/", "aurora_lab/cli/drill.py")
 dsql = _ci_unless_changed(
     "DSQL", "aurora_lab/emulator/controlplane/dsql/", "aurora_lab/emulator/controlplane/pgwire/"
