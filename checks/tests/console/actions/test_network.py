@@ -47,3 +47,15 @@ def test_refused_cluster_leaves_no_network_so_that_the_corrected_form_works(
     assert "MasterUserPassword" in page.error
     assert len(console_region.boto_client("ec2").describe_vpcs()["Vpcs"]) == 1
     assert "aws ec2 create-vpc" in page.submit(LOGIN).code()
+
+
+def test_page_names_the_missing_rule_until_it_is_added(
+    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+) -> None:
+    console_client.act("create-database", NEW_NETWORK | LOGIN | {"Public access": "Yes"})
+    fake_lab.wait_for_status("database-1")
+    rules = "clusters/database-1/security-groups"
+    console_client.get(rules).follow(f"Remove TCP 5432 {CLIENT_CIDR}").submit()
+    assert "--port 5432 --cidr 10.0.0.0/16" in console_client.get(rules).text(".notice")
+    console_client.get(rules).follow("Add inbound rule").submit({"Source": "10.0.0.0/16"})
+    assert "No inbound rule" not in console_client.get(rules).text("#part")
