@@ -35,7 +35,7 @@ def home_option(command: F) -> F:
         type=click.Path(path_type=Path),
         callback=_set_home,
         expose_value=False,
-        help="The region's folder (default: $AURORA_LAB_HOME, or your user's data folder).",
+        help="The region's folder (default: $AURORA_LAB_HOME, or one in your data folder; for root, in /var/lib).",
     )(command)
 
 
