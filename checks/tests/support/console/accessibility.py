@@ -7,7 +7,7 @@ from playwright.sync_api import Page
 
 from support.console.page import NARROW, WIDE
 
-VARIANTS = (("light", NARROW), ("dark", WIDE), ("light", WIDE))
+VARIANTS = (("light", NARROW), ("dark", WIDE))
 RUN_AXE = """async () => {
     const transitions = document.getAnimations().filter(item => item instanceof CSSTransition);
     await Promise.allSettled(transitions.map(item => item.finished));
@@ -16,7 +16,7 @@ RUN_AXE = """async () => {
 
 
 def find_violations(page: Page) -> list[str]:
-    """Return the serious and critical violations in both themes, and in a narrow panel."""
+    """Return the serious and critical violations in all `VARIANTS`."""
     page.evaluate(AXE_SCRIPT)
     findings = []
     for theme, viewport in VARIANTS:

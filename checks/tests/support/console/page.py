@@ -155,6 +155,7 @@ def open_console(browser: Browser, url: str, home: Home) -> Iterator[ConsolePage
     options = {
         "viewport": WIDE,
         "timezone_id": TIME_ZONE,
+        "reduced_motion": "reduce",  # without a GPU, an animation keeps a processor busy
         "permissions": ["clipboard-read", "clipboard-write"],
     }
     problems: list[str] = []

@@ -53,6 +53,7 @@ GENERATED_VALUE_PATTERN = re.compile(
     | (?<=[.-])c[a-z0-9]{11}(?=\.)                       # the region's part of a host name
     | (?<=vpc-)[0-9a-f]{8,} | (?<=subnet-)[0-9a-f]{8,}   # EC2's ids
     | (?<=:scalable-target/)\w+
+    | \d{4}(?:-\d\d){5}                                 # the time in the name of a failover's snapshot
     | ^AROA\w+                                           # a role's id
     """,
     re.VERBOSE,
@@ -79,6 +80,7 @@ def wait_for_stable_state(describe: Callable[[], State]) -> State:
         return [
             f"/{kind}/{name} is {item[field]}"
             for kind, items in states[-1].items()
+            if not kind.endswith("DBClusterEndpoints")  # those of a cluster without instances stay `creating`
             for name, item in items.items()
             for field in STATUS_FIELDS
             if item.get(field) not in STABLE_STATUSES
