@@ -26,8 +26,8 @@
 # The **console** is AWS's website for managing your resources. It calls the same API as the CLI and boto3 did in
 # lesson 00. In this lesson, you run a museum's ticket database by clicking, and see the commands behind each click.
 #
-# Run the next cell. It sets the login for psql, and opens the lab's console beside this notebook. For more room, close
-# the file browser on the left.
+# Run the next cell. It sets the login for psql, and opens the lab's console beside this notebook. If you close the
+# console, the **Console** button in the toolbar brings it back.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 19.1 | 19.2 | 19.3 | 19.4 | 19.5 | 19.6 | 19.7 |
@@ -81,7 +81,7 @@ lab.predict("19.1", choice)
 #
 # 1. Click the answer cell below.
 # 2. In the console's green banner, click **Show as code**, and then **Insert into notebook**. (If the banner is gone,
-#    look under **Code history**.)
+#    find that one action under **Code history**.)
 # 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done.
 
 # %% exercise="19.1" language="bash"
@@ -101,8 +101,9 @@ lab.predict("19.1", choice)
 lab.check("19.1")
 
 # %% [markdown]
-# Read the code in your answer cell. One click made two calls, and the console named the writer after the cluster
-# [1.29]. The last command waits for the instance; in the console, you watch the **Status** column instead.
+# Read the code in your answer cell; you don't need to know every option. One click made two calls, and the console named
+# the writer after the cluster [1.29]. The last command waits for the instance; in the console, you watch the **Status**
+# column instead.
 #
 # ## 2 · Compare, and connect
 #
@@ -205,7 +206,8 @@ lab.check("19.3")
 # %% [markdown]
 # ## 4 · Observe the endpoints
 #
-# Open **Live map** in the console, and follow the line from each endpoint to its instance.
+# Open **Live map** in the console, and follow the line from each endpoint to its instance. Ignore the storage nodes
+# at the bottom; lesson 04 explains them.
 #
 # | endpoint | connects you to | use it for |
 # |---|---|---|
@@ -229,8 +231,8 @@ lab.predict("19.4", choice)
 # %% [markdown]
 # ### 19.4 Query the reader endpoint
 #
-# Run this query with psql through the **reader** endpoint. It shows which instance answers [7.34], and how many tickets
-# that instance sees.
+# Run this query with psql through the **reader** endpoint, `$READER`. It shows which instance answers [7.34], and how
+# many tickets that instance sees.
 #
 # ```sql
 # select aurora_db_instance_identifier(), count(*) from tickets
@@ -355,7 +357,8 @@ lab.predict("19.7", choice)
 # %% [markdown]
 # ### 19.7 Delete everything
 #
-# Use **Actions** > **Delete** three times. Record **each** action in the answer cell, and run it at the end.
+# Use **Actions** > **Delete** three times. Record **each** action before you start the next, because the banner shows
+# only the latest. Run the answer cell at the end.
 #
 # 1. Delete the reader. (Deleting the writer first would cause a needless failover.)
 # 2. Delete the writer.

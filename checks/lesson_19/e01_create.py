@@ -66,7 +66,7 @@ _DELETE_BOTH = delete_instances_code(FIRST_INSTANCE) + DELETE_CLUSTER_CODE
             _create_cluster_code(login='MasterUserPassword="generated-4u"')
             + add_instances_code(FIRST_INSTANCE),
             "You don't have to start over. Select the cluster, click Modify, and type the lesson's password into New "
-            "master password and its confirmation.",
+            "master password and its confirmation. Then click Continue and Modify cluster.",
             _DELETE_BOTH,
         ),
         "managed-password": Wrong(

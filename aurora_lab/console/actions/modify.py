@@ -18,7 +18,7 @@ SCHEDULES = (
     Choice(
         False,
         "Apply during the next maintenance window",
-        "Many settings, such as a password, change at once anyway.",
+        "Some changes wait, such as an instance class. Others, such as a password, apply at once.",
     ),
     Choice(True, "Apply immediately", "This also applies earlier changes that are still pending."),
 )

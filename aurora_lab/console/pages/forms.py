@@ -61,8 +61,9 @@ def action(action: str) -> ResponseReturnValue:
         if isinstance(error, ApiError):
             form.attach(error)
         return render_template("form.html", **page | {"error": error, "code": recorded_code(aws)}), 422
+    title = form.title.removesuffix("?")  # a confirmation's heading is a question, but the action is done now
     return render_template(
-        "result.html", title=form.title, action=action, outcome=outcome, code=recorded_code(aws)
+        "result.html", title=title, action=action, outcome=outcome, code=recorded_code(aws)
     )
 
 

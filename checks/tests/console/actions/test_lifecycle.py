@@ -16,7 +16,8 @@ def test_reader_is_added_and_becomes_the_writer_in_a_failover(
     reader = fake_lab.describe_instance("shop-instance-1")
     assert (reader["DBInstanceClass"], reader["PromotionTier"]) == ("db.r6g.large", 9)
     assert reader["PerformanceInsightsEnabled"]
-    console_client.act("failover?instance=shop-instance-1")
+    result = console_client.get("actions/failover?instance=shop-instance-1").submit()
+    assert [block["data-title"] for block in result.soup.select("details.code")] == ["Fail over shop"]
     eventually(lambda: fake_lab.writer_id("shop") == "shop-instance-1", "the selected reader is the writer")
 
 
