@@ -34,7 +34,7 @@ def add_reader(form: Form, aws: Aws, target: Target) -> Submit:
     form.heading(
         "Add reader",
         "Add reader",
-        f"The reader shares the volume of {cluster.identifier}: no data is copied.",
+        f"This adds a read-only instance to {cluster.identifier}.",
     )
     form.section("Settings")
     taken = {instance.identifier for instance in cluster.children}
