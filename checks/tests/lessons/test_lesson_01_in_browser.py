@@ -28,7 +28,6 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
         # Fit all cells into the viewport: JupyterLab removes those that are far outside it.
         page.set_viewport_size({"width": 1280, "height": 16_000})
         code_cells = page.locator(".jp-Notebook .jp-CodeCell")
-        expect(code_cells).to_have_count(len(cells))
         expect(page.locator("img[alt^='Left: a primary']")).to_be_visible()
         # This map is displayed two exercises before the writer is killed, and can be switched back to live.
         earlier_map = code_cells.nth(indexes["answer", "01.5"]).locator("[role=img].aurora-lab-map-picture")
@@ -48,6 +47,8 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
                 before = re.compile(f"the writer endpoint leads to {writers[0]}\\b")
                 expect(earlier_map).not_to_have_attribute("aria-label", before)
                 writers.append(_writer_on_map(earlier_map))
+        # Counted last, because JupyterLab adds cells one by one while the browser is idle.
+        expect(code_cells).to_have_count(len(cells))
         assert len(set(writers)) == 2
         assert _writer_on_map(earlier_map) == writers[0], (
             "a newer map is live, so this one shows its own state again"

@@ -89,9 +89,13 @@ def open_browser_page(url: str) -> Iterator[Page]:
 
 
 def _load_with_retry(page: Page, url: str) -> None:
-    """Load the page, and reload it if it stays incomplete."""
+    """Load the page, and reload it if a request was dropped. Reloading a page that is only slow would delay it."""
+    failures: list[str | None] = []
+    page.on("requestfailed", lambda request: failures.append(request.failure))
     for attempt in range(4):
-        page.goto(url)
+        if attempt == 0 or set(failures) - {"net::ERR_ABORTED"}:
+            failures.clear()
+            page.goto(url)
         try:
             page.locator("h1").first.wait_for(timeout=30_000)
         except PlaywrightTimeoutError:
