@@ -68,7 +68,7 @@ def _resolve_action(action: str) -> tuple[str, str]:
             if suggestions
             else " `aurora-lab api` lists the unsupported actions."
         )
-        raise CommandError(f"Neither RDS, Application Auto Scaling nor DSQL has an action {action}.{hint}")
+        raise CommandError(f"None of the services that this command knows has an action {action}.{hint}")
     return match
 
 
