@@ -154,10 +154,12 @@ class Aws:
         try:
             yield lambda *args, **params: undo_calls.append(partial(self.read, *args, **params))
         except ConsoleError:
-            for undo in reversed(undo_calls):
-                with suppress(ConsoleError):  # the first error is the one that the user can act on
+            # If a change can't be undone, the steps stay, so that the page shows what was created. The first error is
+            # still the one that the user can act on.
+            with suppress(ConsoleError):
+                for undo in reversed(undo_calls):
                     undo()
-            del self.steps[step_count:]
+                del self.steps[step_count:]
             raise
 
 

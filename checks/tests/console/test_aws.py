@@ -40,6 +40,14 @@ def test_failed_block_is_undone_and_leaves_no_steps(aws: Aws) -> None:
     assert aws.call("rds", "create_db_parameter_group", **GROUP)
 
 
+def test_block_that_cannot_be_undone_keeps_its_steps_and_its_error(aws: Aws) -> None:
+    with pytest.raises(ApiError, match="DBClusterNotFound"), aws.rollback_on_error() as undo:
+        aws.call("rds", "create_db_parameter_group", **GROUP)
+        undo("rds", "delete_db_parameter_group", DBParameterGroupName="missing")
+        aws.call("rds", "stop_db_cluster", DBClusterIdentifier="none")
+    assert aws.steps == [Call("us-west-2", "rds", "create_db_parameter_group", GROUP)]
+
+
 def test_users_aws_settings_are_ignored(
     console_region: ServedRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
