@@ -29,6 +29,7 @@ STORAGE_CODE_PATHS = (
         "aurora_lab/emulator/controlplane/store.py",
         "aurora_lab/emulator/controlplane/home.py",
         "aurora_lab/emulator/controlplane/resources/documents.py",
+        "aurora_lab/emulator/controlplane/moto/persistence/",
     ),
     *("aurora_lab/emulator/dataplane/", "aurora_lab/course/progress.py"),
     *("checks/tests/support/releases/release_homes.py", "checks/tests/releases/fill_home.py"),
