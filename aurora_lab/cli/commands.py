@@ -129,7 +129,7 @@ COMMANDS_BY_AUDIENCE = {
         ),
         "bench": Subcommand(
             "aurora_lab.cli.bench.command",
-            "Benchmark the lab on this machine, each figure against its baseline.",
+            "Benchmark the lab on this machine, most figures against a baseline.",
         ),
         "torture": Subcommand(
             "aurora_lab.cli.torture.command",

@@ -68,5 +68,5 @@ def workspace_option(command: F) -> F:
     return click.option(
         "--workspace",
         type=click.Path(path_type=Path),
-        help="Your folder of notebooks (default: $AURORA_LAB_WORKSPACE, or ~/aurora-lab).",
+        help="Your folder of notebooks (default: $AURORA_LAB_WORKSPACE, or ~/aurora-lab unless that is a clone).",
     )(command)

@@ -81,7 +81,7 @@ DISK_BENCHMARKS = frozenset({"volume", "backups"})
 def bench_command(
     *, what: str, only: tuple[str, ...], large: bool, as_json: bool, count: int, sandbox: str
 ) -> None:
-    """Benchmark the lab on this machine, and compare each result with its baseline.
+    """Benchmark the lab on this machine, and compare most results with a baseline.
 
     This uses temporary regions, and takes about 15 minutes. `bench grade` compares our grader with nbgrader and otter
     on a lesson's submissions, and takes longer.
