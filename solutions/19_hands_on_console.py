@@ -81,8 +81,9 @@ lab.predict("19.1", choice)
 #
 # 1. Click the answer cell below.
 # 2. In the console's green banner, click **Show as code**, and then **Insert into notebook**. (If the banner is gone,
-#    find that one action under **Code history**.)
-# 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done.
+#    open **Code history**, and scroll past **All actions** to that one action.)
+# 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done. The check passes even
+#    if you forget to record, but a grader gives no point.
 
 # %% exercise="19.1" language="bash"
 # ### BEGIN SOLUTION
@@ -206,8 +207,8 @@ lab.check("19.3")
 # %% [markdown]
 # ## 4 · Observe the endpoints
 #
-# Open **Live map** in the console, and follow the line from each endpoint to its instance. Ignore the storage nodes
-# at the bottom; lesson 04 explains them.
+# Open **Live map** in the console, and follow the lines from the writer and reader endpoints. Each instance also has
+# its own endpoint, which the map doesn't show. Ignore the storage nodes; lesson 04 explains them.
 #
 # | endpoint | connects you to | use it for |
 # |---|---|---|

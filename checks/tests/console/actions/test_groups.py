@@ -4,11 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from support.console_client import (
-    ConsoleClient,
-    Page,
-    text_of,
-)
+from support.console_client import ConsoleClient, Page, text_of
 
 
 @pytest.fixture
