@@ -117,9 +117,7 @@ class FakePlane:
             emit_shrink_event=lambda _earliest, _emit: None,
             delete=lambda: None,
         )
-        self.backup = SimpleNamespace(
-            reconcile=lambda _earliest: True, archive_commits=lambda _writer: None, archive=archive
-        )
+        self.backup = SimpleNamespace(reconcile=lambda _earliest: True, archive=archive)
 
     def create_volume(self, master: MasterUser, _database: str | None = None) -> None:
         self.volume = True
