@@ -19,6 +19,7 @@ from aurora_lab.cli.bench import (
     aws_driver,
     backups,
     baselines,
+    console,
     failover,
     pgbench,
     proxies,
@@ -47,6 +48,7 @@ BENCHMARK_NAMES = (
     "upgrades",
     "check",
     "drill",
+    "console",
 )
 """The keys of `BENCHMARKS`."""
 DISK_BENCHMARKS = frozenset({"volume", "backups"})
@@ -293,4 +295,5 @@ BENCHMARKS: dict[str, Callable[[BenchRegion], list[ResultRow]]] = {
     "upgrades": upgrades.measure_upgrades,
     "check": _measure_notebook_check,
     "drill": failover.measure_drill_accuracy,
+    "console": console.measure_console,
 }

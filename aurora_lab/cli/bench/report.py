@@ -34,7 +34,7 @@ class ResultRow:
     kept: bool | None = None
     """Whether this run met the target, or None if there is no target."""
     failure: str = ""
-    """The reason why there is no value."""
+    """The error because of which there is no value. Empty if the measurement was skipped."""
     noise: float | None = None
     """The measurement noise: twice the standard error of the ratio, computed from the alternating samples of this
     run.
@@ -116,7 +116,7 @@ class JsonReport:
 
 def _format_row(row: ResultRow) -> str:
     if row.value is None:
-        return f"{row.what}  failed: {' '.join(row.failure.split())}"
+        return f"{row.what}  failed: {' '.join(row.failure.split())}" if row.failure else row.what
     verdict = "within the noise" if row.within_noise else "met" if row.kept else "NOT MET"
     target = f"{row.limit} {verdict}" if row.limit else ""
     target += f" (±{row.noise:.2f})" if row.noise is not None else ""

@@ -6,6 +6,7 @@ this folder, and any other path is relative to `checks/tests/`.
 aws_driver.py  none: it only measures, and runs with `aurora-lab bench`
 backups.py     none: it only measures, and runs with `aurora-lab bench`
 baselines.py   none: it only measures, and runs with `aurora-lab bench`
+console.py     none: it only measures, and runs with `aurora-lab bench`
 failover.py    none: it only measures, and runs with `aurora-lab bench`
 grade.py       none: it only measures, and runs with `aurora-lab bench`
 pgbench.py     none: it only measures, and runs with `aurora-lab bench`

@@ -52,6 +52,16 @@ def test_failing_benchmark_is_reported_and_others_still_run(capsys: pytest.Captu
     ]
 
 
+def test_skipped_measurement_prints_its_reason_and_does_not_fail_the_run(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(
+        command.BENCHMARKS, "second", lambda _bench: [ResultRow("a page: needs Chromium", None)]
+    )
+    assert command.run_benchmarks() == 0
+    assert "a page: needs Chromium" in capsys.readouterr().out.splitlines()
+
+
 def test_interrupted_run_prints_results_so_far(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
