@@ -59,7 +59,9 @@ class MigrationActions(Actions):
         require_accessible_key(region, snapshot)
         source = _as_cluster_snapshot(snapshot)
         database = snapshot["_lab"]["database"]
-        cluster_params = build_restore_params(region, source, {"Port": snapshot["Port"], **params}, database)
+        if not params.get("EnableInternetAccessGateway"):
+            params.setdefault("Port", snapshot["Port"])
+        cluster_params = build_restore_params(region, source, params, database)
         remove_stale_migration_images(region)
         folder = f"{MIGRATIONS_FOLDER}/{new_snapshot_folder_name()}"
         _prepare_cluster_image(region, snapshot, region.home.bucket / folder)
@@ -72,6 +74,7 @@ def _as_cluster_snapshot(snapshot: InstanceSnapshot) -> ClusterSnapshot:
     """Convert the fields of a DB snapshot that a cluster restore needs."""
     converted: ClusterSnapshot = {
         "BackupRetentionPeriod": snapshot["_lab"].get("retention") or 1,
+        "Engine": AURORA_POSTGRESQL,
         "EngineVersion": snapshot["EngineVersion"],
         "MasterUsername": snapshot["MasterUsername"],
         "StorageEncrypted": snapshot["Encrypted"],
