@@ -29,7 +29,6 @@ from aurora_lab.emulator.controlplane.notifications.persistence import (
     restore_moto_resources,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 RDS_OWNING_SERVICE = "rds"
@@ -158,6 +157,8 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
         )
 
     def rotate(secret: ManagedSecret, params: dict[str, Any]) -> Any:
+        from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations  # noqa: PLC0415 - speeds up startup
+
         rotator = region.component(PasswordRotator)
         if params.get("rotation_lambda_arn"):
             raise errors.InvalidRequestException("RDS rotates this secret itself, without a Lambda function.")

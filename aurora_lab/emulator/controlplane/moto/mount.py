@@ -22,7 +22,6 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemente
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
 from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
-from aurora_lab.emulator.controlplane.moto.aws_managed_keys import patch_aws_managed_keys
 from aurora_lab.emulator.controlplane.moto.patches import (
     patch_cloudwatch,
     patch_kms,
@@ -219,7 +218,9 @@ class MotoMount:
                 )
             elif service == "kms":
                 patch_kms(self._get_backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
-                patch_aws_managed_keys(self._get_backend("kms"))
+                resolve_name("aurora_lab.emulator.controlplane.moto.aws_managed_keys:patch_aws_managed_keys")(
+                    self._get_backend("kms")
+                )
             elif service == "cloudwatch":
                 patch_cloudwatch(self._get_backend("cloudwatch"))
             elif service == "sqs":
