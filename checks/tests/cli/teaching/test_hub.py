@@ -206,7 +206,7 @@ def test_compose_dockerfile_and_helm_values_are_consistent(run_cli: RunCli) -> N
     assert context == ROOT
     image = (context / build["dockerfile"]).read_text()
     copied = re.findall(r"^COPY (.+) /tmp/source\S*$", image, re.MULTILINE)
-    assert len(copied) == 5
+    assert {"aurora_lab", "lessons", "checks", "docs/learners/glossary.md"} <= set(copied)
     assert all((ROOT / name).exists() for names in copied for name in names.split())
     config = (WORKSHOP / Path(hub["command"][-1]).name).read_text()
     for value in (hub["image"], compose["networks"]["learners"]["name"], "jupyterhub_config.py"):

@@ -15,6 +15,7 @@ def proxy_document(name: str, target: str) -> Any:
         "DBProxyName": name,
         "DBProxyArn": f"arn:aws:rds:us-east-1:123456789012:db-proxy:prx-{name}",
         "Endpoint": f"{name}.proxy-x.us-east-1.rds.amazonaws.com",
+        "VpcId": "vpc-0a0b0c0d0e0f0a0b0",
         "VpcSecurityGroupIds": [],
         "Status": "available",
         "_lab": {"target": target, "pool": DEFAULT_POOL_CONFIG},
