@@ -40,7 +40,7 @@ Slot = tuple[str, str]
 For BELOW and RETRY, it is an exercise id.
 """
 ONLY_LAB_CALLS = re.compile(
-    r"(?:\s*+lab\.(?:check|hint|map|console|fact|progress|resume|set_up)\([^()]*+\))*+\s*+"
+    r"(?:\s*+lab\.(?:check|hint|reveal|map|console|fact|progress|resume|set_up)\([^()]*+\))*+\s*+"
 )
 """Matches a cell that contains only calls such as `lab.check` and `lab.hint`."""
 

@@ -179,8 +179,21 @@ class Lab(LabHelpers, MySqlHelpers):
         return Card(
             Status.INFO,
             f"Noted: {choice}. Now do the experiment.",
-            (("", f"The answer appears when the check of {exercise} passes."),),
+            (("", "The answer appears where the experiment ends."),),
         )
+
+    @_card_instead_of_error
+    def reveal(self, exercise: str) -> Card:
+        """Show the answer to a prediction beside your choice. Lessons call this where an experiment ends."""
+        metadata = self._exercise_metadata(exercise)
+        if not metadata["letters"]:
+            return Card(Status.INFO, f"Exercise {exercise} doesn't ask for a prediction.")
+        record = self._lesson_record(exercise)
+        prediction = record.entry(exercise).get("prediction")
+        if prediction:
+            record.record_reveal(exercise)
+        title = "Your prediction was right." if prediction == metadata["right"] else "The result"
+        return Card(Status.INFO, title, tuple(_prediction_rows(metadata, prediction)))
 
     @_card_instead_of_error
     def answer(self, exercise: str, **evidence: Any) -> Card:
@@ -439,9 +452,9 @@ class Lab(LabHelpers, MySqlHelpers):
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
     ) -> Card:
         rows = [("Seen", verdict["seen"])]
-        prediction = record.entry(metadata["id"]).get("prediction")
-        if metadata["why"]:
-            rows += _prediction_rows(metadata, prediction)
+        entry = record.entry(metadata["id"])
+        if metadata["why"] and not entry.get("revealed"):
+            rows += _prediction_rows(metadata, entry.get("prediction"))
         rows += self._lesson_progress_rows(metadata["id"].partition(".")[0])
         return Card(
             Status.PASS, format_passed_title(metadata["id"], metadata["title"]), tuple(rows), passed=True

@@ -82,6 +82,10 @@ class LessonRecord:
         """Record a prediction unless there already is one. Return the one that counts."""
         return str(self._update_entry(exercise, lambda entry: entry.setdefault("prediction", letter)))
 
+    def record_reveal(self, exercise: str) -> None:
+        """Record that the answer to the prediction has been shown."""
+        self._update_entry(exercise, lambda entry: entry.update(revealed=True))
+
     def record_evidence(self, exercise: str, evidence: Mapping[str, Any]) -> None:
         self._update_entry(exercise, lambda entry: entry.setdefault("evidence", {}).update(evidence))
 

@@ -9,6 +9,7 @@ from time import monotonic, sleep
 from typing import Any
 
 from aurora_lab.course.output import print_line
+from aurora_lab.course.rows import Rows, fetch_last_result
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 ProgressProbe = Callable[[], Hashable]
@@ -87,15 +88,17 @@ def query_with_retry(
     progress: ProgressProbe = lambda: None,
     *,
     login_may_change: bool = False,
-) -> list[tuple[Any, ...]] | None:
+) -> Rows:
     """Run a query, retrying while no server answers or the server is read-only, like a former writer.
 
-    Return the rows, or None if the statement returns none. A refused login is retried only if `login_may_change`, as
-    a managed password does while it is rotated.
+    Return the result of its last statement. A refused login is retried only if `login_may_change`, as a managed
+    password does while it is rotated. With `seconds` at 0, there is one attempt.
     """
     import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
-    rows: list[tuple[Any, ...]] | None = None
+    rows = Rows()
+    # Without values, `like 'a%'` needs no escaping. `%%` still stands for `%`.
+    parameters = values if values or "%%" in query else None
     errors: list[psycopg.Error] = []
 
     def try_query() -> str:
@@ -103,10 +106,9 @@ def query_with_retry(
         params = get_connect_params()
         try:
             with psycopg.connect(autocommit=True, **params) as session:
-                cursor = session.execute(query.encode(), values)
-                rows = cursor.fetchall() if cursor.description else None
+                rows = fetch_last_result(session.execute(query.encode(), parameters))
         except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
-            if is_permanent_error(error) and not login_may_change:
+            if not seconds or (is_permanent_error(error) and not login_may_change):
                 raise
             errors.append(error)
             return f"No server is answering at {params['host']} yet."

@@ -12,9 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_lab.course.cards import Status
 from aurora_lab.course.output import print_line
+from aurora_lab.course.rows import Rows
 from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
 from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
 from aurora_lab.course.scenarios.old_names import OLD_NAMES, resolve_old_name
+from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending, query_with_retry, wait_while
 from aurora_lab.emulator.client.client import region_status
 from aurora_lab.emulator.controlplane.home import Home, default_home
@@ -315,8 +317,8 @@ class LabCluster:
         clusters = self.rds.describe_db_clusters(Filters=self.filters)["DBClusters"]
         return str(clusters[0]["Status"]) if clusters else ""
 
-    def query(self, query: str, *values: Any) -> list[tuple[Any, ...]] | None:
-        """Run a query on the writer as `$PGUSER`. Return its rows, or None if the statement returns none.
+    def query(self, query: str, *values: Any) -> Rows | None:
+        """Run SQL on the writer as `$PGUSER`. Return the rows of its last statement, or None if that returns none.
 
         While the writer is unreachable, retry for up to 15 seconds without progress. The writer of a blue/green
         deployment's green cluster is read-only. If the master user has no password, as with express configuration, the
@@ -329,7 +331,7 @@ class LabCluster:
         seconds = QUERY_RETRY_SECONDS if can_connect else 0.0
         progress = cluster_progress_probe(self.rds, self.name)
         login_params = self._token_params if self._master_uses_iam(cluster) else self.managed_password_params
-        return query_with_retry(
+        rows = query_with_retry(
             lambda: {**writer, **login_params(cluster)},
             query,
             values,
@@ -337,6 +339,7 @@ class LabCluster:
             progress,
             login_may_change=True,
         )
+        return rows if rows.columns else None
 
     def _master_uses_iam(self, cluster: Document) -> bool:
         if cluster.get("InternetAccessGatewayEnabled"):
@@ -373,10 +376,8 @@ class LabCluster:
         return {"password": json.loads(secret["SecretString"])["password"]}
 
     def client(self, service: str) -> Any:
-        """Return a new boto3 client for the cluster's Region."""
-        import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
-        return boto3.client(service, region_name=self.region)
+        """Return a new boto3 client for the cluster's Region. In a notebook, it prints the calls that change things."""
+        return create_client(service, self.region)
 
     @property
     def lab_minute_seconds(self) -> float:

@@ -14,9 +14,11 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_lab.course.cards import Card, DisplayedCard, Status
 from aurora_lab.course.output import print_line
+from aurora_lab.course.rows import Rows
 from aurora_lab.course.scenarios.lesson_11 import Sale, Sell, run_conflict_trials
 from aurora_lab.course.scenarios.load_plot import show_database_load
 from aurora_lab.course.scenarios.replays import replay_trial
+from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.waiting import is_permanent_error, query_with_retry, wait_while
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
@@ -109,12 +111,12 @@ class LabHelpers:
     """Like `lab.fault`, but doesn't display its card."""
     dns_ttl: Callable[..., float]
 
-    def query(self, host: str, query: str, *values: Any) -> list[tuple[Any, ...]]:
-        """Run a query on a host as `$PGUSER`, and return its rows.
+    def query(self, host: str, query: str, *values: Any, retry: bool = True) -> Rows:
+        """Connect to a host as `$PGUSER`, run SQL, and return the rows of its last statement as a list of tuples.
 
-        Retry for 30 seconds while the host is unreachable.
+        Retry for 30 seconds while the host is unreachable or read-only, unless `retry` is false.
         """
-        return query_with_retry(lambda: {"host": host}, query, values, QUERY_RETRY_SECONDS) or []
+        return query_with_retry(lambda: {"host": host}, query, values, QUERY_RETRY_SECONDS if retry else 0.0)
 
     def replay(self, seed: int) -> None:
         """Repeat the trial with this seed, and print what happened to its connections, step by step."""
@@ -157,7 +159,7 @@ class LabHelpers:
         import psycopg  # noqa: PLC0415
 
         if half_way and not callable(half_way):
-            print_line("half_way must be a function, not its result: write partial(f, x).")
+            print_line("half_way must be a function, not its result: pass its name without parentheses.")
             return None
         if fault and (problem := _find_fault_error(fault)):
             print_line(f"No order was taken. {problem}")
@@ -187,7 +189,7 @@ class LabHelpers:
                         session = None
                         if is_permanent_error(error) or timeout.expired(str(error)):
                             waited = time.monotonic() - waiting_since
-                            print_line(f"Nobody took order {number} for {waited:.1f} s. {error}")
+                            print_line(f"Order {number} still wasn't confirmed after {waited:.1f} s. {error}")
                             return None
                         time.sleep(0.1)
                 longest, waiting_since = max(longest, time.monotonic() - waiting_since), time.monotonic()
@@ -222,7 +224,7 @@ class LabHelpers:
             ((lagging, min_scl),) = self.query(host, NODE_SYNC_SQL)
             return f"{lagging} of the six storage nodes are still catching up." if lagging else ""
 
-        wait_while(pending_reason, CHANGE_SECONDS, lambda: min_scl, "Call `lab.mend` again.")
+        wait_while(pending_reason, CHANGE_SECONDS, lambda: min_scl, "Call `lab.restore_storage` again.")
         print_line("All six storage nodes are in sync.")
 
     @contextmanager
@@ -269,7 +271,7 @@ def wait_until_available(rds: Any, name: str) -> None:
             "that AZ back."
         )
 
-    advice = "To wait longer, call `lab.wait_for` with the instance's name."
+    advice = "To wait longer, call `lab.wait_until_available` with the instance's name."
     wait_while(pending_reason, CREATE_SECONDS if is_new else CHANGE_SECONDS, then=advice)
 
 
@@ -311,9 +313,7 @@ def _find_fault_error(fault: str) -> str:
 
 
 def _rds_client() -> Any:
-    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
-    return boto3.client("rds")
+    return create_client("rds")
 
 
 def _describe_instance(rds: Any, name: str) -> dict[str, Any]:

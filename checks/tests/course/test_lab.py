@@ -160,6 +160,13 @@ def test_passed_check_compares_prediction_with_right_answer(notebook: FakeNotebo
     )
 
 
+def test_reveal_shows_answer_so_that_passed_check_does_not_repeat_it(notebook: FakeNotebook) -> None:
+    notebook.lab.predict("99.1", "a")
+    assert dict(notebook.lab.reveal("99.1").rows)["Prediction"] == "You predicted a; the answer is b."
+    notebook.variables["x"] = 3
+    assert "Prediction" not in dict(notebook.lab.check("99.1").rows)
+
+
 def test_passed_check_quotes_question_and_options(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -56,7 +56,8 @@ def test_query_with_retry_returns_rows_or_raises_last_error(
         if clock.now < 7:
             raise psycopg.OperationalError(f"refused at {clock.now:g}")
         session = MagicMock()
-        session.__enter__().execute().fetchall.return_value = [(clock.now,)]
+        cursor = session.__enter__().execute()
+        cursor.nextset.return_value, cursor.fetchall.return_value = None, [(clock.now,)]
         return session
 
     monkeypatch.setattr(psycopg, "connect", connect)

@@ -102,7 +102,7 @@ def test_take_orders_with_invalid_fault_prints_error_and_writes_nothing(
 
 def test_take_orders_gives_up_on_unreachable_host(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     assert lab.take_orders("nobody.example", 1, 2, patience=0.2) is None
-    assert "Nobody took order 1 for " in capsys.readouterr().out
+    assert "Order 1 still wasn't confirmed after " in capsys.readouterr().out
 
 
 @marks.experiments
@@ -181,7 +181,7 @@ def test_wait_timeout_mentions_no_az_without_outage(lab: Lab, monkeypatch: pytes
         lab.wait_until_available("copy")
     assert (
         str(raised.value)
-        == "copy is still modifying. To wait longer, call `lab.wait_for` with the instance's name."
+        == "copy is still modifying. To wait longer, call `lab.wait_until_available` with the instance's name."
     )
 
 

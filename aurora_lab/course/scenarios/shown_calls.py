@@ -1,0 +1,67 @@
+"""boto3 clients for the lab's helpers. In a notebook, they print each call that changes something."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from collections.abc import Mapping
+from typing import Any
+
+from aurora_lab.course.output import print_line
+
+READ_ONLY_OPERATION = re.compile(r"Describe|List|Get|Download|Head|Filter|Lookup|BatchGet|Receive")
+SECRET_PARAMETER = re.compile(r"Password$|^SecretString$")
+MAX_LINE_LENGTH = 92
+"""The width of a code cell."""
+MAX_VALUE_LENGTH = 200
+
+
+def create_client(service: str, region: str | None = None) -> Any:
+    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+    client = boto3.client(service, region_name=region)
+    if _is_in_notebook():
+        client.meta.events.register("provide-client-params", _print_call)
+    return client
+
+
+def format_call(service: str, method: str, params: Mapping[str, Any]) -> str:
+    """Return a call as one would type it in Python, without its secrets."""
+    arguments = [
+        f"{name}={'...' if SECRET_PARAMETER.search(name) and isinstance(value, str) else _format_value(value)}"
+        for name, value in params.items()
+    ]
+    lines = [f"{service.replace('-', '_')}.{method}("]
+    for index, argument in enumerate(arguments):
+        text = argument + ("," if index + 1 < len(arguments) else "")
+        if index and len(lines[-1]) + len(text) + 2 > MAX_LINE_LENGTH:
+            lines.append(f"    {text}")
+        else:
+            lines[-1] += f" {text}" if index else text
+    return "\n".join(lines) + ")"
+
+
+def _print_call(params: Mapping[str, Any], model: Any, **_: Any) -> None:
+    from botocore import xform_name  # noqa: PLC0415
+
+    if not READ_ONLY_OPERATION.match(model.name):
+        print_line(f"→ {format_call(model.service_model.service_name, xform_name(model.name), params)}")
+
+
+def _format_value(value: Any) -> str:
+    if isinstance(value, Mapping):
+        return (
+            "{"
+            + ", ".join(f"{_format_value(key)}: {_format_value(item)}" for key, item in value.items())
+            + "}"
+        )
+    if isinstance(value, list | tuple):
+        return f"[{', '.join(map(_format_value, value))}]"
+    text = json.dumps(value, ensure_ascii=False) if isinstance(value, str) else repr(value)
+    return text if len(text) <= MAX_VALUE_LENGTH else "..."
+
+
+def _is_in_notebook() -> bool:
+    ipython = sys.modules.get("IPython")
+    return ipython is not None and ipython.get_ipython() is not None
