@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from itertools import pairwise
 from typing import Any
 
 INCIDENT_DELAY_SECONDS = 0.5
@@ -26,14 +27,22 @@ class Attempts(list[tuple[float, str]]):
         return "\n".join([*(f"{FAULT_PREFIX}{fault}" for fault in self.faults), str(self)])
 
     @property
-    def gap(self) -> float:
-        """The downtime: the longest time without a successful attempt, in seconds."""
-        from aurora_lab.testing.write_probe import longest_gap  # noqa: PLC0415 - that module imports psycopg, which is slow
+    def downtime(self) -> float:
+        """The longest time without a successful attempt, in seconds."""
+        start, end = self.downtime_span
+        return round(end - start, 2)
 
-        success_times = [at for at, error in self if not error]
-        # The outage may have begun before the first attempt, and may be ongoing.
-        first, last = ([at for at, _ in attempts] for attempts in (self[:1], self[-1:]))
-        return round(longest_gap([*first, *success_times, *last]), 2)
+    @property
+    def gap(self) -> float:
+        """The same as `downtime`."""
+        return self.downtime
+
+    @property
+    def downtime_span(self) -> tuple[float, float]:
+        """When the downtime began and ended, in seconds since the incident."""
+        # The downtime may have begun before the first attempt, and may be ongoing.
+        times = [at for index, (at, error) in enumerate(self) if not error or index in (0, len(self) - 1)]
+        return max(pairwise(times), key=lambda span: span[1] - span[0], default=(0.0, 0.0))
 
     def __str__(self) -> str:
         counts = Counter(error for _, error in self if error)

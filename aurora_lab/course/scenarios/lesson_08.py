@@ -8,6 +8,7 @@ from threading import Thread, Timer
 from typing import Any
 
 from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios import attempts_plot
 from aurora_lab.course.scenarios.attempts import (
     ATTEMPT_PAUSE_SECONDS,
     INCIDENT_DELAY_SECONDS,
@@ -98,20 +99,8 @@ class FailoverScenario(Scenario):
         return attempts
 
     def plot_attempts(self, **watched: Attempts) -> None:
-        """Plot results of `watch`, one row per keyword. Dots are successful attempts, and crosses are errors."""
-        import matplotlib.pyplot as plt  # noqa: PLC0415
-
-        _, axes = plt.subplots(figsize=(9, 0.9 + 0.45 * len(watched)), layout="tight")
-        styles = {"worked": ("tab:blue", "o", 14), "error": ("black", "x", 34)}
-        for row, attempts in enumerate(watched.values()):
-            for label, (color, marker, size) in styles.items():
-                times = [at for at, error in attempts if bool(error) == (label == "error")]
-                name = label if row == 0 else None
-                axes.scatter(times, [row] * len(times), s=size, c=color, marker=marker, lw=1.2, label=name)
-        axes.axvline(0, c="gray", ls=":")
-        axes.set(yticks=range(len(watched)), yticklabels=watched, xlabel="seconds since the incident")
-        axes.set_ylim(len(watched) - 0.5, -0.5)
-        plt.show()
+        """Plot one row per keyword: the client's successful attempts, its errors and its downtime."""
+        attempts_plot.plot_attempts(watched)
 
     def lose_commit_ack(self, commit: Callable[..., object], *values: Any) -> None:
         """Call `commit(*values)`, and kill the writer after the commit is stored but before it is acknowledged.

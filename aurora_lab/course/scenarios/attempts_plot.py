@@ -1,0 +1,95 @@
+"""Plots clients' attempts during incidents, with each client's downtime labeled."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from aurora_lab.course.scenarios.attempts import Attempts
+from aurora_lab.course.views import plot_style
+
+MAX_CROSSES = 60
+"""How many crosses fit side by side across the plot. The label has the true number of errors."""
+BAR_HEIGHT = 0.3
+
+
+def plot_attempts(watched: Mapping[str, Attempts]) -> None:
+    """Plot one row for each client: its successful attempts, its errors and its downtime."""
+    figure, axes = plot_style.subplots(height=1.5 + 0.7 * len(watched))
+    times = [at for attempts in watched.values() for at, _ in attempts] or [0.0]
+    left, right = min(*times, 0.0), max(*times, 1.0)
+    for row, attempts in enumerate(watched.values()):
+        _plot_row(axes, row, attempts, left, right)
+    axes.axvline(0, color=plot_style.NEUTRAL, linestyle=":")
+    axes.set(
+        title="What the client saw",
+        xlabel="time since the incident (seconds)",
+        yticks=range(len(watched)),
+        yticklabels=list(watched),
+        ylim=(len(watched) - 0.6, -0.7),
+    )
+    axes.grid(visible=False, axis="y")
+    plot_style.show(figure)
+
+
+def _plot_row(axes: Any, row: int, attempts: Attempts, left: float, right: float) -> None:
+    successes = [at for at, error in attempts if not error]
+    errors = [at for at, error in attempts if error]
+    crosses = thin_out(errors, (right - left) / MAX_CROSSES)
+    start, end = attempts.downtime_span
+    axes.scatter(
+        successes,
+        [row] * len(successes),
+        s=150,
+        marker="|",
+        color=plot_style.GOOD,
+        label="successful attempt",
+    )
+    axes.scatter(
+        crosses,
+        [row] * len(crosses),
+        s=24,
+        marker="x",
+        color=plot_style.BAD,
+        label="failed attempts",
+        zorder=3,
+    )
+    axes.barh(
+        row,
+        end - start,
+        BAR_HEIGHT,
+        start,
+        color=(plot_style.NEUTRAL, 0.15),
+        edgecolor=plot_style.NEUTRAL,
+        label="downtime",
+    )
+    is_in_left_half = start < (left + right) / 2
+    axes.text(
+        start if is_in_left_half else end,
+        row - 0.7 * BAR_HEIGHT,
+        describe_downtime(attempts),
+        horizontalalignment="left" if is_in_left_half else "right",
+        verticalalignment="bottom",
+        fontweight="bold",
+        fontsize=9,
+        bbox=plot_style.LABEL_BOX,
+    )
+
+
+def describe_downtime(attempts: Attempts) -> str:
+    """Return a row's label, such as "downtime: 2.1 s, 43 failed attempts"."""
+    if not attempts:
+        return "not measured"
+    failed = sum(bool(error) for _, error in attempts)
+    if not failed:
+        return f"no errors, longest wait: {attempts.downtime:.1f} s"
+    return f"downtime: {attempts.downtime:.1f} s, {failed} failed attempt{'s' * (failed > 1)}"
+
+
+def thin_out(times: Iterable[float], distance: float) -> list[float]:
+    """Drop each of the sorted times that is closer than `distance` to the last one kept."""
+    kept: list[float] = []
+    for at in times:
+        if not kept or at - kept[-1] >= distance:
+            kept.append(at)
+    return kept

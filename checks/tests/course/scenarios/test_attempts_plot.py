@@ -1,0 +1,25 @@
+"""Tests that the plot of a client's attempts labels the downtime, and keeps its crosses apart."""
+
+from __future__ import annotations
+
+import pytest
+from matplotlib import pyplot
+
+from aurora_lab.course.scenarios.attempts import Attempts
+from aurora_lab.course.scenarios.attempts_plot import MAX_CROSSES, plot_attempts
+
+
+def test_plot_has_legend_downtime_labels_and_separate_crosses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pyplot, "show", lambda: None)
+    killed = Attempts([(0.0, ""), *((step / 100, "gone") for step in range(1, 800)), (8.0, "")])
+    plot_attempts({"killed": killed, "quiet": Attempts([(0.0, ""), (0.3, "")]), "skipped": Attempts()})
+    figure = pyplot.gcf()
+    pyplot.close(figure)
+    (axes,), (legend,) = figure.axes, figure.legends
+    assert [text.get_text() for text in axes.texts] == [
+        "downtime: 8.0 s, 799 failed attempts",
+        "no errors, longest wait: 0.3 s",
+        "not measured",
+    ]
+    assert len(legend.get_texts()) == 3
+    assert MAX_CROSSES / 2 < len(axes.collections[1].get_offsets()) <= MAX_CROSSES  # type: ignore[arg-type]
