@@ -65,7 +65,13 @@ def default_version(aws: Aws, engine: str) -> str:
 def describe_version(aws: Aws, engine: str, version: str) -> Document:
     """Describe a version. One that the region no longer offers is described by the default version."""
     versions = {item["EngineVersion"]: item for item in engine_versions(aws, engine)}
-    return versions.get(version) or versions[default_version(aws, engine)]
+    if version in versions:
+        return versions[version]
+    # An older minor version is described only by name.
+    named = aws.read_all(
+        "rds", "describe_db_engine_versions", "DBEngineVersions", Engine=engine, EngineVersion=version
+    )
+    return named[0] if named else versions[default_version(aws, engine)]
 
 
 def class_choices(aws: Aws, engine: str, *, with_serverless: bool = False) -> list[Choice]:

@@ -70,6 +70,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
 )
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.resource_engine import record_substitute
 from aurora_lab.emulator.controlplane.state.statuses import (
     KEY_INACCESSIBLE_RECOVERABLE,
     KEY_INACCESSIBLE_STATUSES,
@@ -162,7 +163,7 @@ class ClusterActions(Actions):
                     "InvalidDBClusterStateFault",
                     "A secondary cluster uses the primary's password: change it on the primary cluster.",
                 )
-            validation.require_modification(params, cluster["PendingModifiedValues"])
+            validation.require_aurora_modification(params)
             resume_for_admin_action(region, cluster)
             upgrade = (
                 upgrades.build_upgrade_record(region, cluster, target_version, params)
@@ -343,6 +344,7 @@ def store_new_cluster(
         if restore is not None:
             cluster["_lab"]["restore"] = restore
         listen_on_port(region, cluster["Port"])
+        record_substitute(region, cluster)
         region.store.put(CLUSTER, identifier, cluster)
         store_initial_tags(region, cluster["DBClusterArn"], params.get("Tags"))
         for item in params.get("TagSpecifications") or ():

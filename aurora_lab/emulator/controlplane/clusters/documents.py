@@ -188,6 +188,7 @@ def format_cluster(region: RegionState, cluster: Cluster) -> dict[str, Any]:
     response |= backtrack_window.format_backtrack_fields(region, cluster)
     if secret := cluster.get("MasterUserSecret"):
         response["MasterUserSecret"] = {**secret, "SecretStatus": secret_status(cluster)}
+    response.setdefault("DatabaseInsightsMode", "standard")
     response |= {"HostedZoneId": hosted_zone_id(region), "ClusterScalabilityType": "standard"}
     if (global_database := find_global_database(region, cluster)) is not None:
         response["GlobalClusterIdentifier"] = global_database["GlobalClusterIdentifier"]

@@ -167,7 +167,7 @@ class InstanceActions(Actions):
         return {"DBInstances": [format_instance(region, item) for item in find_instances()]}
 
     def modify_db_instance(
-        self, *, DBInstanceIdentifier: str, ApplyImmediately: bool = False, **params: Any
+        self, *, DBInstanceIdentifier: str, ApplyImmediately: bool | None = None, **params: Any
     ) -> dict[str, Any]:
         """Modify an instance. Some values apply at once, others with ApplyImmediately or in its maintenance window."""
         region = self.region
@@ -179,8 +179,7 @@ class InstanceActions(Actions):
             validate_instance_against_cluster(region, cluster, params)
             resume_for_admin_action(region, cluster)
             instance = get_instance(region, DBInstanceIdentifier)
-            apply_mode = {"ApplyImmediately": ApplyImmediately}
-            validation.require_modification({**params, **apply_mode}, instance["PendingModifiedValues"])
+            validation.require_aurora_modification({**params, "ApplyImmediately": ApplyImmediately})
             if params.get("PromotionTier") not in (None, instance["PromotionTier"]):
                 instance["_lab"]["tier_changed_at"] = region.now()
             instance.update(pick_fields(params, STORED_ONLY_PARAMS))

@@ -143,6 +143,7 @@ def format_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
         response |= replication_fields(region.store, instance)
     elif (cluster := region.store.get(CLUSTER, instance["DBClusterIdentifier"])) is not None:
         response |= pick_fields(cluster, SHARED_CLUSTER_FIELDS)
+        response.setdefault("DatabaseInsightsMode", "standard")
         response["StorageType"] = cluster.get("StorageType", "aurora")
         if subnet_group := cluster.get("DBSubnetGroup"):
             response["DBSubnetGroup"] = public_fields(get_subnet_group(region, subnet_group))

@@ -54,7 +54,8 @@ CREATE_CLUSTER = RequestRules(
         PreferredMaintenanceWindow ServerlessV2ScalingConfiguration StorageEncrypted StorageType
         EnableCloudwatchLogsExports EnablePerformanceInsights VpcSecurityGroupIds
         EnableInternetAccessGateway EnableVPCNetworking MasterUserAuthenticationType WithExpressConfiguration""",
-    recorded="""AssociatedRoles AutoMinorVersionUpgrade DatabaseInsightsMode DBSubnetGroupName
+    # SDKs make PreSignedUrl from SourceRegion. AWS needs it only in GovCloud, and accepts it everywhere.
+    recorded="""AssociatedRoles AutoMinorVersionUpgrade DatabaseInsightsMode DBSubnetGroupName PreSignedUrl SourceRegion
         EngineLifecycleSupport MonitoringInterval
         MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Tags TagSpecifications""",
     refused={
@@ -62,11 +63,9 @@ CREATE_CLUSTER = RequestRules(
         "CharacterSetName": "the initial database uses UTF8; for another encoding, use CREATE DATABASE",
         "ClusterScalabilityType": NO_LIMITLESS,
         "DBSystemId": RESERVED_BY_AWS,
-        "PreSignedUrl": "a secondary cluster doesn't need it; specify GlobalClusterIdentifier",
         "PubliclyAccessible": f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances",
         "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
         "ReplicationSourceIdentifier": "for a copy in another Region, specify GlobalClusterIdentifier",
-        "SourceRegion": "a secondary cluster doesn't need it; specify GlobalClusterIdentifier",
     },
 )
 MODIFY_CLUSTER = RequestRules(

@@ -43,6 +43,7 @@ from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.resource_engine import copied_version
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import Document
@@ -260,7 +261,7 @@ def _resolve_restore_version(region: RegionState, source_version: str, requested
     """Return the source's version, or a requested later minor version. Raise InvalidParameterCombination."""
     engine = get_engine(source_version)
     if requested in (None, source_version, major_version(source_version)):
-        return engine.effective_version(region.engines, source_version)
+        return copied_version(region, engine, source_version)
     engine.require_feature("another version", f"An engine version other than the source's ({source_version})")
     if major_version(requested) != major_version(source_version) or parse_version(requested) <= parse_version(
         source_version

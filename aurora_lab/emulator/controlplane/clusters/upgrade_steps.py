@@ -39,6 +39,7 @@ from aurora_lab.emulator.controlplane.resources.shapes import DBParameterGroupSt
 from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
+from aurora_lab.emulator.controlplane.state.resource_engine import record_substitute
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane import layout, upgrade_checks, upgrading
 from aurora_lab.emulator.dataplane.layout import volume_major_version
@@ -362,6 +363,7 @@ def _record_new_version(controller: ClusterController, cluster: Cluster, record:
     def set_cluster_version(item: Cluster) -> None:
         item["EngineVersion"] = record["to"]
         item["DBClusterParameterGroup"] = groups.get("cluster", item["DBClusterParameterGroup"])
+        record_substitute(controller.region, item)
 
     def set_instance_version(item: Instance) -> None:
         item["EngineVersion"] = record["to"]

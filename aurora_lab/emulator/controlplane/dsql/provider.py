@@ -42,6 +42,8 @@ from aurora_lab.emulator.endpoints.names import dsql_endpoint
 MAX_SINGLE_REGION_CLUSTERS, MAX_MULTI_REGION_CLUSTERS = 20, 5
 """An account's cluster quotas (FACTS 10.14)."""
 MAX_TAGS = 50
+ENDPOINT_SERVICE = "dsql-fnh4"
+"""The last part of the PrivateLink service name in the user guide's example. On AWS, it differs between Regions."""
 SINGLE_REGION_ONLY_MESSAGE = (
     "In this local region, only clusters in a single Region can be recovered to a point in time."
 )
@@ -142,6 +144,13 @@ class DsqlProvider:
         """Return an empty list, because streams aren't emulated."""
         self._require_cluster(clusterIdentifier)
         return {"streams": []}
+
+    def get_vpc_endpoint_service_name(self, *, identifier: str) -> dict[str, Any]:
+        """Return the PrivateLink service of a cluster. Clients here reach it through its ordinary endpoint."""
+        return {
+            "serviceName": f"com.amazonaws.{self.region.name}.{ENDPOINT_SERVICE}",
+            "clusterVpcEndpoint": self._require_cluster(identifier)["endpoint"],
+        }
 
     def update_cluster(
         self,

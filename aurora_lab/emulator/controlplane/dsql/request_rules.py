@@ -40,6 +40,7 @@ ALL_RULES = (
     UPDATE_CLUSTER_RULES,
     _dsql_rules("DeleteCluster", applied="identifier clientToken"),
     _dsql_rules("GetCluster", applied="identifier includeDeleted"),
+    _dsql_rules("GetVpcEndpointServiceName", applied="identifier"),
     _dsql_rules("ListClusters", applied="includeDeleted maxResults nextToken"),
     _dsql_rules("ListStreams", applied="clusterIdentifier maxResults nextToken"),
     _dsql_rules("ListTagsForResource", applied="resourceArn"),

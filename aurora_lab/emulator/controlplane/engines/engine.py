@@ -101,20 +101,38 @@ class Engine(ABC):
     def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:
         """Return the offered version for a major version, or the default version for None."""
 
+    @abstractmethod
+    def substitute_version(self, version_manager: VersionManager, version: str) -> str | None:
+        """Return the version whose servers run an older minor version that the lab lacks. Return None for others.
+
+        Configurations pin minor versions, and tools such as Terraform expect to read back the one that they set.
+        """
+
+    def find_versions(self, version_manager: VersionManager, version: str | None) -> Sequence[str]:
+        """Return the offered versions, and the requested one if it has a substitute."""
+        offered = self.offered_versions(version_manager)
+        return (
+            [version, *offered] if version and self.substitute_version(version_manager, version) else offered
+        )
+
     def resolve_and_install(self, version_manager: VersionManager, version: str | None) -> str:
-        """Return the full version for a request, installed if necessary.
+        """Return the full version for a request, installed if necessary. An older minor version keeps its number.
 
         Raise InvalidParameterCombination if the region can't run it.
         """
         resolved = self.latest_version(version_manager, version) or version
-        if resolved is None or resolved not in (offered := self.offered_versions(version_manager)):
+        if resolved is None or resolved not in self.find_versions(version_manager, resolved):
             raise invalid_parameter_combination(
-                f"Cannot find version {version} for {self.name}. This local region has {', '.join(offered)}."
+                f"Cannot find version {version} for {self.name}. This local region has "
+                f"{', '.join(self.offered_versions(version_manager))}, and runs their older minor versions on them."
             )
+        if substitute := self.substitute_version(version_manager, resolved):
+            version_manager.set_substitute(resolved, substitute)
         try:
-            return self._install(version_manager, resolved)
+            installed = self._install(version_manager, resolved)
         except RuntimeUnavailableError as error:
             raise invalid_parameter_combination(str(error)) from error
+        return resolved if substitute else installed
 
     @abstractmethod
     def _install(self, version_manager: VersionManager, version: str) -> str:

@@ -23,6 +23,8 @@ from aurora_lab.emulator.runtime.mysql.versions import (
     aurora_version_number,
     major_version,
     parse_version,
+    server_version,
+    substitute_version,
 )
 
 if TYPE_CHECKING:
@@ -138,6 +140,9 @@ FROM (
         ]
         return matches[-1] if matches else None
 
+    def substitute_version(self, version_manager: VersionManager, version: str) -> str | None:  # noqa: ARG002 - unused: VersionManager is only for PostgreSQL
+        return substitute_version(version)
+
     def _install(self, version_manager: VersionManager, version: str) -> str:  # noqa: ARG002 - unused: VersionManager is only for PostgreSQL
         """Check that the user's own MySQL installation is usable, if one is configured."""
         try:
@@ -162,7 +167,7 @@ FROM (
         compatible = (
             aurora_version
             if major_version(aurora_version) == major_version(version)
-            else MYSQL_VERSIONS.get(version, version)
+            else server_version(version)
         )
         return f"Aurora MySQL {aurora_version} (compatible with MySQL {compatible})"
 

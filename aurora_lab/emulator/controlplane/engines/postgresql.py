@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
 from aurora_lab.emulator.dataplane.layout import volume_major_version
+from aurora_lab.emulator.runtime.versions import parse_version
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
@@ -83,6 +84,13 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
             if version is None
             else version_manager.latest_minor_version(version)
         )
+
+    def substitute_version(self, version_manager: VersionManager, version: str) -> str | None:
+        offered = self.offered_versions(version_manager)
+        if version in offered or not re.fullmatch(r"[1-9][0-9]\.[1-9][0-9]?", version):
+            return None
+        requested = parse_version(version)
+        return next((item for item in offered if requested < parse_version(item) < (requested[0] + 1,)), None)
 
     def _install(self, version_manager: VersionManager, version: str) -> str:
         return version_manager.get_or_install(version).version

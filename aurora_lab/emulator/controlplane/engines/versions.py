@@ -60,6 +60,7 @@ class VersionManager:
         """Set up the default version for new clusters from its `runtime` and `template`."""
         self.default = InstalledVersion(runtime, template)
         self._installed: dict[str, InstalledVersion] = {}
+        self._substitutes: dict[str, str] = {}
         self._retry_at: dict[str, float] = {}
         self._lock = threading.Lock()
 
@@ -75,11 +76,17 @@ class VersionManager:
             (version for version in reversed(self.offered_versions()) if version.split(".")[0] == major), None
         )
 
+    def set_substitute(self, version: str, substitute: str) -> None:
+        """Run `version` on the binaries of `substitute` from now on, unless it is already in use with others."""
+        if version not in self._installed:
+            self._substitutes[version] = substitute
+
     def get_or_install(self, version: str) -> InstalledVersion:
         """Return the installation that runs `version`. Its binaries may be of a later minor version.
 
         Install it if necessary. Raise RuntimeUnavailableError if that fails.
         """
+        version = self._substitutes.get(version, version)
         if version == self.default.version:
             return self.default
         if (installed := self._installed.get(version)) is not None:

@@ -117,17 +117,18 @@ class EngineActions(Actions):
         """List the region's Aurora and RDS versions, and none for other engines. Raises InvalidParameterValue.
 
         IncludeAll has no effect, because all versions are available. No time zones are listed, because none can be
-        chosen at creation.
+        chosen at creation. An older minor version is described only if EngineVersion names it.
         """
         region = self.region
         offered = [
             {
-                **_format_engine_version(engine, version),
+                **_format_engine_version(engine, version, engine.substitute_version(region.engines, version)),
                 "ValidUpgradeTarget": _upgrade_targets(
                     engine, version, engine.offered_versions(region.engines)
                 ),
             }
-            for engine, version in offered_engine_versions(region)
+            for engine in ENGINES.values()
+            for version in engine.find_versions(region.engines, EngineVersion)
             if not DefaultOnly
             or version
             == engine.latest_version(region.engines, EngineVersion and major_version(EngineVersion))
@@ -223,15 +224,16 @@ def _upgrade_targets(engine: Engine, version: str, versions: Sequence[str]) -> l
     ]
 
 
-def _format_engine_version(engine: Engine, version: str) -> Document:
+def _format_engine_version(engine: Engine, version: str, substitute: str | None) -> Document:
     is_aurora = engine.is_aurora
+    remark = f"; this local region runs it on {substitute}" if substitute else ""
     return {
         "Engine": engine.name,
         "MajorEngineVersion": major_version(version),
         "EngineVersion": version,
         "DBParameterGroupFamily": parameter_group_family(version, engine.name),
         "DBEngineDescription": engine.description,
-        "DBEngineVersionDescription": engine.version_description(version),
+        "DBEngineVersionDescription": engine.version_description(version) + remark,
         "ExportableLogTypes": sorted(engine.log_types),
         "SupportsLogExportsToCloudwatchLogs": True,
         "SupportsReadReplica": not is_aurora,

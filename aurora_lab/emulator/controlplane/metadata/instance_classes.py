@@ -130,7 +130,9 @@ class OrderableOptionActions(Actions):
         )
         options = [
             option
-            for version in (engine.offered_versions(self.region.engines) if matches_filters else ())
+            for version in (
+                engine.find_versions(self.region.engines, EngineVersion) if matches_filters else ()
+            )
             if EngineVersion in (None, version)
             for option in self._orderable_options(engine, version)
             if DBInstanceClass in (None, option["DBInstanceClass"])

@@ -22,13 +22,6 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemente
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
 from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
-from aurora_lab.emulator.controlplane.moto.patches import (
-    patch_cloudwatch,
-    patch_kms,
-    patch_sns,
-    patch_sqs,
-    patch_vpc_endpoint_services,
-)
 from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricBuffer, MetricSample
@@ -203,6 +196,8 @@ class MotoMount:
 
     def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
+            from aurora_lab.emulator.controlplane.moto import patches  # noqa: PLC0415 - not needed at start-up
+
             module = importlib.import_module("moto.moto_server.werkzeug_app")
             if service == "ec2":
                 # Creating the application would create us-east-1's backend, with random ids.
@@ -211,22 +206,22 @@ class MotoMount:
                         self._get_backend("ec2", region)
             app = module.create_backend_app(service)
             if service == "ec2":
-                patch_vpc_endpoint_services()
+                patches.patch_vpc_endpoint_services()
             elif service == "iam":
                 resolve_name("aurora_lab.emulator.controlplane.moto.managed_policies:patch_iam")(
                     self._get_backend("iam")
                 )
             elif service == "kms":
-                patch_kms(self._get_backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
+                patches.patch_kms(self._get_backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
                 resolve_name("aurora_lab.emulator.controlplane.moto.aws_managed_keys:patch_aws_managed_keys")(
                     self._get_backend("kms")
                 )
             elif service == "cloudwatch":
-                patch_cloudwatch(self._get_backend("cloudwatch"))
+                patches.patch_cloudwatch(self._get_backend("cloudwatch"))
             elif service == "sqs":
-                patch_sqs(self._get_backend("sqs"), self._lock, self._long_poll_slots)
+                patches.patch_sqs(self._get_backend("sqs"), self._lock, self._long_poll_slots)
             elif service == "sns":
-                patch_sns(self._get_backend("sns"))
+                patches.patch_sns(self._get_backend("sns"))
             elif service == "events":
                 patch_eventbridge(self._get_backend("events"), self._get_backend)
             self._restore(service, app)

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, pos
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
 from aurora_lab.emulator.controlplane.parameters.mysql.effects import validate_character_sets
 from aurora_lab.emulator.controlplane.parameters.mysql.table import mysql_parameters
-from aurora_lab.emulator.controlplane.parameters.parameter import Parameter
+from aurora_lab.emulator.controlplane.parameters.parameter import PREFIXES_ONLY_ON_AWS, Parameter
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     CLUSTER_PARAMETER_GROUP,
@@ -220,11 +220,11 @@ def format_group_parameters(
     for name, parameter in _parameter_definitions(region, kind, document).items():
         response = parameter.to_response(is_cluster=kind.is_cluster)
         if name in values:
-            response |= {
-                "ParameterValue": values[name],
-                "Source": "user",
-                "ApplyMethod": changes[name][-1]["method"],
-            }
+            response |= {"ParameterValue": values[name], "Source": "user"}
+            # A default value keeps its ApplyMethod (FACTS 3.34). If only one value is allowed, that default is the
+            # lab's and not AWS's.
+            if values[name] != parameter.value or parameter.value == parameter.allowed:
+                response["ApplyMethod"] = changes[name][-1]["method"]
         responses.append(response)
     return responses
 
@@ -244,14 +244,16 @@ def modify_parameters(
             )
         definitions[item["ParameterName"]].validate_value(item["ParameterValue"])
     values = parameter_group_values(region.store, kind.store_kind, kind.name(document), None)
-    values |= {item["ParameterName"]: item["ParameterValue"] for item in parameters}
+    requested = {
+        item["ParameterName"]: (item["ParameterValue"], _get_apply_method(item)) for item in parameters
+    }
+    # AWS ignores a parameter whose value doesn't change, even if its ApplyMethod does (FACTS 3.34).
+    changes = {key: change for key, change in requested.items() if change[0] != values.get(key)}
+    values |= {key: value for key, (value, _) in changes.items()}
     if get_engine_by_family(document["DBParameterGroupFamily"]).passes_only_user_parameters:
         validate_character_sets(values)
     else:
         _validate_tls_versions(values)
-    changes = {
-        item["ParameterName"]: (item["ParameterValue"], _get_apply_method(item)) for item in parameters
-    }
     return _store_changes(region, kind, name, changes)
 
 
@@ -302,6 +304,10 @@ def _require_modifiable(
         if not name:
             raise invalid_parameter_value(
                 "The parameter ParameterName must be provided and must not be blank."
+            )
+        if name not in definitions and name.startswith(PREFIXES_ONLY_ON_AWS):
+            raise invalid_parameter_value(
+                f"The parameter {name} is not offered by this local region, which lacks its extension."
             )
         if name not in definitions:
             raise invalid_parameter_value(f"Could not find parameter with name: {name}")

@@ -47,6 +47,16 @@ VALUE_PATTERNS: Final[Mapping[str, re.Pattern[str]]] = {
     "search_path": SQL_NAME_LIST_PATTERN,
     "temp_tablespaces": SQL_NAME_LIST_PATTERN,
 }
+VALUES_ONLY_ON_AWS: Final[Mapping[str, str]] = {
+    "shared_preload_libraries": """orafce pg_ad_mapping pg_bigm pg_cron pg_hint_plan pg_similarity pg_tle pg_transport
+        pgaudit pglogical plprofiler plrust""",
+    "aurora_parallel_query": "on 1",
+    "binlog_format": "mixed statement",
+    "log_bin_trust_function_creators": "0 off false",
+}
+"""Values that AWS allows for a parameter but the lab's servers don't support, in lowercase."""
+PREFIXES_ONLY_ON_AWS: Final = ("apg_plan_mgmt.", "cron.", "pg_hint_plan.", "pgaudit.", "pglogical.", "pgtle.")
+"""The prefixes of parameters that belong to extensions which the lab lacks."""
 
 FORCE_SSL_SINCE_VERSION: Final = 17
 """`rds.force_ssl` is on by default from this major version (FACTS 3.27)."""
@@ -111,7 +121,16 @@ class Parameter:
         """Raise InvalidParameterValue if the parameter cannot have this value."""
         if not self._is_valid(value):
             allowed = f" allowed values are: {self.allowed}" if self.allowed else ""
+            if lacking := ", ".join(self._values_only_on_aws(value)):
+                allowed += f". AWS allows {lacking}, but it is not offered by this local region."
             raise invalid_parameter_value(f"Invalid parameter value: {value} for: {self.name}{allowed}")
+
+    def _values_only_on_aws(self, value: str) -> list[str]:
+        """Return the items of a value that only AWS allows. Return none if AWS would refuse the value, too."""
+        items = [item.strip() for item in value.split(",")] if self.kind == "list" else [value]
+        invalid = [item for item in items if not self._is_valid(item)]
+        on_aws = VALUES_ONLY_ON_AWS.get(self.name, "").split()
+        return invalid if all(item.lower() in on_aws for item in invalid) else []
 
     def _is_valid(self, value: str) -> bool:
         if len(value) > MAX_VALUE_LENGTH or any(ord(character) < ord(" ") for character in value):

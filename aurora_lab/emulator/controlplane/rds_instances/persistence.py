@@ -20,6 +20,7 @@ from aurora_lab.emulator.controlplane.rds_instances.documents import (
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, is_rds_instance
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.resource_engine import record_substitute
 
 
 def store_new_rds_instance(
@@ -45,6 +46,7 @@ def store_new_rds_instance(
         if restore is not None:
             instance["_lab"]["restore"] = restore
         listen_on_port(region, instance["Endpoint"]["Port"])
+        record_substitute(region, instance)
         region.store.put(INSTANCE, identifier, instance)
         store_initial_tags(region, instance["DBInstanceArn"], params.get("Tags"))
     region.publish_changes()

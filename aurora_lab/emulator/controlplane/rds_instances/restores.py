@@ -7,6 +7,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
+from aurora_lab.emulator.controlplane.engines.registry import ENGINES
 from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.metadata.tags import list_tags
 from aurora_lab.emulator.controlplane.rds_instances import storage
@@ -33,6 +34,7 @@ from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.resource_engine import copied_version
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 
 
@@ -182,7 +184,7 @@ def _merge_snapshot_params(
         "MasterUsername": snapshot["MasterUsername"],
         "MasterUserPassword": private["master_password"],
         "DBName": private["database"],
-        "EngineVersion": region.engines.get_or_default(snapshot["EngineVersion"]).version,
+        "EngineVersion": copied_version(region, ENGINES[RDS_POSTGRES], snapshot["EngineVersion"]),
         "StorageEncrypted": snapshot["Encrypted"],
         "KmsKeyId": params.get("KmsKeyId") or snapshot.get("KmsKeyId"),
         "Tags": params.get("Tags") or _tags_at_snapshot_time(region, snapshot),

@@ -111,6 +111,8 @@ class ClusterPrivate(_GlobalField, total=False):
     """The engine upgrade in progress: the old and new version, and the parameter groups."""
     upgrade_later: dict[str, Any]
     """An upgrade that waits for the maintenance window."""
+    has_substitute: bool
+    """Whether it asked for an older minor version, which the servers of a later one run."""
     rotated_at: str
     """The time at which RDS generated the managed master password."""
     rotation_days: float
@@ -214,6 +216,8 @@ class InstancePrivate(TypedDict, total=False):
     """None for a read replica, which has its source's password."""
     password: str
     restore: dict[str, Any]
+    has_substitute: bool
+    """See `ClusterPrivate.has_substitute`."""
     storage_changed_at: float
     """The time of the last storage change, in seconds since the epoch."""
 

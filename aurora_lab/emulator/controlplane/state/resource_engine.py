@@ -36,9 +36,13 @@ def engine_and_version(region: RegionState, resource_id: str) -> tuple[Engine, s
 def record_minor_upgrades(region: RegionState) -> None:
     """Set each cluster's and instance's EngineVersion to the minor version that will run it.
 
-    An update of the lab may bring a newer minor version. As on AWS, it reads the same data files.
+    An update of the lab may bring a newer minor version. As on AWS, it reads the same data files. A database that
+    asked for an older minor version keeps that number.
     """
-    for cluster in region.store.view(CLUSTER).values():
+    clusters = region.store.view(CLUSTER)
+    for cluster in clusters.values():
+        if _restore_substitute(region, cluster):
+            continue
         old_version = cluster["EngineVersion"]
         new_version = get_engine(cluster).effective_version(region.engines, old_version)
         if new_version != old_version:
@@ -46,11 +50,55 @@ def record_minor_upgrades(region: RegionState) -> None:
             region.update_document(CLUSTER, name, partial(_set_engine_version, version=new_version))
             emit_rds_event(region, "RDS-EVENT-0290", name, old=old_version, new=new_version)
     for instance in region.store.view(INSTANCE).values():
+        if _restore_substitute(region, clusters.get(instance.get("DBClusterIdentifier", ""), instance)):
+            continue
         new_version = get_engine(instance).effective_version(region.engines, instance["EngineVersion"])
         if new_version != instance["EngineVersion"]:
             region.update_document(
                 INSTANCE, instance["DBInstanceIdentifier"], partial(_set_engine_version, version=new_version)
             )
+
+
+def copied_version(region: RegionState, engine: Engine, source_version: str) -> str:
+    """Return the version of a restored or cloned database. An older minor version keeps its number."""
+    if substitute := engine.substitute_version(region.engines, source_version):
+        region.engines.set_substitute(source_version, substitute)
+        return source_version
+    return engine.effective_version(region.engines, source_version)
+
+
+def record_substitute(region: RegionState, document: Cluster | Instance) -> None:
+    """Mark a cluster or RDS instance whose new version runs on a later one, and say so in an event.
+
+    Call this in the transaction that stores the document.
+    """
+    engine, version = get_engine(document), document["EngineVersion"]
+    substitute = engine.substitute_version(region.engines, version)
+    if substitute is None:
+        document["_lab"].pop("has_substitute", None)
+        return
+    document["_lab"]["has_substitute"] = True
+    source_type, name = (
+        ("db-cluster", document["DBClusterIdentifier"])
+        if engine.is_aurora
+        else ("db-instance", str(document.get("DBInstanceIdentifier")))
+    )
+    message = (
+        f"This local region runs version {version} on the servers of {substitute}. The API reports {version}, "
+        f"but the database behaves like {substitute}."
+    )
+    region.add_event(source_type, name, ["notification"], message)
+
+
+def _restore_substitute(region: RegionState, document: Cluster | Instance) -> bool:
+    """Select the substitute of a document that `record_substitute` has marked. Return whether it has one."""
+    version = document["EngineVersion"]
+    if document["_lab"].get("has_substitute") and (
+        substitute := get_engine(document).substitute_version(region.engines, version)
+    ):
+        region.engines.set_substitute(version, substitute)
+        return True
+    return False
 
 
 def _set_engine_version(document: Cluster | Instance, version: str) -> None:

@@ -83,6 +83,16 @@ def require_modification(params: Mapping[str, Any], pending: Mapping[str, Any]) 
         raise invalid_parameter_combination("No modifications were requested")
 
 
+def require_aurora_modification(params: Mapping[str, Any]) -> None:
+    """Like `require_modification`, but ApplyImmediately is enough, whether it is true or false.
+
+    Terraform sends nothing else if only `apply_immediately` has changed, or if an instance's `engine_version` follows
+    its cluster's.
+    """
+    if params.get("ApplyImmediately") is None:
+        require_modification(params, {})
+
+
 def require_volume(cluster: Cluster, feature: str) -> None:
     """Raise InvalidParameterCombination for a global database's secondary cluster.
 

@@ -27,9 +27,9 @@ from aurora_lab.emulator.runtime.mysql.libraries import find_compiled_library
 from aurora_lab.emulator.runtime.mysql.versions import (
     DEFAULT_VERSION,
     MYSQL_VERSIONS,
-    aurora_version_number,
     major_version,
     parse_version,
+    server_version,
 )
 
 CRASH_MARKER = "crashed"
@@ -181,17 +181,12 @@ def _install_path(version: str) -> Path:
 def _install_path_in(folder: Path, version: str) -> Path:
     # conda's packages have their installation path written into them.
     digest = sha256(os.fsencode(folder)).hexdigest()[:6]
-    return (
-        folder / "packages" / f"mysql-{MYSQL_VERSIONS.get(version, aurora_version_number(version))}-{digest}"
-    )
+    return folder / "packages" / f"mysql-{server_version(version)}-{digest}"
 
 
 def _ensure_downloaded(version: str) -> Path:
     """Return the folder with a version's `bin` and `lib` from conda-forge. Raises RuntimeUnavailableError."""
-    target, mysql_version = (
-        _install_path(version),
-        MYSQL_VERSIONS.get(version, aurora_version_number(version)),
-    )
+    target, mysql_version = _install_path(version), server_version(version)
     if target.is_dir():
         return target
     try:

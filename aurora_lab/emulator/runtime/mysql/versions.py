@@ -12,10 +12,11 @@ from collections.abc import Mapping
 from pathlib import Path
 
 DEFAULT_VERSION = "8.4.mysql_aurora.8.4.7"
+VERSION_3 = "8.0.mysql_aurora.3.05.2"
 LEGACY_VERSION = "8.4.mysql_aurora.8.4.2"
 """The default of earlier releases of the lab, which AWS never offered. It keeps its original parameter defaults."""
 MYSQL_VERSIONS: Mapping[str, str] = {
-    "8.0.mysql_aurora.3.05.2": "8.0.32",
+    VERSION_3: "8.0.32",
     LEGACY_VERSION: "8.4.2",
     DEFAULT_VERSION: "8.4.2",
 }
@@ -35,6 +36,17 @@ def has_lenient_sql_mode(data: Path) -> bool:
 def major_version(version: str) -> str:
     """Return the major version, such as `8.4`."""
     return ".".join(version.split(".")[:2])
+
+
+def substitute_version(version: str) -> str | None:
+    """Return the offered version that runs an older Aurora MySQL 3. AWS has no 8.4 before the offered one."""
+    is_version_3 = re.fullmatch(r"8\.0\.mysql_aurora\.3\.0[1-9]\.[0-9]", version)
+    return VERSION_3 if is_version_3 and version < VERSION_3 else None
+
+
+def server_version(version: str) -> str:
+    """Return the MySQL version that runs an engine version."""
+    return MYSQL_VERSIONS.get(substitute_version(version) or version, aurora_version_number(version))
 
 
 def aurora_version_number(version: str) -> str:

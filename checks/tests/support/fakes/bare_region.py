@@ -54,6 +54,7 @@ class FakeEngines(VersionManager):
 
     def __init__(self) -> None:
         self.default: Any = FakeEngine(FakeCatalogue())
+        self._installed, self._substitutes = {}, {}
 
     def get_or_install(self, version: str) -> Any:
         return self.default if version == self.default.version else FakeEngine(FakeCatalogue(version))

@@ -367,3 +367,47 @@ def test_rds_postgresql_group_has_own_parameters_and_no_cluster_level(
     # The emulator has no RDS Multi-AZ DB clusters, so this family has no cluster parameter groups.
     cluster = {"DBClusterParameterGroupName": "no", **params}
     assert expect_error(call_rds, "CreateDBClusterParameterGroup", **cluster)[0] == "InvalidParameterValue"
+
+
+@BOTH_LEVELS
+def test_apply_method_changes_only_with_the_value(call_rds: BareRegionClient, level: str) -> None:
+    """FACTS 3.34."""
+    create_group(call_rds, level)
+    for value, method, expected in (
+        ("8192", "pending-reboot", "pending-reboot"),
+        ("8192", "immediate", "pending-reboot"),
+        ("16384", "immediate", "immediate"),
+        ("16384", "pending-reboot", "immediate"),
+    ):
+        modify_group(call_rds, level, "mine", work_mem=(value, method))
+        parameter = call_rds.describe_parameters("mine", level)["work_mem"]
+        assert (parameter["ParameterValue"], parameter["ApplyMethod"]) == (value, expected)
+
+
+def test_default_value_keeps_its_apply_method(call_rds: BareRegionClient) -> None:
+    """FACTS 3.34."""
+    create_group(call_rds, "Cluster")
+    modify_group(call_rds, "Cluster", "mine", rds__force_ssl=("1", "immediate"))
+    assert call_rds.describe_parameters("mine")["rds.force_ssl"]["ApplyMethod"] == "pending-reboot"
+
+
+@pytest.mark.parametrize(
+    ("family", "name", "value", "message"),
+    [
+        (
+            FAMILY,
+            "shared_preload_libraries",
+            "pg_stat_statements, pgaudit",
+            "AWS allows pgaudit, but it is not offered",
+        ),
+        (FAMILY, "shared_preload_libraries", "pgaudit,made_up", r"allowed values are: [\w,]+$"),
+        (FAMILY, "pgaudit.log", "ddl", "not offered by this local region, which lacks its extension"),
+        ("aurora-mysql8.0", "binlog_format", "MIXED", "AWS allows MIXED, but it is not offered"),
+    ],
+)
+def test_refusal_says_whether_the_limit_is_the_labs(
+    call_rds: BareRegionClient, family: str, name: str, value: str, message: str
+) -> None:
+    create_group(call_rds, "Cluster", DBParameterGroupFamily=family)
+    with pytest.raises(AwsError, match=message):
+        modify_group(call_rds, "Cluster", "mine", **{name: value})
