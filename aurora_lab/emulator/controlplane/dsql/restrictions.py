@@ -1,4 +1,4 @@
-"""Rejects unsupported statements, with DSQL's messages where known (FACTS 10.7, 10.12, 10.20 to 10.22)."""
+"""Rejects unsupported statements, with DSQL's messages where known (FACTS 10.7, 10.9, 10.12, 10.20 to 10.22)."""
 
 from __future__ import annotations
 
@@ -82,6 +82,10 @@ def validate_statement(statement: Statement) -> None:
     for pattern, message, *hint in _UNSUPPORTED_STATEMENTS:
         if re.match(pattern, text):
             raise RefusedError(FEATURE_NOT_SUPPORTED, message, *hint)
+    if statement.has_phrase("for", "share") or statement.has_phrase("for", "no", "key", "update"):
+        raise RefusedError(
+            FEATURE_NOT_SUPPORTED, "locking clauses other than FOR UPDATE/FOR KEY SHARE are not supported"
+        )
     if level := _UNSUPPORTED_ISOLATION.search(text):
         raise _isolation_level_error(level[1])
     if (

@@ -17,7 +17,6 @@ from dataclasses import dataclass
 from time import monotonic
 
 from aurora_lab.emulator.controlplane.dsql.backend import FAILED, IDLE, IN_TRANSACTION, BackendConnection
-from aurora_lab.emulator.controlplane.dsql.locking_reads import parse_locking_query
 from aurora_lab.emulator.controlplane.dsql.restrictions import FEATURE_NOT_SUPPORTED
 from aurora_lab.emulator.controlplane.dsql.statements import Statement, StatementKind, TableName
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
@@ -174,8 +173,6 @@ class Transaction:
             self._before_ddl(statement)
         elif statement.kind is StatementKind.WRITE:
             self._before_dml()
-        elif statement.kind is StatementKind.LOCK:
-            self._validate_row_lock(statement)
         self._uses_sql_prepare = self._uses_sql_prepare or statement.words[:1] == ("prepare",)
         self._has_row_locks = self._has_row_locks or statement.kind is StatementKind.LOCK
         if self.in_explicit_block and statement.kind in (StatementKind.WRITE, StatementKind.LOCK):
@@ -308,15 +305,6 @@ class Transaction:
         if self._backend.status == IDLE:
             self.begin_implicit()
         self._has_dml = True
-
-    def _validate_row_lock(self, statement: Statement) -> None:
-        query = parse_locking_query(statement)
-        rows = self._backend.execute(
-            "SELECT attname FROM pg_catalog.pg_index JOIN pg_catalog.pg_attribute ON attrelid = indrelid"
-            " WHERE indisprimary AND attnum = ANY (indkey) AND indrelid = "
-            f"to_regclass(({_format_name_array([query.table])})[1])"
-        )
-        query.require_full_key({str(column) for (column,) in rows})
 
     def _create_private_copies(self, names: tuple[TableName, ...], for_write: bool) -> None:
         copied_oids = ",".join(str(relation) for relation in self._private_copies)

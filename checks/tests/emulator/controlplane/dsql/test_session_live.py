@@ -33,7 +33,7 @@ UNSUPPORTED_STATEMENTS = {
     "CREATE TYPE mood AS ENUM ('good')": "CREATE TYPE",
     "CREATE INDEX i ON account (balance)": "CREATE INDEX ASYNC",
     "BEGIN ISOLATION LEVEL SERIALIZABLE": "SERIALIZABLE",
-    "SELECT * FROM account WHERE id > 1 FOR UPDATE": "equality predicates on the key",
+    "SELECT * FROM account FOR SHARE": "locking clauses other than FOR UPDATE",
     "CREATE SEQUENCE s": "CACHE",
     "CREATE STATISTICS s ON id, balance FROM account": "not implemented by this local",
     "ALTER SYSTEM RESET ALL": "not implemented by this local",
@@ -97,6 +97,36 @@ def test_write_skew_is_prevented_only_by_select_for_update(cluster: DsqlCluster,
         else:
             bob.commit()
     assert cluster.query("SELECT sum(balance) FROM account") == [(100 if lock else 0,)]
+
+
+def test_for_update_checks_exactly_the_rows_that_any_query_returns(cluster: DsqlCluster) -> None:
+    cluster.query(
+        "INSERT INTO account VALUES (3, 'cy', 0)",
+        "CREATE TABLE card (id int PRIMARY KEY, owner int, uses int)",
+        "INSERT INTO card VALUES (1, 1, 0), (3, 3, 0)",
+    )
+    several = "SELECT * FROM account WHERE balance > 0 FOR UPDATE"
+    join = "SELECT * FROM account a JOIN public.card ON owner = a.id WHERE balance > 0 FOR UPDATE"
+    rename, use = "UPDATE account SET name = name || '.' WHERE id = ", "UPDATE card SET uses = 1 WHERE id = "
+    expected = {
+        (several, f"{rename}2"): "conflict",
+        (several, f"{rename}3"): "committed",
+        (f"SELECT count(*) FROM ({several}) AS funded", f"{rename}1"): "conflict",
+        (join, f"{use}1"): "conflict",
+        (join, f"{use}3"): "committed",
+        (f"{join} OF a", f"{use}1"): "committed",
+    }
+    outcomes = {}
+    with cluster.connect() as reader:
+        for query, change in expected:
+            reader.execute(query.encode())
+            cluster.query(change)  # With row locks, this would block forever.
+            try:
+                reader.commit()
+                outcomes[query, change] = "committed"
+            except SerializationFailure:
+                outcomes[query, change] = "conflict"
+    assert outcomes == expected
 
 
 @pytest.mark.ci("random requests and transactions")

@@ -1,4 +1,4 @@
-"""Splitting, classifying and rewriting DSQL statements, and parsing SELECT FOR UPDATE."""
+"""Splitting, classifying, validating and rewriting DSQL statements."""
 
 from __future__ import annotations
 
@@ -6,31 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aurora_lab.emulator.controlplane.dsql.locking_reads import parse_locking_query
 from aurora_lab.emulator.controlplane.dsql.restrictions import validate_statement
 from aurora_lab.emulator.controlplane.dsql.statements import StatementKind, split_statements
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.pgwire.sql_lexer import tokenize_sql
-
-FULL_KEY_QUERIES = [
-    ("SELECT * FROM account WHERE id = 1 AND balance > 5 FOR UPDATE", ("account",)),
-    ("SELECT a.* FROM public.account AS a WHERE (1 = a.id) LIMIT 1 FOR NO KEY UPDATE", ("public", "account")),
-    (
-        'SELECT sum(n) FROM (SELECT n FROM "Place" WHERE n = 1 + 1 AND id = $1 FOR SHARE) p, account',
-        ("Place",),
-    ),
-]
-NON_KEY_CONDITIONS = [
-    "",
-    "id > 1",
-    "id IN (1)",
-    "id = 1 OR id = 2",
-    "(id = 1 OR id = 2)",
-    "id = ANY ('{1}')",
-    "n = 1",
-    "NOT id = 1",
-    "n + id = 1",
-]
 
 
 @pytest.mark.parametrize(
@@ -81,31 +60,12 @@ def test_arbitrary_text_is_tokenized_and_parsed_without_crash(sql: str) -> None:
         assert statement.redirect_to_temp_schema([]) == statement.text
         try:
             validate_statement(statement)
-            if statement.kind is StatementKind.LOCK:
-                parse_locking_query(statement)
         except RefusedError as error:
             assert len(error.sqlstate) == 5
 
 
-@pytest.mark.parametrize(("query", "table"), FULL_KEY_QUERIES)
-def test_for_update_accepts_equality_on_full_key(query: str, table: tuple[str, ...]) -> None:
-    locking_query = parse_locking_query(split_statements(query)[0])
-    assert locking_query.table == table
-    locking_query.require_full_key(["id"])
-
-
-@pytest.mark.parametrize("condition", NON_KEY_CONDITIONS)
-def test_for_update_rejects_condition_without_key_equality(condition: str) -> None:
-    where = f"WHERE {condition}" if condition else ""
-    with pytest.raises(RefusedError, match="equality predicates on the key"):
-        parse_locking_query(
-            split_statements(f"SELECT * FROM account {where} FOR UPDATE")[0]
-        ).require_full_key(["id"])
-
-
-@pytest.mark.parametrize(
-    "source", ["account, place", "account JOIN place ON id = seat", "(VALUES (1)) AS v (id)"]
-)
-def test_for_update_rejects_joins_and_values_lists(source: str) -> None:
-    with pytest.raises(RefusedError, match="on a single table"):
-        parse_locking_query(split_statements(f"SELECT * FROM {source} WHERE id = 1 FOR UPDATE")[0])
+@pytest.mark.parametrize("clause", ["FOR SHARE", "FOR NO KEY UPDATE"])
+@pytest.mark.parametrize("query", ["SELECT * FROM a {}", "WITH b AS (SELECT * FROM a {}) DELETE FROM c"])
+def test_unsupported_locking_clause_is_refused(query: str, clause: str) -> None:
+    with pytest.raises(RefusedError, match="locking clauses other than FOR UPDATE/FOR KEY SHARE"):
+        validate_statement(split_statements(query.format(clause))[0])
