@@ -39,6 +39,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions, Reconcilin
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import require_not_replica
 from aurora_lab.emulator.controlplane.store import pick_fields
 
 FIELDS_FROM_CLUSTER = (
@@ -349,6 +350,7 @@ class BranchActions(Actions):
         elif find_global_database(region, cluster) is not None:
             objection = "this local region doesn't support branches of clusters in a global database"
         else:
+            require_not_replica(cluster, "A branch")
             require_cluster_available(cluster)
             writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
             if writer is None or writer["DBInstanceStatus"] != "available":

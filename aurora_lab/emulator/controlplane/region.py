@@ -30,6 +30,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Cluster,
     instance_server_ports,
     is_rds_instance,
+    is_replica_cluster,
 )
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances, find_paused_instances
 from aurora_lab.emulator.controlplane.state.clock import LabClock
@@ -59,8 +60,16 @@ def _create_rds_instance_controller(region: RegionState, resource_id: str) -> Rd
     return RdsInstanceController(region, resource_id, next_step=reconcile_replication_group)
 
 
+def _reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
+    if not is_replica_cluster(cluster):
+        return reconcile_cluster_with_global_steps(controller, cluster)
+    from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster  # noqa: PLC0415 - speeds up startup
+
+    return reconcile_replica_cluster(controller, cluster)
+
+
 CONTROLLER_FACTORIES: Mapping[str, Callable[[RegionState, str], Controller[Any]]] = {
-    "cluster": partial(ClusterController, next_step=reconcile_cluster_with_global_steps),
+    "cluster": partial(ClusterController, next_step=_reconcile_cluster),
     "db": _create_rds_instance_controller,
 }
 """The controller for each resource id prefix. DSQL clusters are managed by a component instead."""

@@ -108,6 +108,7 @@ class PostgresqlConf:
     tls: tuple[Path, Path] | None = None
     """Certificate and key."""
     primary_conninfo: str = ""
+    primary_slot_name: str = ""
     restore_command: str = ""
     synchronous_standby_names: str = ""
     """The storage nodes that a quorum commit waits for."""
@@ -131,6 +132,7 @@ class PostgresqlConf:
         if self.tls is not None:
             enforced.update(ssl="on", ssl_cert_file=str(self.tls[0]), ssl_key_file=str(self.tls[1]))
         enforced["primary_conninfo"] = self.primary_conninfo
+        enforced["primary_slot_name"] = self.primary_slot_name
         enforced["restore_command"] = self.restore_command
         enforced["recovery_min_apply_delay"] = f"{self.replica_lag_ms}ms"
         enforced["synchronous_standby_names"] = self.synchronous_standby_names

@@ -70,6 +70,8 @@ class ReplicationSource:
     """The content of the primary's password file. The secondary's copy of the data has the same passwords."""
     limits: Mapping[str, int]
     """The minimum values of LIMIT_PARAMETERS for a standby of the primary."""
+    slot: str = ""
+    """The primary's replication slot for this secondary, if it has one."""
 
 
 class GlobalPlane(PostgreSqlPlane):
@@ -106,6 +108,7 @@ class GlobalPlane(PostgreSqlPlane):
             )
             power_cut.reset_secondary_after_reboot(servers)
             servers.save_spec(spec)
+            servers.primary_slots[name] = source.slot
             if not layout.data_dir(name).exists():
                 self._copy_from_primary(name, source)
             conninfo = self.servers.primary_conninfo(name, source.link)
@@ -174,6 +177,10 @@ class GlobalPlane(PostgreSqlPlane):
             log.warning("the storage server %s can no longer replicate: %s", storage_server, errors[-1])
         return bool(errors)
 
+    def has_storage_data(self, storage_server: str) -> bool:
+        """Return whether the storage server has a complete copy of the primary's data, however old."""
+        return self.layout.data_dir(storage_server.lower()).exists()
+
     def remove_storage_server(self, storage_server: str) -> None:
         """Kill the storage server and remove its files. It is recreated when it next replicates."""
         with self._lock:
@@ -229,4 +236,6 @@ class GlobalPlane(PostgreSqlPlane):
         conninfo = self.servers.primary_conninfo(name, source.writer)
         runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(temp_dir), "-d", conninfo, *options)
         runtime.write(temp_dir / STANDBY_SIGNAL, "")
+        # An RDS instance names its synchronous standby in this file, which would override the cluster's settings.
+        runtime.write(temp_dir / "postgresql.auto.conf", "")
         temp_dir.rename(layout.data_dir(name))

@@ -64,6 +64,8 @@ class PostgreSqlServers(ClusterServers):
         self.sessions = PostgreSqlSessions(self.address, password)
         self.synchronous_standby_names = ""
         """The storage nodes that a quorum commit waits for."""
+        self.primary_slots: dict[str, str] = {}
+        """The replication slot of each standby that streams through one."""
         self.fsync = False
         """Whether the servers flush their files. RDS instances must, because they have no storage nodes."""
 
@@ -140,6 +142,7 @@ class PostgreSqlServers(ClusterServers):
             extensions=metadata.rds_extensions,
             tls=(self.layout.certificate, self.layout.key),
             primary_conninfo=primary,
+            primary_slot_name=self.primary_slots.get(name, ""),
             restore_command=restore_command,
             synchronous_standby_names=self.synchronous_standby_names,
             replica_lag_ms=self.replica_lag_ms if with_replica_lag else 0,

@@ -34,6 +34,7 @@ from aurora_lab.emulator.controlplane.state.common import (
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
+from aurora_lab.emulator.controlplane.state.validation import require_not_replica
 
 VALID_TIMEOUT_SECONDS = range(30, 3601)
 """The range of SwitchoverTimeout (FACTS 16.14)."""
@@ -188,6 +189,7 @@ class BlueGreenActions(Actions):
                 raise _unsupported_source_error(
                     cluster, f"it already belongs to the deployment {other['BlueGreenDeploymentName']}"
                 )
+        require_not_replica(cluster, "A blue/green deployment")
         if find_global_database(region, cluster) is not None:
             raise _unsupported_source_error(cluster, "it belongs to a global cluster")
         if uses_or_awaits_gateway(cluster):

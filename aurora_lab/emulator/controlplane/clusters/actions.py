@@ -158,6 +158,8 @@ class ClusterActions(Actions):
                 "ApplyImmediately",
             }:
                 require_cluster_available(cluster)
+            if params.get("MasterUserPassword") or params.get("ManageMasterUserPassword"):
+                validation.require_not_replica(cluster, "Changing the master password")
             if params.get("MasterUserPassword") is not None and secondary_storage_server(cluster) is not None:
                 raise aws_error(
                     "InvalidDBClusterStateFault",
@@ -237,6 +239,7 @@ class ClusterActions(Actions):
                     f"DbCluster {cluster['DBClusterIdentifier']} is in {status} state "
                     f"but expected it to be one of {','.join(allowed_statuses)}.",
                 )
+            validation.require_not_replica(cluster, "Stopping")
             global_database = find_global_database(region, cluster)
             is_only_member = global_database is None or len(global_database["_lab"]["members"]) == 1
             if new_status == "stopping" and not (
@@ -271,6 +274,7 @@ class ClusterActions(Actions):
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
             require_cluster_available(cluster)
+            validation.require_not_replica(cluster, "A failover")
             resume_for_admin_action(region, cluster)
         # Choose outside the transaction, because probing the servers inside it would block all other requests.
         best_reader = (

@@ -27,7 +27,12 @@ from time import monotonic
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.resources.documents import (
+    INSTANCE,
+    Cluster,
+    Instance,
+    is_replica_cluster,
+)
 from aurora_lab.emulator.controlplane.state.auto_pause import (
     PAUSED,
     PAUSING,
@@ -66,6 +71,8 @@ def find_pause_blockers(controller: ClusterController, cluster: Cluster, instanc
         reasons.append("the cluster's minimum capacity is not 0")
     if global_membership(cluster) is not None:
         reasons.append("the cluster belongs to a global database")
+    if is_replica_cluster(cluster):
+        reasons.append("the cluster is a read replica")
     if instance["_lab"].get("awake_until", 0.0) > time.time():
         reasons.append("an administrative change resumed it less than 20 minutes ago")
     if _is_in_writer_group(cluster, instance):

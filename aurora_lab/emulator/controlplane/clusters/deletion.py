@@ -40,7 +40,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier, require_not_replica
 
 FINAL_SNAPSHOT_STATUSES = frozenset({"available", "failing-over"})
 """Cluster statuses in which a final snapshot can be taken."""
@@ -83,6 +83,8 @@ class ClusterDeletionActions(Actions):
                 raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
                 )
+            if FinalDBSnapshotIdentifier:
+                require_not_replica(cluster, "A final snapshot")
             if find_global_database(region, cluster) is not None:
                 raise aws_error(
                     "InvalidDBClusterStateFault",

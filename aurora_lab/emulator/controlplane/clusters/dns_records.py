@@ -14,6 +14,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     cluster_members,
     find_custom_endpoints,
     is_rds_instance,
+    is_replica_cluster,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import DBClusterEndpoint
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
@@ -71,6 +72,9 @@ def _cluster_records(
     identifier = cluster["DBClusterIdentifier"]
     writer_id = cluster["_lab"]["writer"]
     writer_targets = [_dns_target(item) for item in instances if item["DBInstanceIdentifier"] == writer_id]
+    if writer_id is None and is_replica_cluster(cluster):
+        # The instance that a promotion makes the writer already serves reads at the cluster endpoint.
+        writer_targets = [_dns_target(item) for item in instances[:1]]
     readers = [
         item
         for item in instances

@@ -23,6 +23,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Instance,
     cluster_members,
     find_custom_endpoints,
+    find_instance,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import (
     ServerlessV2ScalingConfigurationInfo,
@@ -192,6 +193,8 @@ def format_cluster(region: RegionState, cluster: Cluster) -> dict[str, Any]:
     response |= {"HostedZoneId": hosted_zone_id(region), "ClusterScalabilityType": "standard"}
     if (global_database := find_global_database(region, cluster)) is not None:
         response["GlobalClusterIdentifier"] = global_database["GlobalClusterIdentifier"]
+    if source := find_instance(region.store, cluster["_lab"].get("replica", {}).get("source", "")):
+        response["ReplicationSourceIdentifier"] = source["DBInstanceArn"]
     tags = region.store.view(TAGS).get(cluster["DBClusterArn"])
     response["TagList"] = mutable_copy(tags["TagList"]) if tags else []
     return response

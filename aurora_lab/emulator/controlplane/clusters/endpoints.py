@@ -18,6 +18,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     TAGS,
     Cluster,
     find_custom_endpoints,
+    is_replica_cluster,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import DBClusterEndpoint, Tag
 from aurora_lab.emulator.controlplane.state import common as rules
@@ -156,7 +157,11 @@ def _built_in_status(region: RegionState, cluster: Cluster, endpoint_type: str) 
     """
     if cluster["Status"] == "deleting":
         return "deleting"
-    if endpoint_type == "WRITER" and secondary_storage_server(cluster) is not None:
+    if (
+        endpoint_type == "WRITER"
+        and secondary_storage_server(cluster) is not None
+        and not is_replica_cluster(cluster)
+    ):
         return "inactive"
     has_created_instance = any(
         item["DBInstanceStatus"] != "creating" for item in load_cluster_instances(region, cluster)

@@ -13,7 +13,7 @@ from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admi
 from aurora_lab.emulator.controlplane.clusters.documents import require_cluster_available
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.metadata.tags import resource_exists
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster, is_replica_cluster
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import (
@@ -135,7 +135,11 @@ def _minor_upgrade_target(region: RegionState, cluster: Cluster) -> str | None:
         if major_version(version) == major_version(current)
         and parse_version(version) > parse_version(current)
     ]
-    return newer[-1] if newer and find_global_database(region, cluster) is None else None
+    return (
+        newer[-1]
+        if newer and find_global_database(region, cluster) is None and not is_replica_cluster(cluster)
+        else None
+    )
 
 
 def _format_pending_action(region: RegionState, cluster: Cluster) -> Document | None:

@@ -15,6 +15,7 @@ from aurora_lab.emulator.controlplane.state.common import (
     invalid_parameter_value,
 )
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
+from aurora_lab.emulator.controlplane.state.validation import require_not_replica
 
 PASSWORD = "password"
 PASSWORD_PARAMS = ("MasterUserPassword", "ManageMasterUserPassword")
@@ -63,6 +64,7 @@ def modify_master_authentication(cluster: Cluster, params: dict[str, Any]) -> No
 
 
 def _switch_to_iam(cluster: Cluster, params: dict[str, Any]) -> None:
+    require_not_replica(cluster, "Changing the master user's authentication type")
     if secondary_storage_server(cluster) is not None:
         raise aws_error(
             "InvalidDBClusterStateFault",

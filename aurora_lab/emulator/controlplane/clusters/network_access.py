@@ -21,6 +21,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     IAM_DB_AUTH,
     PROXY,
     Cluster,
+    is_replica_cluster,
     master_uses_iam,
     uses_or_awaits_gateway,
 )
@@ -173,6 +174,7 @@ def _validate_move_out_of_vpc(region: RegionState, cluster: Cluster, params: Map
             item["PubliclyAccessible"] for item in load_cluster_instances(region, cluster)
         ),
         "first remove it from its global cluster": find_global_database(region, cluster) is not None,
+        "first promote it": is_replica_cluster(cluster),
         "first delete its blue/green deployment": find_deployment(region, cluster) is not None,
         "first deregister it from its proxy": any(
             proxy["_lab"]["target"] == cluster["DbClusterResourceId"] for proxy in region.store.all(PROXY)

@@ -51,8 +51,8 @@ CREATE_CLUSTER = RequestRules(
         EnableIAMDatabaseAuthentication Engine EngineMode EngineVersion
         GlobalClusterIdentifier KmsKeyId ManageMasterUserPassword MasterUsername MasterUserPassword
         MasterUserSecretKmsKeyId NetworkType OptionGroupName Port PreferredBackupWindow
-        PreferredMaintenanceWindow ServerlessV2ScalingConfiguration StorageEncrypted StorageType
-        EnableCloudwatchLogsExports EnablePerformanceInsights VpcSecurityGroupIds
+        PreferredMaintenanceWindow ReplicationSourceIdentifier ServerlessV2ScalingConfiguration StorageEncrypted
+        StorageType EnableCloudwatchLogsExports EnablePerformanceInsights VpcSecurityGroupIds
         EnableInternetAccessGateway EnableVPCNetworking MasterUserAuthenticationType WithExpressConfiguration""",
     # SDKs make PreSignedUrl from SourceRegion. AWS needs it only in GovCloud, and accepts it everywhere.
     recorded="""AssociatedRoles AutoMinorVersionUpgrade DatabaseInsightsMode DBSubnetGroupName PreSignedUrl SourceRegion
@@ -65,7 +65,6 @@ CREATE_CLUSTER = RequestRules(
         "DBSystemId": RESERVED_BY_AWS,
         "PubliclyAccessible": f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances",
         "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
-        "ReplicationSourceIdentifier": "for a copy in another Region, specify GlobalClusterIdentifier",
     },
 )
 MODIFY_CLUSTER = RequestRules(

@@ -21,6 +21,7 @@ from aurora_lab.emulator.controlplane.state.deployments import green_engine_vers
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import require_not_replica
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
 
@@ -53,6 +54,7 @@ def build_upgrade_record(
 ) -> Document:
     """Validate an upgrade, and return its versions and parameter groups. Raise AwsError if it isn't possible."""
     current, name = cluster["EngineVersion"], cluster["DBClusterIdentifier"]
+    require_not_replica(cluster, "An upgrade")
     if find_global_database(region, cluster) is not None:
         raise aws_error(
             "InvalidDBClusterStateFault",

@@ -3,7 +3,7 @@
 Unless a change to its documents wakes it earlier, a controller reconciles again as follows:
 
     cluster or instance      next reconcile
-    in transition            every second; likewise after a failed step, and in a global database
+    in transition            every second; likewise after a failed step, in a global database, and as a replica
     with a running server    every second, to measure it; less often while it is idle (`idle.py`)
     paused                   every lab minute, to keep reporting its metrics as 0
     stopped                  at its automatic restart
@@ -29,6 +29,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Cluster,
     Instance,
     is_instance,
+    is_replica_cluster,
     resource_status,
 )
 from aurora_lab.emulator.controlplane.state.auto_pause import PAUSED, pause_state
@@ -74,7 +75,11 @@ def has_stable_status(document: Cluster | Instance) -> bool:
 def _needs_no_polling(document: Cluster | Instance) -> bool:
     """Return whether the resource needs neither a running server nor a check every second."""
     if not is_instance(document):
-        return has_stable_status(document) and global_membership(document) is None
+        return (
+            has_stable_status(document)
+            and global_membership(document) is None
+            and not is_replica_cluster(document)
+        )
     is_running = document["DBInstanceStatus"] == "available" and pause_state(document) != PAUSED
     return has_stable_status(document) and not is_running
 

@@ -14,7 +14,12 @@ from aurora_lab.emulator.controlplane.data_api.session import (
     DataApiSession,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    INSTANCE,
+    Cluster,
+    is_replica_cluster,
+)
 from aurora_lab.emulator.controlplane.secrets_manager import (
     InvalidSecretError,
     SecretNotFoundError,
@@ -77,7 +82,10 @@ def _require_usable_cluster(region: RegionState, cluster_arn: str) -> Cluster:
     name = cluster["DBClusterIdentifier"]
     writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
     if writer is None:
-        raise aws_error("DatabaseNotFoundException", f"DB cluster {name} has no DB instance.", SERVICE)
+        problem = (
+            "is a read replica, and has no writer" if is_replica_cluster(cluster) else "has no DB instance"
+        )
+        raise aws_error("DatabaseNotFoundException", f"DB cluster {name} {problem}.", SERVICE)
     if pause_state(writer) is not None:
         resume_for_admin_action(region, cluster)
         region.wake_cluster(name)

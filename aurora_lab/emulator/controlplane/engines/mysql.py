@@ -88,6 +88,7 @@ class AuroraMySql(Engine):
             else {"EnableIAMDatabaseAuthentication": "the authentication plugin only works on Linux"}
         ),
         "GlobalClusterIdentifier": "this local region has global databases only for Aurora PostgreSQL",
+        "ReplicationSourceIdentifier": "the source must be an RDS for PostgreSQL instance",
         "RDS Proxy": "proxies support only PostgreSQL here",
         "a branch": "this local region doesn't support branches of Aurora MySQL clusters",
         "a deployment": "this local region doesn't support blue/green deployments of Aurora MySQL clusters",

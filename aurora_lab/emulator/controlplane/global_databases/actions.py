@@ -210,6 +210,7 @@ def _get_source_cluster(region: RegionState, identifier: str) -> Cluster:
     cluster = get_cluster(region, identifier)
     get_engine(cluster).require_feature("GlobalClusterIdentifier")
     validation.require_vpc_networking(cluster, "A global cluster")
+    validation.require_not_replica(cluster, "A global cluster")
     require_cluster_available(cluster)
     if find_global_database(region, cluster) is not None:
         raise aws_error(

@@ -193,11 +193,11 @@ def _promote_secondary(controller: ClusterController, cluster: Cluster) -> None:
         item["_lab"]["global"]["storage"] = None
 
     with region.store.transaction():
-        _mark_instances_for_restart(controller, cluster)
+        mark_instances_for_restart(controller, cluster)
         controller.update_cluster(mark_promoted)
 
 
-def _mark_instances_for_restart(controller: ClusterController, cluster: Cluster) -> None:
+def mark_instances_for_restart(controller: ClusterController, cluster: Cluster) -> None:
     for instance in controller.instances(cluster):
         controller.set_serving(instance["DbiResourceId"], False)
         controller.started_servers.discard(instance["DbiResourceId"])
@@ -352,7 +352,7 @@ def _demote_primary(controller: ClusterController, cluster: Cluster, data_lost: 
     with region.store.transaction():
         # The backup was deleted with the volume, and the automated snapshots with it.
         delete_backup_documents(region, cluster["DbClusterResourceId"])
-        _mark_instances_for_restart(controller, cluster)
+        mark_instances_for_restart(controller, cluster)
         controller.update_cluster(mark_secondary)
 
 

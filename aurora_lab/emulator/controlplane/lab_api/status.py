@@ -21,6 +21,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Instance,
     active_server_id,
     find_custom_endpoints,
+    find_instance,
     is_rds_instance,
     master_uses_iam,
     replica_source,
@@ -90,8 +91,10 @@ def summarize_clusters(region: RegionState, metrics_source: MetricsSource) -> li
 def _summarize_cluster(
     region: RegionState, metrics_source: MetricsSource, cluster: Cluster
 ) -> dict[str, Any]:
+    source = find_instance(region.store, cluster["_lab"].get("replica", {}).get("source", ""))
     return {
         "id": cluster["DBClusterIdentifier"],
+        **({"replica_of": source["DBInstanceIdentifier"]} if source else {}),
         "status": displayed_status(region, cluster),
         "problem": disk_full_message(region.home.data) or failure_cause(region, cluster),
         "engine_version": cluster["EngineVersion"],

@@ -42,7 +42,7 @@ from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination, reject_filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import require_vpc_networking
+from aurora_lab.emulator.controlplane.state.validation import require_not_replica, require_vpc_networking
 
 TRACKED_CLUSTER = "TRACKED_CLUSTER"
 AUTH_SQLSTATE_CLASS = "28"
@@ -75,6 +75,7 @@ class ProxyTargetActions(Actions):
             get_engine(target).require_feature("RDS Proxy")
             if is_cluster(target):
                 require_vpc_networking(target, "RDS Proxy")
+                require_not_replica(target, "RDS Proxy")
             require_target_in_proxy_vpc(region, proxy, target)
             if proxy["_lab"]["target"] is not None:
                 raise aws_error(

@@ -42,6 +42,7 @@ from aurora_lab.emulator.controlplane.rds_instances.documents import (
 from aurora_lab.emulator.controlplane.rds_instances.migrations import MigrationActions
 from aurora_lab.emulator.controlplane.rds_instances.orderable_options import RdsOrderableActions
 from aurora_lab.emulator.controlplane.rds_instances.restores import RdsRestoreActions
+from aurora_lab.emulator.controlplane.replica_clusters.actions import ReplicaClusterActions
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, RDS_POSTGRES, is_rds_instance
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.component import Actions, Component
@@ -56,6 +57,7 @@ STANDALONE_ACTION_CLASSES: Final = (
     MaintenanceActions,
     RdsInstanceActions,
     RdsRestoreActions,
+    ReplicaClusterActions,
     AutomatedBackupActions,
     RdsOrderableActions,
     OptionGroupActions,
@@ -72,6 +74,14 @@ STANDALONE_ACTION_CLASSES: Final = (
 
 class SharedActions(Actions):
     """The actions that Aurora and RDS for PostgreSQL share. Each delegates to the product that owns the resource."""
+
+    def create_db_cluster(self, *, ReplicationSourceIdentifier: str = "", **params: Any) -> dict[str, Any]:
+        """Create an Aurora cluster, which may be a read replica of an RDS instance."""
+        if ReplicationSourceIdentifier:
+            return ReplicaClusterActions(self.region).create_db_cluster(
+                ReplicationSourceIdentifier=ReplicationSourceIdentifier, **params
+            )
+        return GlobalAwareClusterActions(self.region).create_db_cluster(**params)
 
     def create_db_instance(self, *, Engine: str, **params: Any) -> dict[str, Any]:
         """Create an RDS instance with its own storage, or an instance of an Aurora cluster."""

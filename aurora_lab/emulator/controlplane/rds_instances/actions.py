@@ -34,6 +34,7 @@ from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windo
 from aurora_lab.emulator.controlplane.resources.documents import (
     Instance,
     find_read_replicas,
+    find_replica_cluster,
     is_rds_instance,
     replica_source,
 )
@@ -228,7 +229,11 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         def stop(instance: Instance) -> None:
             _require_rds_instance(instance, "stopping")
             identifier = instance["DBInstanceIdentifier"]
-            if replica_source(instance) or find_read_replicas(region.store, identifier):
+            if (
+                replica_source(instance)
+                or find_read_replicas(region.store, identifier)
+                or find_replica_cluster(region.store, instance)
+            ):
                 raise aws_error(
                     "InvalidDBInstanceStateFault",
                     f"{identifier} cannot be stopped, because it is a read replica or has read replicas.",

@@ -49,6 +49,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
     Instance,
     find_read_replicas,
+    find_replica_cluster,
     move_tags,
     replica_source,
 )
@@ -133,7 +134,10 @@ def _apply_immediate_params(region: RegionState, instance: Instance, params: Map
     if (logs := params.get("CloudwatchLogsExportConfiguration")) is not None:
         instance["EnabledCloudwatchLogsExports"] = sorted(merge_log_exports(instance, logs))
     if (days := params.get("BackupRetentionPeriod")) is not None:
-        if not days and find_read_replicas(region.store, instance["DBInstanceIdentifier"]):
+        if not days and (
+            find_read_replicas(region.store, instance["DBInstanceIdentifier"])
+            or find_replica_cluster(region.store, instance)
+        ):
             raise rules.invalid_parameter_combination(
                 "BackupRetentionPeriod cannot be 0 while the instance has read replicas."
             )

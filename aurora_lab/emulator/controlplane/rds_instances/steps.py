@@ -38,6 +38,10 @@ from aurora_lab.emulator.controlplane.clusters.maintenance import is_maintenance
 from aurora_lab.emulator.controlplane.clusters.volume_steps import VOLUME_RETRY_LIMIT_SECONDS
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
+from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import (
+    drop_stale_slot,
+    promote_before_deletion,
+)
 from aurora_lab.emulator.controlplane.rds_instances.backup_steps import (
     cancel_deletion_if_snapshot_failed,
     create_or_restore_volume,
@@ -79,6 +83,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Instance,
     active_server_id,
     find_read_replicas,
+    find_replica_cluster,
     instance_server_ports,
     replica_source,
 )
@@ -185,6 +190,8 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
         return False
     if cancel_deletion_if_snapshot_failed(controller, instance):
         return True
+    if (cluster := find_replica_cluster(region.store, instance)) is not None:
+        return promote_before_deletion(controller, instance, cluster)
     replicas = find_read_replicas(region.store, identifier)
     for replica in replicas:
         # Deleting a source promotes its replicas.
@@ -313,7 +320,11 @@ def _reconcile_available(controller: RdsInstanceController, instance: Instance) 
         return True
     if replica_source(instance) is not None:
         return _reconcile_replica(controller, instance)
-    return _reconcile_primary(controller, instance) or _reconcile_standby(controller, instance)
+    return (
+        _reconcile_primary(controller, instance)
+        or _reconcile_standby(controller, instance)
+        or drop_stale_slot(controller, instance)
+    )
 
 
 def _reconcile_primary(controller: RdsInstanceController, instance: Instance) -> bool:

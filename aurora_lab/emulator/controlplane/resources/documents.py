@@ -99,6 +99,8 @@ class ClusterPrivate(_GlobalField, total=False):
     """A new value of `master_iam` that has not been applied to the database yet."""
     network_later: dict[str, Any]
     """A pending move: the subnet group and security groups in the VPC, or nothing for a move out of it."""
+    replica: dict[str, Any]
+    """For an Aurora read replica, its link to an RDS instance (`replica_clusters/steps.py`)."""
     restore: dict[str, Any]
     """The source that the volume is restored from."""
     clone_of: str
@@ -209,6 +211,8 @@ class InstancePrivate(TypedDict, total=False):
     """For a read replica, the source's server that it was last repointed to."""
     promote: Any
     """For a read replica, set when its promotion has been requested."""
+    stale_slot: bool
+    """Whether the replication slot of a former Aurora read replica still has to be dropped."""
     final_snapshot: str
     new_password: str | None
     """A new master password that has not been set yet."""
@@ -286,12 +290,27 @@ def find_read_replicas(store: Store, identifier: str) -> list[Instance]:
     return [mutable_copy(item) for item in replicas]
 
 
+def is_replica_cluster(cluster: Cluster) -> bool:
+    """Return whether a cluster is the Aurora read replica of an RDS instance, or is being promoted from one."""
+    return "replica" in cluster["_lab"]
+
+
+def find_replica_cluster(store: Store, instance: Instance) -> Cluster | None:
+    """Return an RDS instance's Aurora read replica, read-only."""
+    replicas = filter(is_replica_cluster, store.view(CLUSTER).values())
+    return next(
+        (item for item in replicas if item["_lab"]["replica"]["source"] == instance["DbiResourceId"]), None
+    )
+
+
 def replication_fields(store: Store, instance: Instance) -> dict[str, Any]:
     """Return the API fields that list an instance's replicas and, for a replica, its replication status."""
     replicas = find_read_replicas(store, instance["DBInstanceIdentifier"])
     fields: dict[str, Any] = {
         "ReadReplicaDBInstanceIdentifiers": [item["DBInstanceIdentifier"] for item in replicas]
     }
+    if (cluster := find_replica_cluster(store, instance)) is not None:
+        fields["ReadReplicaDBClusterIdentifiers"] = [cluster["DBClusterIdentifier"]]
     if replica_source(instance) is not None:
         replicating = instance["DBInstanceStatus"] == "available"
         fields["StatusInfos"] = [

@@ -52,8 +52,10 @@ def global_membership(cluster: Cluster) -> Document | None:
 
 
 def secondary_storage_server(cluster: Cluster) -> Document | None:
-    """Return the server that emulates a secondary cluster's storage, or None for any other cluster."""
-    server: Document | None = (global_membership(cluster) or {}).get("storage")
+    """Return the server that emulates a secondary cluster's or an Aurora read replica's storage, or else None."""
+    server: Document | None = (global_membership(cluster) or cluster["_lab"].get("replica") or {}).get(
+        "storage"
+    )
     return server
 
 

@@ -15,7 +15,11 @@ from aurora_lab.emulator.controlplane.api.errors import (
     invalid_parameter_combination,
     invalid_parameter_value,
 )
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, uses_or_awaits_gateway
+from aurora_lab.emulator.controlplane.resources.documents import (
+    Cluster,
+    is_replica_cluster,
+    uses_or_awaits_gateway,
+)
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 
 IDENTIFIER_PATTERN = re.compile(r"[A-Za-z](?:-?[A-Za-z0-9])*")
@@ -93,11 +97,22 @@ def require_aurora_modification(params: Mapping[str, Any]) -> None:
         require_modification(params, {})
 
 
+def require_not_replica(cluster: Cluster, feature: str) -> None:
+    """Raise InvalidDBClusterStateFault for an Aurora read replica, which has no writer or volume in the emulator."""
+    if is_replica_cluster(cluster):
+        raise aws_error(
+            "InvalidDBClusterStateFault",
+            f"{feature} is not offered by this local region while DB cluster {cluster['DBClusterIdentifier']} is a "
+            "read replica. Promote it first, with PromoteReadReplicaDBCluster.",
+        )
+
+
 def require_volume(cluster: Cluster, feature: str) -> None:
     """Raise InvalidParameterCombination for a global database's secondary cluster.
 
-    In the emulator, such a cluster has no volume and therefore no backup.
+    In the emulator, such a cluster has no volume and therefore no backup. Neither has a read replica.
     """
+    require_not_replica(cluster, feature)
     if secondary_storage_server(cluster) is not None:
         raise unsupported_error(f"{feature} of a secondary cluster of a global database")
 

@@ -1,0 +1,66 @@
+"""An RDS instance as the source of an Aurora read replica. The replica's own steps are in `replica_clusters/`."""
+
+from __future__ import annotations
+
+from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
+from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
+from aurora_lab.emulator.controlplane.rds_instances.servers import (
+    is_server_zone_up,
+    start_primary,
+    update_instance_private_fields,
+)
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    Cluster,
+    Instance,
+    active_server_id,
+    find_instance,
+    find_replica_cluster,
+)
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
+from aurora_lab.emulator.dataplane.rds_replication import RdsSource
+from aurora_lab.emulator.dataplane.types import NotReachableError
+
+
+def source_instance(region: RegionState, cluster: Cluster) -> Instance:
+    """Return a replica cluster's source, read-only. A source isn't removed while it has a replica."""
+    source = find_instance(region.store, cluster["_lab"]["replica"]["source"])
+    assert source is not None, "a replica cluster has a source"
+    return source
+
+
+def source_server(region: RegionState, source: Instance) -> RdsSource:
+    """Return the server that currently is the source's primary."""
+    return RdsSource(as_postgresql_plane(instance_controller(region, source).plane), active_server_id(source))
+
+
+def promote_before_deletion(controller: RdsInstanceController, source: Instance, cluster: Cluster) -> bool:
+    """Start the promotion of a replica cluster whose source is being deleted. Return False while waiting for it."""
+    server_id = active_server_id(source)
+    # The replica needs the last WAL, and nothing else starts a `deleting` instance after a crash or a restart.
+    if not controller.plane.is_running(server_id) and is_server_zone_up(controller, source, server_id):
+        start_primary(controller, source)
+        return True
+    if cluster["Status"] != "available":
+        return False
+
+    def mark_promoting(item: Cluster) -> None:
+        if item["Status"] == "available" and "replica" in item["_lab"]:
+            item["Status"] = "promoting"
+
+    controller.region.update_document(CLUSTER, cluster["DBClusterIdentifier"], mark_promoting)
+    controller.region.wake_cluster(cluster["DBClusterIdentifier"])
+    return True
+
+
+def drop_stale_slot(controller: RdsInstanceController, source: Instance) -> bool:
+    """Drop the slot of a replica that was promoted or deleted while the source didn't respond."""
+    if not source["_lab"].get("stale_slot") or find_replica_cluster(controller.region.store, source):
+        return False
+    try:
+        source_server(controller.region, source).drop_slot()
+    except NotReachableError:
+        return False
+    update_instance_private_fields(controller, source, stale_slot=False)
+    return True
