@@ -74,7 +74,8 @@ def is_serving(item: LiveState) -> bool:
 
 def unique_problems(items: Iterable[LiveState]) -> list[str]:
     """Return the reasons why clusters and instances aren't running, without duplicates."""
-    return list(dict.fromkeys(str(item["problem"]) for item in items if item.get("problem")))
+    causes = (cause for item in items for cause in (item.get("problem"), *item.get("proxy_problems", ())))
+    return list(dict.fromkeys(str(cause) for cause in causes if cause))
 
 
 def format_connections_and_lag(item: LiveState, short: bool = False) -> str:

@@ -14,19 +14,28 @@ from aurora_lab.emulator.controlplane.controllers.metrics_collector import read_
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
+from aurora_lab.emulator.controlplane.proxies.controller import PROXY_PORT
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     INSTANCE,
+    PROXY,
+    PROXY_ENDPOINT,
     Cluster,
     Instance,
     active_server_id,
+    cluster_members,
     find_custom_endpoints,
     find_instance,
     is_rds_instance,
     master_uses_iam,
     replica_source,
 )
-from aurora_lab.emulator.controlplane.security_groups.rules import find_blocked_instances
+from aurora_lab.emulator.controlplane.security_groups.rules import (
+    find_blocked_instances,
+    instance_blocked_reason,
+    proxy_blocked_reason,
+    proxy_traffic_source,
+)
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import storage_node_zone
@@ -82,6 +91,19 @@ def resolve_to_instances(region: RegionState, host: str) -> list[str]:
     return [target.instance for target in record.targets] if record is not None else []
 
 
+def _blocked_proxy_reasons(region: RegionState, target_id: str, instances: list[Instance]) -> list[str]:
+    """Return which inbound rules are missing between users' programs, a database's proxies and its instances."""
+    reasons = []
+    for proxy in region.store.view(PROXY).values():
+        if proxy["_lab"]["target"] == target_id:
+            name, source = proxy["DBProxyName"], proxy_traffic_source(region, proxy)
+            endpoints = [proxy, *region.store.group_by(PROXY_ENDPOINT, "DBProxyName").get(name, ())]
+            blocked = (proxy_blocked_reason(region, item, PROXY_PORT) for item in endpoints)
+            reasons += [f"Proxy {name}: {reason}" for reason in blocked if reason]
+            reasons += filter(None, (instance_blocked_reason(region, item, source) for item in instances))
+    return list(dict.fromkeys(reasons))
+
+
 def summarize_clusters(region: RegionState, metrics_source: MetricsSource) -> list[dict[str, Any]]:
     return [
         _summarize_cluster(region, metrics_source, cluster) for cluster in region.store.view(CLUSTER).values()
@@ -97,6 +119,11 @@ def _summarize_cluster(
         **({"replica_of": source["DBInstanceIdentifier"]} if source else {}),
         "status": displayed_status(region, cluster),
         "problem": disk_full_message(region.home.data) or failure_cause(region, cluster),
+        "proxy_problems": _blocked_proxy_reasons(
+            region,
+            cluster["DbClusterResourceId"],
+            cluster_members(region.store, cluster["DBClusterIdentifier"]),
+        ),
         "engine_version": cluster["EngineVersion"],
         "master_username": cluster["MasterUsername"],
         "master_uses_iam": master_uses_iam(cluster) and cluster["IAMDatabaseAuthenticationEnabled"],
@@ -243,6 +270,7 @@ def _summarize_rds_instance(
         "problem": disk_full_message(region.home.data)
         or failure_cause(region, instance)
         or find_blocked_instances(region).get(instance["DBInstanceIdentifier"], ""),
+        "proxy_problems": _blocked_proxy_reasons(region, instance["DbiResourceId"], [instance]),
         "class": instance["DBInstanceClass"],
         "az": instance["AvailabilityZone"],
         "multi_az": instance["MultiAZ"],
