@@ -13,11 +13,11 @@ from typing import Any
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.dns_records import build_dns_records
 from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_lag_ms
+from aurora_lab.emulator.controlplane.clusters.steps import reconcile_cluster
 from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, affected_resource_ids
 from aurora_lab.emulator.controlplane.engines.versions import VersionManager
-from aurora_lab.emulator.controlplane.global_databases.steps import reconcile_cluster_with_global_steps
 from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, Home
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
 from aurora_lab.emulator.controlplane.orphans import stop_orphaned_mysql_servers
@@ -36,6 +36,7 @@ from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances, f
 from aurora_lab.emulator.controlplane.state.clock import LabClock
 from aurora_lab.emulator.controlplane.state.component import Reconciler
 from aurora_lab.emulator.controlplane.state.frontend import Frontend
+from aurora_lab.emulator.controlplane.state.global_databases import global_membership
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_engine import engine_and_version, record_minor_upgrades
@@ -61,11 +62,16 @@ def _create_rds_instance_controller(region: RegionState, resource_id: str) -> Rd
 
 
 def _reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
-    if not is_replica_cluster(cluster):
-        return reconcile_cluster_with_global_steps(controller, cluster)
-    from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster  # noqa: PLC0415 - speeds up startup
+    # Imported lazily: most regions never have a replica cluster or a global database.
+    if is_replica_cluster(cluster):
+        from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster  # noqa: PLC0415
 
-    return reconcile_replica_cluster(controller, cluster)
+        return reconcile_replica_cluster(controller, cluster)
+    if global_membership(cluster) is not None:
+        from aurora_lab.emulator.controlplane.global_databases import steps as global_steps  # noqa: PLC0415
+
+        return global_steps.reconcile_cluster_with_global_steps(controller, cluster)
+    return reconcile_cluster(controller, cluster)
 
 
 CONTROLLER_FACTORIES: Mapping[str, Callable[[RegionState, str], Controller[Any]]] = {

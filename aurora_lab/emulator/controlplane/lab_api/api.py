@@ -43,6 +43,7 @@ from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fa
 from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
 from aurora_lab.emulator.controlplane.lab_api.status import (
     DirectMetrics,
+    explain_blocked_instances,
     summarize_clusters,
     summarize_rds_instances,
 )
@@ -149,7 +150,7 @@ class LabApi:
                 "outages": lambda: {"zones": sorted(zone_outages(region))},
                 "closed": lambda: {
                     "closed": _blocked_connection_reasons(region),
-                    "instances": find_blocked_instances(region),
+                    "instances": explain_blocked_instances(region),
                 },
                 "ledger": self._region.ledger.export,
                 "connections": lambda: self.recent_connections(query.get("host")),

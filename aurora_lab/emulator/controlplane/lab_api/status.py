@@ -29,6 +29,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_rds_instance,
     master_uses_iam,
     replica_source,
+    resource_id,
 )
 from aurora_lab.emulator.controlplane.security_groups.rules import (
     find_blocked_instances,
@@ -102,6 +103,17 @@ def _blocked_proxy_reasons(region: RegionState, target_id: str, instances: list[
             reasons += [f"Proxy {name}: {reason}" for reason in blocked if reason]
             reasons += filter(None, (instance_blocked_reason(region, item, source) for item in instances))
     return list(dict.fromkeys(reasons))
+
+
+def explain_blocked_instances(region: RegionState) -> dict[str, str]:
+    """Return the missing inbound rules on the way to each blocked instance, directly or through a proxy."""
+    explanations, direct = {}, find_blocked_instances(region)
+    for name, instance in region.store.view(INSTANCE).items():
+        cluster = region.store.view(CLUSTER).get(instance.get("DBClusterIdentifier", ""))
+        reasons = _blocked_proxy_reasons(region, resource_id(cluster or instance), [instance])
+        if text := " ".join(filter(None, (direct.get(name), *reasons))):
+            explanations[name] = text
+    return explanations
 
 
 def summarize_clusters(region: RegionState, metrics_source: MetricsSource) -> list[dict[str, Any]]:

@@ -8,6 +8,7 @@ import psycopg
 import pytest
 
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.views.text_map import unique_problems
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.security_groups.rules import USER_PROGRAMS, port_blocked_reason
 from support.live.region import LocalRegion, eventually, unique_name
@@ -130,3 +131,9 @@ def test_proxy_with_empty_security_group_times_clients_out(
     region.rds.modify_db_proxy(DBProxyName=name, SecurityGroups=[group])
     with pytest.raises(psycopg.errors.ConnectionTimeout):
         region.connect(proxy, connect_timeout=2)
+    on_map = unique_problems(client.region_status(region.home)["clusters"])
+    in_console = client.read_blocked_instances(region.info, region.info.region).values()
+    on_card = RegionView.from_home(region.home).security_group_problems()
+    for explanations in (on_map, in_console, on_card):
+        assert f"--group-id {group} --protocol tcp --port 5432" in " ".join(explanations)
+    assert f"Proxy {name}: No inbound rule" in " ".join(on_map)
