@@ -131,7 +131,7 @@ def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
 def solved_cells_before(paths: CoursePaths, exercise: str) -> list[Notebook]:
     """Return the solved lesson's code cells that precede an exercise. Raises CourseError."""
     number = exercise.partition(".")[0]
-    path = paths.source_path(number).with_suffix(".ipynb")
+    path = paths.solved_notebook_path(number)
     cells: list[Notebook] = []
     for cell in notebooks.read(path).cells:
         mark = notebooks.cell_mark(cell)

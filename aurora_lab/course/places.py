@@ -20,6 +20,9 @@ WORKSPACE_ENV_VAR = "AURORA_LAB_WORKSPACE"
 SHARED_CHECKS_FILES = ("common.py", "looks.py")
 """The name, and the old name, of the file with shared code in `checks/` and in each lesson's folder."""
 
+EDITIONS_FOLDER = ".editions"
+"""The folder in `lessons/` and `solutions/` with earlier editions. It is hidden, so workspaces don't get a copy."""
+
 HOME_PAGE = "Home.md"
 """The start page in the learner's folder, which says what to do next. See `home_page.py`."""
 
@@ -36,6 +39,8 @@ class CoursePaths:
     """The folders and files of a course."""
 
     root: Path
+    edition: str = ""
+    """The archived edition whose notebooks to use, or "" for the current one. See `editions.py`."""
 
     @property
     def lessons(self) -> Path:
@@ -69,7 +74,13 @@ class CoursePaths:
 
     def notebook_path(self, lesson: str) -> Path:
         """Return the built notebook of the lesson with this number. Raises CourseError."""
-        return _glob_single(self.lessons, f"{lesson}_*.ipynb", f"lesson {lesson} has no notebook")
+        folder = self.lessons / EDITIONS_FOLDER / self.edition if self.edition else self.lessons
+        return _glob_single(folder, f"{lesson}_*.ipynb", f"lesson {lesson} has no notebook")
+
+    def solved_notebook_path(self, lesson: str) -> Path:
+        """Return the built notebook with the lesson's solutions. Raises CourseError."""
+        path = self.source_path(lesson).with_suffix(".ipynb")
+        return self.solutions / EDITIONS_FOLDER / self.edition / path.name if self.edition else path
 
     def checks_path(self, lesson: str) -> Path:
         """Return the folder or single file with a lesson's checks. Raises CourseError."""

@@ -15,6 +15,7 @@ from typing import Any
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.editions import select_edition_of_file
 from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.emulator.controlplane.home import Home
@@ -40,7 +41,8 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
     if shell is None:
         raise CourseError("`lab.resume()` only works in a notebook: run it in a cell.")
     entries = LessonRecord(home, lesson).entries()
-    notebook_path = find_places().notebook_path(lesson)
+    open_notebook = Path(os.environ.get("JPY_SESSION_NAME", ""))
+    notebook_path = select_edition_of_file(find_places(), lesson, open_notebook).notebook_path(lesson)
     namespace = shell.user_ns
     skipped: set[str] = set()
     until = max(entries, default=f"{lesson}.0")

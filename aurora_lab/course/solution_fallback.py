@@ -32,7 +32,7 @@ def load_solution_blocks(
 ) -> list[ExerciseBlock]:
     """Return the solved lesson with a learner's variant applied. Raise CourseError if there are no solutions."""
     try:
-        solved = notebooks.read(paths.source_path(lesson).with_suffix(".ipynb"))
+        solved = notebooks.read(paths.solved_notebook_path(lesson))
     except NotebookError as error:
         raise CourseError(str(error)) from error
     for cell in solved.cells:

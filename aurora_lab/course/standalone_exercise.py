@@ -45,7 +45,7 @@ def build_standalone_exercise(
     """
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     earlier, section = _split_at_exercise(
-        answered or notebooks.read(paths.source_path(lesson.id).with_suffix(".ipynb")), exercise
+        answered or notebooks.read(paths.solved_notebook_path(lesson.id)), exercise
     )
     notebook = notebooks.read(paths.notebook_path(lesson.id))
     title = TITLE_TEMPLATE.format(

@@ -20,6 +20,7 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.answer_transcript import AnswerTranscript, format_outputs
 from aurora_lab.course.answers import CodeCell, ExerciseBlock, merge_answers
 from aurora_lab.course.cell_matching import detect_lesson
+from aurora_lab.course.editions import select_edition
 from aurora_lab.course.exercises import CheckLoadError, Exercise, Lesson, Wrong, load_lesson
 from aurora_lab.course.lesson_source import LEARNER_ROLES
 from aurora_lab.course.notebooks import NotebookError
@@ -111,7 +112,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             self.load_error, self.nb = str(error), notebooks.new_notebook()
         lesson_number = self._lesson_number()
         try:
-            course = self._find_course(lesson_number)
+            edition = select_edition(find_places(), lesson_number, self.nb)
+            course = self._find_course(edition, lesson_number)
             self.lesson = load_lesson(course.checks_path(lesson_number))
             original_notebook = notebooks.read(course.notebook_path(lesson_number))
         except CourseError as error:
@@ -125,7 +127,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             yield UnreadableNotebookItem.from_parent(self, name=self.path.stem, exercise=None)
             return
         self.load_solved_blocks = lambda: load_solution_blocks(
-            find_places(), lesson_number, original_notebook, self.personalize
+            edition, lesson_number, original_notebook, self.personalize
         )
         self.unanswered_cells = {
             block.exercise: block.answer for block in merge_answers(original_notebook, original_notebook)
@@ -144,9 +146,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             return
         yield from self._exercise_items()
 
-    def _find_course(self, lesson: str) -> CoursePaths:
+    def _find_course(self, course: CoursePaths, lesson: str) -> CoursePaths:
         """Return the course's folders, or those of a personalized copy if the file's name has a learner's key."""
-        course = find_places()
         if (key := parse_submission_key(self.path)) is None:
             return course
         self.personalize = build_word_substitution(course.checks, lesson, key)

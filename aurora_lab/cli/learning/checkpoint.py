@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Collection
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -40,6 +41,7 @@ def checkpoint_command(
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
     from aurora_lab.course import checkpoint, notebooks  # noqa: PLC0415 - boto3 is slow to import
+    from aurora_lab.course.editions import select_edition_of_file  # noqa: PLC0415
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
     from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
 
@@ -59,6 +61,10 @@ def checkpoint_command(
     for remove, service in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
         remove(service, lambda message: click.echo(message, err=True))
     learner_workspace = prepare_workspace(workspace, paths.lessons)
+    number = selected_lesson.number
+    edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.name)
+    if exercise and edition != paths:
+        solved_cells = checkpoint.solved_cells_before(edition, exercise.zfill(len("05.6")))
     if definition.setup_cell:
         click.echo(f"Setting up lesson {selected_lesson.number} ...", err=True)
     runner = KernelRunner(
@@ -79,9 +85,8 @@ def checkpoint_command(
             # Record an empty entry, because `lab.resume()` replays only the exercises that appear in the lesson's
             # record.
             LessonRecord(home, selected_lesson.number).record_evidence(name, {})
-    _fill_in_answers(
-        learner_workspace, selected_lesson, solved_cells, ProgressLog(home).solved_exercises().keys()
-    )
+    original = replace(selected_lesson, path=edition.notebook_path(number))
+    _fill_in_answers(learner_workspace, original, solved_cells, ProgressLog(home).solved_exercises().keys())
     click.echo(f"The region is now at the start of {exercise or f'lesson {selected_lesson.number}'}.")
     click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
     if exercise:

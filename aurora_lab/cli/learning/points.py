@@ -19,6 +19,7 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.answers import changed_given_cells, merge_answers, read_stored_output
 from aurora_lab.course.cards import Card, Status
 from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
+from aurora_lab.course.editions import select_edition
 from aurora_lab.course.exercises import Exercise, load_lesson
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import (
@@ -187,7 +188,7 @@ def _original_notebook(notebook: Notebook, number: str, paths: CoursePaths) -> t
 
     Raise CourseError or NotebookError if it can't be read.
     """
-    lesson = notebooks.read(paths.notebook_path(number))
+    lesson = notebooks.read(select_edition(paths, number, notebook).notebook_path(number))
     name = submission_file_name(number, str(notebook.metadata.get(VARIANT_METADATA_KEY)))
     key = parse_submission_key(Path(name))
     # The lessons of a personalized course already contain the learner's names.

@@ -62,10 +62,10 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
     # These imports are slow, so they come after the region's start.
     from aurora_lab.course import notebooks  # noqa: PLC0415
     from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
+    from aurora_lab.course.editions import read_solution, select_edition_of_file  # noqa: PLC0415
     from aurora_lab.course.file_watcher import LessonFileWatcher  # noqa: PLC0415
     from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
     from aurora_lab.course.lesson_record import LessonRecord  # noqa: PLC0415
-    from aurora_lab.course.lesson_source import find_solution, read_source  # noqa: PLC0415
     from aurora_lab.course.plaintext import notebook_to_text  # noqa: PLC0415
     from aurora_lab.course.progress import ProgressLog  # noqa: PLC0415
     from aurora_lab.course.watch_loop import TerminalLab, WatchContext, WatchLoop  # noqa: PLC0415
@@ -75,6 +75,7 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
     runner = KernelRunner(workspace.folder, os.environ, lesson.number, _print_output) if text else None
     try:
         path = workspace.folder / lesson.name
+        edition = select_edition_of_file(paths, lesson.number, path)
         if text:
             notebook, path = path, path.with_suffix(".py")
             if not path.exists():
@@ -84,11 +85,9 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
             record=LessonRecord(home, lesson.number),
             progress=ProgressLog(home),
             watcher=LessonFileWatcher(path),
-            original=notebooks.read(lesson.path),
+            original=notebooks.read(edition.notebook_path(lesson.number)),
             runner=runner,
-            get_solution=lambda exercise: find_solution(
-                read_source(paths.source_path(lesson.number)), exercise
-            ),
+            get_solution=lambda exercise: read_solution(edition, exercise),
             back_up=lambda file: workspace.back_up(file, datetime.now().astimezone()),
             print_line=click.echo,
             show_card=print_card,

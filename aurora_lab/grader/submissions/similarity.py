@@ -20,6 +20,7 @@ from itertools import combinations
 from pathlib import Path
 
 from aurora_lab.course import notebooks
+from aurora_lab.course.editions import list_editions
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.grader.report import Submission
 
@@ -107,9 +108,10 @@ def find_similar_submissions(
 def _course_features(lesson: str) -> tuple[set[str], set[bytes]]:
     """Return the trigrams and fingerprints of the course itself, which anyone may have. Raise CourseError."""
     course = find_places()
-    files: list[Path] = [course.notebook_path(lesson)]
+    editions = list_editions(course, lesson)
+    files = [edition.notebook_path(lesson) for edition in editions]
     with suppress(CourseError):  # a course for learners has no solutions
-        files += filter(Path.exists, [course.source_path(lesson).with_suffix(".ipynb")])
+        files += filter(Path.exists, [edition.solved_notebook_path(lesson) for edition in editions])
     texts = [cell.source for path in files for cell in notebooks.read(path).cells]
     texts += [re.sub(r"### \w+ SOLUTION", "", text) for text in texts]
     texts += [path.read_text(encoding="utf-8") for path in course.check_files(lesson)]

@@ -10,6 +10,7 @@ from itertools import count
 from typing import Any, Protocol
 
 from aurora_lab.course import notebooks
+from aurora_lab.course.editions import select_edition
 from aurora_lab.course.lesson_source import LEARNER_ROLES
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import (
@@ -167,7 +168,9 @@ class ClassVariants:
         words = [re.compile(rf"\b{re.escape(original_words[0])}\b") for original_words, *_ in lines]
         given_cells = [
             cell.source
-            for cell in notebooks.read(self._course.notebook_path(lesson)).cells
+            for cell in notebooks.read(
+                select_edition(self._course, lesson, notebook).notebook_path(lesson)
+            ).cells
             if notebooks.cell_mark(cell).get("role") not in LEARNER_ROLES
         ]
         sample = sorted(given_cells, key=lambda text: -sum(bool(word.search(text)) for word in words))[

@@ -1,0 +1,72 @@
+"""Tests that notebooks of earlier editions are recognized, and still get their points."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.course import notebooks
+from aurora_lab.course.editions import archive_edition, list_editions, read_solution, select_edition
+from aurora_lab.course.places import CoursePaths, find_places
+from aurora_lab.grader.grade import GradeOptions, grade_notebook
+from support.course.lesson_sources import skip_without_mysql
+
+PLACES = find_places()
+ARCHIVED = [
+    pytest.param(edition, lesson, id=f"{lesson}-edition-{edition.edition}")
+    for lesson in PLACES.lesson_numbers()
+    for edition in list_editions(PLACES, lesson)[1:]
+]
+
+
+@pytest.fixture
+def rewritten_course(tmp_path: Path) -> CoursePaths:
+    """A course whose lesson 00 was archived as the edition `old`, and then got other given cells."""
+    course = CoursePaths(tmp_path)
+    for path in (PLACES.notebook_path("00"), PLACES.source_path("00"), PLACES.solved_notebook_path("00")):
+        (tmp_path / path.parent.name).mkdir(exist_ok=True)
+        shutil.copy(path, tmp_path / path.parent.name)
+    archive_edition(course, "old", ["00"])
+    notebook = notebooks.read(course.notebook_path("00"))
+    first = next(cell for cell in notebook.cells if cell.cell_type == "code")
+    first.source += "\nrenamed = rds"
+    first.id = first.metadata["aurora_lab"]["id"] = "rewritten"
+    course.notebook_path("00").write_text(notebooks.dumps(notebook), encoding="utf-8")
+    return course
+
+
+def test_notebook_gets_the_edition_that_it_was_copied_from(rewritten_course: CoursePaths) -> None:
+    old, new = (notebooks.read(course.notebook_path("00")) for course in (PLACES, rewritten_course))
+    assert select_edition(rewritten_course, "00", old).edition == "old"
+    assert select_edition(rewritten_course, "00", new).edition == ""
+
+
+def test_cells_pasted_into_a_new_notebook_are_recognized_by_their_text(rewritten_course: CoursePaths) -> None:
+    pasted = notebooks.new_notebook()
+    pasted.cells = [
+        notebooks.new_code_cell(cell.source, f"pasted-{index}")
+        for index, cell in enumerate(notebooks.read(PLACES.notebook_path("00")).cells)
+        if cell.cell_type == "code"
+    ]
+    assert select_edition(rewritten_course, "00", pasted).edition == "old"
+
+
+def test_notebook_without_given_cells_gets_the_current_edition(rewritten_course: CoursePaths) -> None:
+    assert select_edition(rewritten_course, "00", notebooks.new_notebook()).edition == ""
+
+
+def test_solution_comes_from_the_same_edition() -> None:
+    assert "os.environ" in read_solution(CoursePaths(PLACES.root, "1"), "00.2")
+
+
+@pytest.mark.ci("solutions of earlier editions")
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("edition", "lesson"), ARCHIVED)
+def test_solved_notebook_of_an_earlier_edition_gets_all_points(edition: CoursePaths, lesson: str) -> None:
+    skip_without_mysql(lesson)
+    options = GradeOptions(runtime="embedded", scale=50.0, cell_timeout_seconds=90.0)
+    results = grade_notebook(edition.solved_notebook_path(lesson), options)
+    assert results
+    assert [result for result in results if not result.passed] == []
