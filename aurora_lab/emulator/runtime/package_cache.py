@@ -50,9 +50,13 @@ _EXTRA_PACKAGES: tuple[str, ...] = ("pgvector",) if _IS_MACOS else ("pgvector", 
 """`uuid-ossp` needs libuuid, which PostgreSQL's package doesn't depend on. macOS includes it."""
 if (sys.platform, platform.machine()) == ("linux", "x86_64"):
     _EXTRA_PACKAGES += ("nss_wrapper",)  # see nss_wrapper.py; only built for this platform
+_EXTRA_PACKAGES_BEFORE_17 = tuple(name for name in _EXTRA_PACKAGES if name != "pgvector")
+"""conda-forge has only old releases of pgvector for these versions."""
 
 
 POSTGRES_SOURCES: Mapping[str, PackageSource] = {
+    "15.18": (("postgresql 15.18.*", *_EXTRA_PACKAGES_BEFORE_17), ()),
+    "16.14": (("postgresql 16.14.*", *_EXTRA_PACKAGES_BEFORE_17), ()),
     "17.10": (("postgresql 17.10.*", *_EXTRA_PACKAGES), ()),
     # PyPI's server needs the older libxml2. On a Mac, it needs no libraries.
     "17.11": (

@@ -21,8 +21,13 @@ from aurora_lab.emulator.runtime.binaries import (
 )
 from aurora_lab.emulator.runtime.package_cache import POSTGRES_SOURCES, find_cached_postgres
 
-OFFERED_VERSIONS = tuple(POSTGRES_SOURCES)
-"""The versions that clusters may have, besides the default version."""
+UNLISTED_VERSIONS = ("15.18", "16.14")
+"""Versions that only a request by name gets, so that existing configurations apply.
+
+Their servers run without `rdsutils`, which needs the setting `event_triggers` of PostgreSQL 17 to be safe.
+"""
+OFFERED_VERSIONS = tuple(version for version in POSTGRES_SOURCES if version not in UNLISTED_VERSIONS)
+"""The versions that the region lists, besides the default version."""
 
 
 def offered_versions(default_version: str) -> list[str]:
@@ -48,9 +53,7 @@ def ensure_binaries(version: str) -> Binaries:
     if local and parse_version(local[0].version) == requested:
         return local[0]
     downloadable = [
-        candidate
-        for candidate in offered_versions(version)[::-1]
-        if candidate in OFFERED_VERSIONS and _satisfies(candidate, requested)
+        candidate for candidate in reversed(tuple(POSTGRES_SOURCES)) if _satisfies(candidate, requested)
     ]
     reasons = [f"PostgreSQL {version} is not on this machine, and aurora-lab has no download source for it."]
     for candidate in [*([version] if version in downloadable else []), *([] if local else downloadable)]:
@@ -83,7 +86,7 @@ def _local_binaries() -> list[Binaries]:
     """Return the downloaded versions and the installed ones, such as Homebrew's or Debian's."""
     downloaded = [
         partial(ensure_downloaded_binaries, version)
-        for version in OFFERED_VERSIONS
+        for version in POSTGRES_SOURCES
         if find_cached_postgres(version)
     ]
     return [*_collect_usable([find_binaries, *downloaded]), *_system_binaries()]

@@ -95,7 +95,11 @@ class Engine(ABC):
 
     @abstractmethod
     def offered_versions(self, version_manager: VersionManager) -> Sequence[str]:
-        """Return the versions that instances can have, oldest first."""
+        """Return the versions that the region lists, oldest first."""
+
+    def supported_versions(self, version_manager: VersionManager) -> Sequence[str]:
+        """Return the offered versions and those that a request has to name, oldest first."""
+        return self.offered_versions(version_manager)
 
     @abstractmethod
     def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:
@@ -109,11 +113,21 @@ class Engine(ABC):
         """
 
     def find_versions(self, version_manager: VersionManager, version: str | None) -> Sequence[str]:
-        """Return the offered versions, and the requested one if it has a substitute."""
-        offered = self.offered_versions(version_manager)
-        return (
-            [version, *offered] if version and self.substitute_version(version_manager, version) else offered
+        """Return the offered versions, and the one that `version` names if the region runs it without listing it."""
+        offered, named = (
+            self.offered_versions(version_manager),
+            self.latest_version(version_manager, version) or version,
         )
+        if (
+            named
+            and named not in offered
+            and (
+                named in self.supported_versions(version_manager)
+                or self.substitute_version(version_manager, named)
+            )
+        ):
+            return [named, *offered]
+        return offered
 
     def resolve_and_install(self, version_manager: VersionManager, version: str | None) -> str:
         """Return the full version for a request, installed if necessary. An older minor version keeps its number.
@@ -124,7 +138,7 @@ class Engine(ABC):
         if resolved is None or resolved not in self.find_versions(version_manager, resolved):
             raise invalid_parameter_combination(
                 f"Cannot find version {version} for {self.name}. This local region has "
-                f"{', '.join(self.offered_versions(version_manager))}, and runs their older minor versions on them."
+                f"{', '.join(self.supported_versions(version_manager))}, and runs their older minor versions on them."
             )
         if substitute := self.substitute_version(version_manager, resolved):
             version_manager.set_substitute(resolved, substitute)

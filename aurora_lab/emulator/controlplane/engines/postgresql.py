@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
 from aurora_lab.emulator.dataplane.layout import volume_major_version
-from aurora_lab.emulator.runtime.versions import parse_version
+from aurora_lab.emulator.runtime.versions import UNLISTED_VERSIONS, parse_version
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
@@ -78,19 +78,23 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
     def offered_versions(self, version_manager: VersionManager) -> Sequence[str]:
         return version_manager.offered_versions()
 
+    def supported_versions(self, version_manager: VersionManager) -> Sequence[str]:
+        return sorted({*UNLISTED_VERSIONS, *self.offered_versions(version_manager)}, key=parse_version)
+
     def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:
-        return (
-            version_manager.default.version
-            if version is None
-            else version_manager.latest_minor_version(version)
-        )
+        if version is None:
+            return version_manager.default.version
+        unlisted = (item for item in UNLISTED_VERSIONS if self.major_version(item) == version)
+        return version_manager.latest_minor_version(version) or next(unlisted, None)
 
     def substitute_version(self, version_manager: VersionManager, version: str) -> str | None:
-        offered = self.offered_versions(version_manager)
-        if version in offered or not re.fullmatch(r"[1-9][0-9]\.[1-9][0-9]?", version):
+        supported = self.supported_versions(version_manager)
+        if version in supported or not re.fullmatch(r"[1-9][0-9]\.[1-9][0-9]?", version):
             return None
         requested = parse_version(version)
-        return next((item for item in offered if requested < parse_version(item) < (requested[0] + 1,)), None)
+        return next(
+            (item for item in supported if requested < parse_version(item) < (requested[0] + 1,)), None
+        )
 
     def _install(self, version_manager: VersionManager, version: str) -> str:
         return version_manager.get_or_install(version).version

@@ -58,11 +58,11 @@ def require_aurora_engine(engine: str) -> None:
         )
 
 
-def offered_engine_versions(region: RegionState) -> list[tuple[Engine, str]]:
+def supported_engine_versions(region: RegionState) -> list[tuple[Engine, str]]:
     return [
         (engine, version)
         for engine in ENGINES.values()
-        for version in engine.offered_versions(region.engines)
+        for version in engine.supported_versions(region.engines)
     ]
 
 
@@ -117,18 +117,20 @@ class EngineActions(Actions):
         """List the region's Aurora and RDS versions, and none for other engines. Raises InvalidParameterValue.
 
         IncludeAll has no effect, because all versions are available. No time zones are listed, because none can be
-        chosen at creation. An older minor version is described only if EngineVersion names it.
+        chosen at creation. An unlisted or older minor version is described only if the request names it.
         """
         region = self.region
         offered = [
             {
                 **_format_engine_version(engine, version, engine.substitute_version(region.engines, version)),
                 "ValidUpgradeTarget": _upgrade_targets(
-                    engine, version, engine.offered_versions(region.engines)
+                    engine, version, engine.supported_versions(region.engines)
                 ),
             }
             for engine in ENGINES.values()
-            for version in engine.find_versions(region.engines, EngineVersion)
+            for version in engine.find_versions(
+                region.engines, EngineVersion or (DBParameterGroupFamily or "").removeprefix(engine.name)
+            )
             if not DefaultOnly
             or version
             == engine.latest_version(region.engines, EngineVersion and major_version(EngineVersion))
@@ -169,7 +171,9 @@ class EngineActions(Actions):
                 "SupportedEngineLifecycles": _format_lifecycles(engine.support_dates.get(number)),
             }
             for engine, number in dict.fromkeys(
-                (engine, major_version(version)) for engine, version in offered_engine_versions(self.region)
+                (engine, major_version(version))
+                for engine in ENGINES.values()
+                for version in engine.find_versions(self.region.engines, MajorEngineVersion)
             )
             if Engine in (None, engine.name) and MajorEngineVersion in (None, number)
         ]

@@ -11,7 +11,10 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.engines.registry import engines_with_version
-from aurora_lab.emulator.controlplane.metadata.engines import engine_versions_in_use, offered_engine_versions
+from aurora_lab.emulator.controlplane.metadata.engines import (
+    engine_versions_in_use,
+    supported_engine_versions,
+)
 from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, INSTANCE_SNAPSHOT, OPTION_GROUP
 from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES as ENGINE
@@ -44,7 +47,7 @@ def default_option_group_name(version: str, engine: str = ENGINE) -> str:
 def get_option_group(region: RegionState, name: str) -> OptionGroup:
     """Return a custom or default option group by name or ARN. Raises OptionGroupNotFoundFault."""
     group_name = resolve_resource_name(region, "og", name)
-    for engine, version in offered_engine_versions(region):
+    for engine, version in supported_engine_versions(region):
         if group_name == default_option_group_name(version, engine.name):
             major = major_version(version)
             return _build_option_group(

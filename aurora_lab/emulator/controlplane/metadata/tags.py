@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.metadata.engines import offered_engine_versions
+from aurora_lab.emulator.controlplane.metadata.engines import supported_engine_versions
 from aurora_lab.emulator.controlplane.resources.documents import (
     BRANCH,
     CLUSTER,
@@ -220,7 +220,7 @@ def _is_default_group(region: RegionState, kind: Kind[Any], name: str) -> bool:
     if kind in (CLUSTER_PARAMETER_GROUP, INSTANCE_PARAMETER_GROUP):
         return name in {
             f"default.{parameter_group_family(version, engine.name)}"
-            for engine, version in offered_engine_versions(region)
+            for engine, version in supported_engine_versions(region)
         }
     if kind == OPTION_GROUP:
         return name.startswith("default:")

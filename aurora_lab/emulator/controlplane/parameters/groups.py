@@ -8,7 +8,10 @@ from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.engines.registry import engines_with_version, get_engine_by_family
-from aurora_lab.emulator.controlplane.metadata.engines import engine_versions_in_use, offered_engine_versions
+from aurora_lab.emulator.controlplane.metadata.engines import (
+    engine_versions_in_use,
+    supported_engine_versions,
+)
 from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.parameters.aurora import ENGINE_DEFAULTS, RESERVED_BY_LAB
 from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, postgresql_parameters
@@ -104,7 +107,7 @@ def normalize_family_name(region: RegionState, kind: ParameterGroupKind, name: s
 
 
 def _all_versions(region: RegionState) -> dict[str, None]:
-    return dict.fromkeys(version for _, version in offered_engine_versions(region))
+    return dict.fromkeys(version for _, version in supported_engine_versions(region))
 
 
 def family_parameters(

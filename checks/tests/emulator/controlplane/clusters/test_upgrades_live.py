@@ -95,6 +95,44 @@ def test_major_upgrade_keeps_data_and_takes_restorable_snapshot(region: LocalReg
     assert region.query(restored["Endpoint"], "SELECT count(*) FROM item") == [(5000,)]
 
 
+@pytest.mark.ci("PostgreSQL 15 and 16", every=3)
+@pytest.mark.parametrize(
+    ("requested", "reported", "server"), [("15.13", "15.13", "15.18"), ("16", "16.14", "16.14")]
+)
+def test_unlisted_major_version_fails_over_is_restored_and_upgrades(
+    region: LocalRegion, requested: str, reported: str, server: str
+) -> None:
+    group = region.create_parameter_group(int(requested[:2]), work_mem="8192")
+    name = region.create_cluster(2, EngineVersion=requested, DBClusterParameterGroupName=group)
+    cluster = region.describe_cluster(name)
+    host = cluster["Endpoint"]
+    assert cluster["EngineVersion"] == reported
+    settings = "SELECT split_part(current_setting('server_version'), ' ', 1), current_setting('work_mem')"
+    assert region.query(host, settings) == [(server, "8MB")]
+    assert region.query(host, "SELECT count(*) FROM aurora_replica_status()") == [(2,)]
+    checker, writer = WriteChecker(region, host), region.writer_id(name)
+    region.query(host, "CREATE TABLE kept AS SELECT generate_series(1, 100) AS n")
+    with checker.writing():
+        region.inject_fault(writer, "kill")
+        eventually(lambda: region.writer_id(name) != writer, "a reader takes over")
+        region.wait_available(name)
+        checker.wait_for_commits()
+        region.rds.restore_db_cluster_to_point_in_time(
+            DBClusterIdentifier=f"{name}-copy", SourceDBClusterIdentifier=name, UseLatestRestorableTime=True
+        )
+        assert region.query(region.finish_restore(f"{name}-copy"), "SELECT count(*) FROM kept") == [(100,)]
+        params = {
+            "AllowMajorVersionUpgrade": True,
+            "DBClusterParameterGroupName": "default.aurora-postgresql17",
+        }
+        start_upgrade(region, name, "17", **params)
+        region.wait_available(name, UPGRADE_SECONDS)
+        checker.wait_for_commits()
+    assert checker.find_violations() == []
+    assert region.query(host, settings)[0][0] == region.describe_cluster(name)["EngineVersion"]
+    assert region.query(host, "SELECT count(*), aurora_version() LIKE '17.%' FROM kept") == [(100, True)]
+
+
 @marks.upgrades
 def test_failover_and_point_in_time_restore_work_after_major_upgrade(region: LocalRegion) -> None:
     """A major upgrade reinitializes the storage nodes and the backup."""

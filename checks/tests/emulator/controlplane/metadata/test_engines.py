@@ -59,13 +59,13 @@ def test_upgrade_targets_are_all_later_versions(call_rds: BareRegionClient) -> N
         ({"Engine": "aurora-postgresql"}, 3),
         ({"Engine": "mysql"}, 0),
         ({"Engine": "postgres"}, 3),
-        ({"Engine": "postgres", "EngineVersion": "16.4"}, 0),
+        ({"Engine": "postgres", "EngineVersion": "14.4"}, 0),
         ({"EngineVersion": "17.10"}, 2),
         ({"EngineVersion": "17"}, 4),
         ({"DBParameterGroupFamily": "postgres17"}, 2),
-        ({"EngineVersion": "16.4"}, 0),
+        ({"EngineVersion": "14.4"}, 0),
         ({"DBParameterGroupFamily": FAMILY, "DefaultOnly": True}, 1),
-        ({"DBParameterGroupFamily": "aurora-postgresql16"}, 0),
+        ({"DBParameterGroupFamily": "aurora-postgresql14"}, 0),
         ({"EngineVersion": "17", "DefaultOnly": True}, 2),
         ({"Filters": [{"Name": "engine-version", "Values": ["17.10"]}], "IncludeAll": True}, 2),
         ({"Filters": [{"Name": "engine-mode", "Values": ["provisioned", "global"]}]}, 6),
@@ -113,9 +113,9 @@ def test_resolve_engine_version_defaults_to_17_10_and_rejects_unknown(bare_regio
     for version in (None, "17", "17.10"):
         assert resolve_engine_version(bare_region, "aurora-postgresql", version) == "17.10"
     with pytest.raises(AwsError) as caught:
-        resolve_engine_version(bare_region, "aurora-postgresql", "16.4")
+        resolve_engine_version(bare_region, "aurora-postgresql", "14.4")
     assert caught.value.code == "InvalidParameterCombination"
-    assert caught.value.message.startswith("Cannot find version 16.4 for aurora-postgresql")
+    assert caught.value.message.startswith("Cannot find version 14.4 for aurora-postgresql")
     for engine in ("postgres", "mysql", "cobol"):
         with pytest.raises(AwsError) as caught:
             resolve_engine_version(bare_region, engine, None)
@@ -200,7 +200,7 @@ def test_aurora_orderable_options_list_classes_and_honor_filters(call_rds: BareR
         Vpc=True,
     )
     assert {item["DBInstanceClass"] for item in only["OrderableDBInstanceOptions"]} == {"db.r6g.large"}
-    for extra in ({"EngineVersion": "16.4"}, {"Vpc": False}, {"LicenseModel": "bring-your-own-license"}):
+    for extra in ({"EngineVersion": "14.4"}, {"Vpc": False}, {"LicenseModel": "bring-your-own-license"}):
         params = {"Engine": "aurora-postgresql", **extra}
         assert call_rds("DescribeOrderableDBInstanceOptions", **params)["OrderableDBInstanceOptions"] == []
     assert call_rds("DescribeOrderableDBInstanceOptions", Engine="mysql")["OrderableDBInstanceOptions"] == []
@@ -220,7 +220,7 @@ def test_rds_orderable_options_list_storage_types_and_honor_filters(call_rds: Ba
     assert {"db.t3.micro", "db.t4g.micro", "db.t4g.medium", "db.r6g.large", "db.m6g.large"} <= {
         item["DBInstanceClass"] for item in listed
     }
-    for extra in ({"DBInstanceClass": "db.serverless"}, {"EngineVersion": "16.4"}, {"Vpc": False}):
+    for extra in ({"DBInstanceClass": "db.serverless"}, {"EngineVersion": "14.4"}, {"Vpc": False}):
         none = call_rds("DescribeOrderableDBInstanceOptions", **{**params, **extra})
         assert none["OrderableDBInstanceOptions"] == []
 

@@ -29,6 +29,7 @@ def messages(region: FakeRegion, source_type: str, name: str) -> list[str]:
     [
         ("aurora-postgresql", "17.5", "17.10"),
         ("aurora-postgresql", "18.3", "18.6"),
+        ("aurora-postgresql", "15.13", "15.18"),
         ("postgres", "17.2", "17.10"),
         ("aurora-mysql", "8.0.mysql_aurora.3.04.1", "8.0.mysql_aurora.3.05.2"),
         *(
@@ -104,3 +105,14 @@ def test_rds_instance_keeps_the_version_across_a_restart(tmp_path: Path) -> None
         assert [item["EngineVersion"] for item in region.rds("DescribeDBInstances")["DBInstances"]] == [
             "17.5"
         ]
+
+
+@pytest.mark.parametrize(
+    "params",
+    [{"EngineVersion": "16"}, {"EngineVersion": "16.14"}, {"DBParameterGroupFamily": "aurora-postgresql16"}],
+)
+def test_unlisted_major_version_is_described_by_name(
+    call_rds: BareRegionClient, params: dict[str, str]
+) -> None:
+    versions = call_rds("DescribeDBEngineVersions", Engine="aurora-postgresql", **params)["DBEngineVersions"]
+    assert [item["EngineVersion"] for item in versions] == ["16.14"]
