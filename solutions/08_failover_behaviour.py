@@ -7,66 +7,73 @@
 #     title: Failover behavior
 #     minutes: 60
 #     objectives:
-#       - say who will be promoted, and change who it is
-#       - measure the gap that a client sees, and shorten it with the right settings
-#       - find out what happened to a transaction that never got an answer, and retry without charging twice
-#       - know when Aurora won't act on its own
-#       - put a program of your own to the test
-#     when_late: Skip 08.4. Nothing else depends on it. (08.3, 08.5 and 08.7 come at the end, for anyone with 25 more minutes.)
+#       - predict which reader is promoted, and change that
+#       - measure a client's downtime, and shorten it with the right settings
+#       - retry a failed commit without storing it twice
+#       - recover a cluster that has no reader from an AZ outage
+#     when_late: Skip 08.4. Nothing else depends on it. 08.3, 08.5 and 08.7 are extras, and take 25 more minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
 #     name: python3
 # ---
 
-# %% [markdown] picture="08_the_gap.png"
-# ## What the gap is made of
+# %% [markdown] picture="08_downtime.png"
+# ## What happens during a failover
 #
-# ![A timeline: the writer dies; Aurora notices; a reader is promoted; old DNS answers expire; the client connects
-# and sends again. After the writer's death, two steps are Aurora's, and two the client's](attachment:08_the_gap.png)
+# ![Downtime has four steps. Aurora detects the failure and promotes a reader. Then the client finds the new writer and
+# retries](attachment:08_downtime.png)
 #
-# Picture a toll bridge. Each car pays at a gate, and each payment is a row in Aurora. When the writer dies, a reader
-# takes over, often in under 30 seconds [4.8]. What do the gates see in the meantime? Is a payment lost, or taken twice?
+# You run a toll bridge, and each car's payment is a row in Aurora. When the writer fails, Aurora **promotes** a reader:
+# it makes it the new writer. This **failover** often takes less than 30 seconds [4.8]. What do your clients see in the
+# meantime? Can a payment be lost, or stored twice?
 #
-# The first cell creates the cluster.
+# Run the next cell. It creates the cluster `toll`, and sets the login for all connections.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 08.1 | 08.2 | 08.3 | 08.4 | 08.5 | 08.6 | 08.7 | 08.8 | 08.9 |
+# |---|---|---|---|---|---|---|---|---|---|
+# | minutes | 10 | 8 | 6 | 9 | 9 | 9 | 10 | 9 | 12 |
 
 # %%
 import os
-import random
 import time
-import uuid
 
 import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_08 import FailoverScenario
 
 os.environ.update(PGUSER="keeper", PGPASSWORD="exact-change-8", PGDATABASE="toll")
 rds = boto3.client("rds")
-toll = lab.cluster("toll")  # the lab's tools for this cluster
-add, settle, ask, kill = toll.add, toll.settle, toll.ask, toll.kill
-members, writer = toll.instances, toll.writer
+toll = lab.cluster("toll")  # shortcuts for this cluster
+bridge = FailoverScenario(toll)  # runs this lesson's experiments
 
 toll.create()
-add("toll-1", "us-west-2a", size="db.r6g.large")
-add("toll-2", "us-west-2b", size="db.r6g.xlarge")
-add("toll-3", "us-west-2a", size="db.t4g.medium", tier=0)
+toll.add_instance("toll-1", "us-west-2a", size="db.r6g.large")
+toll.add_instance("toll-2", "us-west-2b", size="db.r6g.xlarge")
+toll.add_instance("toll-3", "us-west-2a", size="db.t4g.medium", tier=0)
+WRITER = toll.describe()["Endpoint"]  # the cluster endpoint
+READER = toll.describe()["ReaderEndpoint"]
 lab.map()
 
 # %% [markdown]
-# ## 1 · Who is promoted?
+# ## 1 · Which reader is promoted?
 #
-# | | role | class | tier |
+# Each instance has a **promotion tier**, a number from 0 to 15. The default is 1 [4.11].
+#
+# | instance | role | memory | tier |
 # |---|---|---|---|
-# | `toll-1` | writer | `db.r6g.large` | 1, the default [4.11] |
-# | `toll-2` | reader | `db.r6g.xlarge`, the largest | 1 |
-# | `toll-3` | reader, for reports | `db.t4g.medium`, the smallest | 0 |
+# | `toll-1` | writer | 16 GiB | 1 |
+# | `toll-2` | reader | 32 GiB | 1 |
+# | `toll-3` | reader, for reports | 4 GiB | 0 |
 #
-# **Predict.** `toll-1` fails. Who writes next?
+# **Predict.** `toll-1` crashes. Which reader becomes the writer?
 #
-# - **a** `toll-2`: the largest
-# - **b** `toll-3`: the lowest tier number
-# - **c** whichever has received more of the log
+# - **a** `toll-2`, because it's the largest
+# - **b** `toll-3`, because it has the lowest tier number
+# - **c** the one with the most recent data
 
 # %% predict="08.1"
 choice = "?"
@@ -76,82 +83,61 @@ choice = "b"
 lab.predict("08.1", choice)
 
 # %%
-kill()  # the writer
-settle()  # wait until the cluster and all its instances are available
-print("The writer is", writer())
+toll.kill_writer()  # simulates a crash
+toll.wait_until_available()
+print("The writer is", toll.writer())
+lab.reveal("08.1")
 
 # %% [markdown]
-# ### 08.1 Have it your way
+# ### 08.1 Change the promotion order
 #
-# That instance is too small for the bridge. It should be promoted only if **no other** can be.
+# `toll-3` is too small to be the writer. Move it to the last tier, and fail over again. Copy these lines into the answer
+# cell, and replace each `...`:
 #
-# 1. Change its tier, from 0 (first) to 15 (last): `rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=...,
-#    ApplyImmediately=True)`. Leave the others as they are. Then `settle()`.
-# 2. Fail over without naming a target: call `rds.failover_db_cluster(...)` with nothing but
-#    `DBClusterIdentifier="toll"`. Then `settle()` again.
+# ```python
+# rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=..., ApplyImmediately=True)
+# toll.wait_until_available()
+# rds.failover_db_cluster(DBClusterIdentifier=...)
+# ```
 
 # %% exercise="08.1"
 ### BEGIN SOLUTION
 rds.modify_db_instance(
-    DBInstanceIdentifier="toll-3",
-    PromotionTier=15,
-    ApplyImmediately=True,
+    DBInstanceIdentifier="toll-3", PromotionTier=15, ApplyImmediately=True
 )
-settle()
+toll.wait_until_available()
 rds.failover_db_cluster(DBClusterIdentifier="toll")
-settle()
 ### END SOLUTION
-print("The writer is", writer())
+toll.wait_until_available()
+print("The writer is", toll.writer())
 
 # %% check="08.1"
 lab.check("08.1")
 
 # %% [markdown]
-# The lowest tier number goes first. Within a tier, the largest instance wins, and if there's still a tie, it's
-# arbitrary [4.9]. Changing a tier doesn't move the writer: it takes effect at the next failover [4.11].
-#
-# Tiers are a preference, not a promise: after five failed attempts in tier order, Aurora ignores them [4.10]. So an
-# instance that must **never** write doesn't belong in the cluster.
+# Aurora promotes the reader with the lowest tier number and, within a tier, the largest one [4.9]. After five failed
+# attempts, it ignores the tiers [4.10]. So any reader can end up as the writer.
 
 # %% [markdown] tags=["instructor"]
-# **08.1, 6 minutes.** Most people pick the largest. Ask who has ever looked at the tiers of their own clusters: they're
-# usually all 1, and then size decides. A reporting reader that's smaller than the writer belongs in tier 15.
+# **08.1.** Most people pick the largest reader. Ask who has checked the tiers of their own clusters. They're usually all
+# 1, so size decides. A reader that's smaller than the writer belongs in tier 15.
 
 # %% [markdown]
-# ## 2 · The gap
+# ## 2 · Measure the downtime
 #
-# The gates use a plain client: one connection to the writer endpoint. After an error, it opens a new one and moves on
-# to the next car. `watch` opens a gate, starts an incident half a second later, and keeps going until cars have been
-# paying again for a while.
-
-# %%
-cluster = rds.describe_db_clusters(DBClusterIdentifier="toll")["DBClusters"][0]
-WRITER, READER = cluster["Endpoint"], cluster["ReaderEndpoint"]
-ask("""create table if not exists payment (
-  gate text, at timestamptz default clock_timestamp(),
-  taken_by text default aurora_db_instance_identifier())""")
-stories = {}  # what was seen at each gate
-
-
-def plain():
-    return psycopg.connect(host=WRITER, autocommit=True)
-
-
-def watch(gate, connect, incident):
-    ask("delete from payment where gate = %s", gate)
-    tries = toll.watch(connect, incident, "insert into payment (gate) values (%s)", gate)
-    stories[gate] = tries.story
-    return tries
-
-
-# %% [markdown]
-# Two incidents: a **planned** failover, like the one you'd do before maintenance, and a writer that gets **killed**.
+# **Downtime** is how long a client can't write. `bridge.measure` starts a client that keeps inserting payments through
+# the cluster endpoint, and reconnects after each error. Meanwhile, the indented line runs:
 #
-# **Predict.** In the plot, dots are payments and crosses are errors. Where will you see crosses?
+# ```python
+# with bridge.measure("planned"):
+#     rds.failover_db_cluster(DBClusterIdentifier="toll")
+# ```
 #
-# - **a** in neither: Aurora moves the connections
-# - **b** only when the writer is killed; the planned one is smooth
-# - **c** in both
+# **Predict.** You compare this planned failover with a crash. When does the client get errors?
+#
+# - **a** never: Aurora moves the connection to the new writer
+# - **b** only in the crash
+# - **c** in both cases
 
 # %% predict="08.2"
 choice = "?"
@@ -161,410 +147,36 @@ choice = "c"
 lab.predict("08.2", choice)
 
 # %% [markdown]
-# ### 08.2 Measure both
+# ### 08.2 Measure a planned failover and a crash
 #
-# 1. `planned = watch("planned", plain, ...)`. `watch` takes three things: the gate's name, the function that connects,
-#    and the incident, here the failover from 08.1. It calls the incident later, so that has to be a function, too.
-#    `lambda: CALL` makes one, and so does `def`.
-# 2. Do the same for `killed`, at a gate named `killed`. `kill` is already a function.
-# 3. Put the longest time without a payment into `longest`, for each gate: `planned.gap` has it.
+# 1. Copy the two lines above into the answer cell.
+# 2. Add a second measurement named `"killed"`, in which you call `toll.kill_writer()`.
 
 # %% exercise="08.2"
-planned, killed = [], []
-longest = ...  # {"planned": ..., "killed": ...}
 ### BEGIN SOLUTION
-
-
-def fail_over():
+with bridge.measure("planned"):
     rds.failover_db_cluster(DBClusterIdentifier="toll")
-
-
-planned = watch("planned", plain, fail_over)
-killed = watch("killed", plain, kill)
-longest = {"planned": planned.gap, "killed": killed.gap}
+with bridge.measure("killed"):
+    toll.kill_writer()
 ### END SOLUTION
-toll.show(planned=planned, killed=killed)
-print("Errors, planned:", planned, "Errors, killed:", killed, longest, sep="\n")
+bridge.plot("planned", "killed")
 
 # %% check="08.2"
 lab.check("08.2")
 
 # %% [markdown]
-# First the open connection breaks. That happens at **every** failover, even a planned one [3.19]. Then new connections
-# fail, as long as a stale DNS answer points to the old writer or there's no writer at all. No error ever says "failover".
-#
-# A writer can also fail silently. This one hangs: it's still there, but it doesn't answer. (The cell takes about 25
-# seconds.)
-
-# %%
-hung = watch("hung", plain, lambda: lab.fault("instance", writer(), "pause"))
-toll.show(planned=planned, killed=killed, hung=hung)
-
-# %% [markdown]
-# No crosses for a long time: the client just **waits**. Here, the lab eventually gives up on the writer and closes its
-# connections. When a machine vanishes, nobody closes them, so the client has to notice on its own. The AWS guide
-# recommends TCP keepalives: `keepalives_idle=1`, `keepalives_interval=1` and `keepalives_count=5` detect a dead peer in
-# about 5 seconds [7.10].
+# **Every** failover breaks the connections to the writer, even a planned one [3.19]. New connections then fail until the
+# cluster endpoint points to the new writer. Notice that no error message says "failover".
 
 # %% [markdown] tags=["instructor"]
-# **08.2, 8 minutes.** Timing varies by machine. What carries over: who sees errors, in which order, and that the
-# client's own retry decides when the gap ends.
+# **08.2.** The times vary by machine, and are much shorter than on AWS. The sequence is the same: the open connection
+# breaks, new ones fail for a while, and the downtime ends only when the client retries.
 
 # %% [markdown]
-# ## 3 · Settings
+# ## If you have time: the event log
 #
-# A colleague wrote the client for a runtime that **caches DNS answers** itself. (Java does: the AWS guide limits its
-# cache to 1 second [3.17].) Python doesn't, so `connect` imitates it: for `remember` seconds, the writer endpoint keeps
-# pointing to the same instance as before.
-
-# %%
-memory = {}
-
-
-def connect(hosts, remember, **more):
-    """A new connection to the first of these names that works."""
-    if remember and time.monotonic() > memory.get("until", 0):
-        address = members()[writer()]["Endpoint"]["Address"]
-        memory.update(until=time.monotonic() + remember, address=address)
-    names = [memory["address"] if remember and host == WRITER else host for host in hosts]
-    more["hostaddr"] = ",".join([os.environ["PGHOSTADDR"]] * len(names))  # only in the lab
-    return psycopg.connect(host=",".join(names), autocommit=True, **more)
-
-
-settings = {"hosts": [WRITER], "remember": 8}
-before = watch("before", lambda: connect(**settings), kill)
-toll.show(before=before)
-print(before)
-
-# %% [markdown]
-# **Predict.** Aurora finished its part long before cars could pay again. What made the gap so long?
-#
-# - **a** Aurora's DNS, whose answers are valid for 5 seconds
-# - **b** the client's own cache
-# - **c** the old writer had to come back first
-
-# %% predict="08.4"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("08.4", choice)
-
-# %% [markdown]
-# ### 08.4 Fix the settings
-#
-# - `remember`: 0.
-# - `hosts`: both endpoints, `[WRITER, READER]`. Right after a failover, the second may point to the new writer [3.12].
-# - `target_session_attrs`: with `"read-write"`, the client only accepts a session that can write. Without it, the
-#   client takes the first host that answers, and if that's a reader, the payment is refused.
-# - `connect_timeout`: 2, in seconds. A host that doesn't answer shouldn't hold up the rest of the list.
-#
-# The cell then kills the writer again, this time at the gate `after`.
-
-# %% exercise="08.4"
-memory.clear()
-settings = {"hosts": [WRITER], "remember": 8}
-### BEGIN SOLUTION
-settings = {
-    "hosts": [WRITER, READER],
-    "remember": 0,
-    "target_session_attrs": "read-write",
-    "connect_timeout": 2,
-}
-### END SOLUTION
-after = watch("after", lambda: connect(**settings), kill)
-toll.show(before=before, after=after)
-print("before", before.gap, "after", after.gap)
-
-# %% check="08.4"
-lab.check("08.4")
-
-# %% [markdown]
-# Aurora's DNS answers are valid for 5 seconds [3.16], and no client should keep them longer [3.17]. The guide's
-# settings for Java do the same thing: both endpoints, primary only, 2 seconds to connect [7.11].
-
-# %% [markdown]
-# ## 4 · Committed, or not?
-#
-# A gate sends `COMMIT`. The writer dies, and no answer comes back. That happens to four cars, 601 to 604. The writer is
-# killed at one of two moments: **before** the commit is sent, or **after** it has reached the storage nodes, but before
-# the answer. (`toll.lose_answer` takes care of the second.)
-#
-# **Predict.** For all four, `COMMIT` ends in an error. How many are in the table afterward?
-#
-# - **a** none: an error means that nothing was done
-# - **b** all: the database finishes what it started
-# - **c** some, and the error doesn't tell you which
-
-# %% predict="08.6"
-choice = "?"
-### BEGIN SOLUTION
-choice = "c"
-### END SOLUTION
-lab.predict("08.6", choice)
-
-
-# %%
-def commit(session, car):
-    try:
-        session.commit()
-        print(car, "committed")
-    except psycopg.Error as error:
-        print(car, "COMMIT failed:", str(error).splitlines()[0])
-
-
-ask("drop table if exists ticket")
-ask("create table ticket (car integer, paid text default 'at the gate')")
-fate = random.Random(8).sample([True, True, False, False], 4)  # the same in every region
-for car, sent in enumerate(fate, start=601):
-    settle()
-    session = psycopg.connect(host=WRITER)
-    session.execute("insert into ticket (car) values (%s)", [car])
-    if sent:
-        toll.lose_answer(commit, session, car)
-    else:
-        kill()
-        commit(session, car)
-settle()
-
-# %% [markdown]
-# ### 08.6 Find out, then finish
-#
-# Each of the four must be in `ticket` **exactly once**.
-#
-# 1. Use `ask(...)` to see which cars are there, and write it down: `stored = {601: True, ...}`.
-# 2. Add the missing ones, and only those: `pay_later(car)`.
-#
-# To start over: `ask("delete from ticket where paid = 'later'")`.
-
-
-# %%
-def pay_later(car):
-    ask("insert into ticket values (%s, 'later')", car)
-
-
-# %% exercise="08.6"
-stored = ...  # {601: True or False, ...}
-### BEGIN SOLUTION
-there = [car for (car,) in ask("select car from ticket")]
-stored = {car: car in there for car in range(601, 605)}
-for car in stored:
-    if not stored[car]:
-        pay_later(car)
-### END SOLUTION
-print(stored)
-print(ask("select car, paid from ticket order by car"))
-
-# %% check="08.6"
-lab.check("08.6")
-
-# %% [markdown]
-# In the lab, the new writer first reads the whole log from the storage nodes. Real Aurora queries a read quorum of each
-# protection group, and cuts off everything above the VDL, the last point where the log is complete and consistent
-# [2.41]. What was confirmed is there [2.40]. What was **not** confirmed may or may not be: only the database can tell.
-
-# %% [markdown] tags=["instructor"]
-# **08.6, 9 minutes.** This is the heart of the lesson. Have two learners compare their four cars: same error, different
-# rows. Ask: what happens at a gate that retries? And at one that gives up? Each is wrong some of the time.
-
-# %% [markdown]
-# ## 5 · Nobody to take over
-#
-# To save money, the owner keeps just one instance.
-
-
-# %%
-def keep_only(name):
-    """Delete all instances but this one. Returns its AZ."""
-    settle()
-    if writer() != name:
-        rds.failover_db_cluster(DBClusterIdentifier="toll", TargetDBInstanceIdentifier=name)
-        settle()
-    toll.remove(*(set(members()) - {name}))
-    time.sleep(lab.dns_ttl())  # until no name points to them
-    return members()[name]["AvailabilityZone"]
-
-
-zone = keep_only("toll-1")
-restart = watch("restart", plain, kill)
-toll.show(restart=restart)
-print("With readers:", longest, "Alone:", restart.gap)
-
-# %% [markdown]
-# When a lone server is killed, it's restarted **in place**, often faster than a failover. On AWS, that takes under 60
-# seconds in most cases [4.14]. (On AWS, a restart is the first response to any crash. The lab fails over whenever
-# there's a reader.) So is a second instance a waste of money?
-#
-# **Predict.** Now the whole AZ of the only instance fails. What does Aurora do?
-#
-# - **a** it starts the instance in another AZ
-# - **b** nothing, until you do
-# - **c** it can't do anything: the data is gone with the AZ
-
-# %% predict="08.8"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("08.8", choice)
-
-# %% [markdown]
-# ### 08.8 Be the one who acts
-#
-# 1. Write `rescue()`. Its first line takes down the AZ of `toll-1`. Then **you** act: `add("toll-4", ...)` in an AZ
-#    that's still up.
-# 2. Watch it with a plain client at the gate `alone`, as in 08.2. Keep what `watch` returns in `alone`.
-# 3. Bring the AZ back: `lab.fault("az", zone, "undo")`.
-#
-# To start over: bring the AZ back, then `zone = keep_only("toll-1")`.
-
-# %% exercise="08.8"
-alone = []
-
-
-def rescue():
-    lab.fault("az", zone)
-
-
-### BEGIN SOLUTION
-def rescue():
-    lab.fault("az", zone)
-    add("toll-4", "us-west-2c")
-
-
-alone = watch("alone", plain, rescue)
-lab.fault("az", zone, "undo")
-### END SOLUTION
-toll.show(alone=alone)
-
-# %% check="08.8"
-lab.check("08.8")
-
-# %% [markdown]
-# Without a reader, Aurora tries to recreate the instance **in the same AZ**, typically in under 10 minutes. If the AZ
-# itself is down, you have to act [4.12]. The data was never in danger: it's in three AZs [1.2].
-#
-# Now you have two instances in two AZs. Take down the writer's AZ again, and do nothing:
-
-# %%
-settle()
-away = members()[writer()]["AvailabilityZone"]
-pair = watch("pair", plain, lambda: lab.fault("az", away))
-lab.fault("az", away, "undo")
-toll.show(alone=alone, pair=pair)
-
-# %% [markdown]
-# Nobody had to get out of bed. That's why the guide recommends at least one reader of the same class in another AZ
-# [4.16].
-#
-# One thing does get lost in a failover, on AWS too: the new writer has its own page cache [7.20], not the old writer's.
-# Cluster cache management keeps the cache of one tier-0 reader warm [7.21].
-
-# %% [markdown]
-# ## 6 · Now yours
-#
-# A program can't stop and think the way you did in 08.6. The one in 08.9 stores the day's payments, one by one.
-#
-# The cell's first line sends the rest through a **drill**: the program runs on its own, with an empty database in
-# `toll`. While it's writing, a connection breaks. Then the writer crashes, with a payment on its way. If the program
-# survives both, connections break 20 more times, at random.
-#
-# **Predict.** Read the program, but don't run it. What happens to it?
-#
-# - **a** it waits a moment, and goes on
-# - **b** it ends, and nobody stores the other payments
-# - **c** it goes on, but stores one payment twice
-
-# %% predict="08.9"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("08.9", choice)
-
-# %% [markdown]
-# ### 08.9 Get it through
-#
-# 1. Run it as it is. The drill takes 10 to 25 seconds, and says what happened.
-# 2. Change `pay` so that it sends **the same payment** again until there's no error. Run the cell again.
-# 3. What does the drill say now? Let the table refuse a second row with the same number (`number int primary key`), and
-#    add `on conflict do nothing` to the end of the `insert`, so that a refused row isn't an error.
-
-# %% exercise="08.9"
-# %%drill toll cut crash
-import itertools
-import os
-import time
-
-import psycopg
-
-URL = os.environ["DATABASE_URL"]
-TABLE = "create table if not exists payment (number int, cents int)"
-
-
-def pay(number):
-    with psycopg.connect(URL, autocommit=True) as session:
-        session.execute("insert into payment values (%s, 250)", [number])
-
-
-### BEGIN SOLUTION
-TABLE = "create table if not exists payment (number int primary key, cents int)"
-INSERT = "insert into payment values (%s, 250) on conflict do nothing"
-
-
-def pay(number):
-    while True:
-        try:
-            with psycopg.connect(URL, autocommit=True) as session:
-                session.execute(INSERT, [number])
-            return
-        except psycopg.Error:
-            time.sleep(0.1)
-
-
-### END SOLUTION
-with psycopg.connect(URL, autocommit=True) as session:
-    session.execute(TABLE)
-for number in itertools.count(1):
-    pay(number)
-    time.sleep(0.02)
-
-# %% check="08.9"
-lab.check("08.9")
-
-# %% [markdown]
-# The number is an **idempotency key**. It has to come from whoever knows that it's the same payment: the gate, not the
-# database. Now a lost answer is no big deal: just send the payment again.
-#
-# **Your own program** can go through the drill, too, whatever language it's in. In a terminal, put its command behind
-# `--`:
-#
-#     aurora-lab drill -- node worker.js
-#
-# It gets a new cluster, and finds it in `DATABASE_URL`. `aurora-lab drill --help` says more.
-
-# %% [markdown] tags=["instructor"]
-# **08.9, 10 minutes.** Whoever adds only a retry gets through the broken connection, and stores a payment twice in the
-# crash. Let them see that before they add the key. Ask who has a program at work that could go through the drill today.
-
-# %% [markdown]
-# ## What to take away
-#
-# | you want | what to do | where you saw it |
-# |---|---|---|
-# | a large enough writer | set tiers; size the first reader like the writer | 08.1 |
-# | a short gap for the client | don't cache DNS, limit every wait, ask for a session that can write | 08.4 |
-# | each payment exactly once | give it a key, and send it again | 08.6, 08.9 |
-# | to sleep through an AZ outage | keep a reader in another AZ | 08.8 |
-#
-# Clients you can't change can go through **RDS Proxy**: it keeps idle connections open during a failover, and cuts
-# those in a transaction [7.16].
-
-# %% [markdown]
-# ## If you have time: what happened here?
-#
-# (If you don't, skip to "Clean up".) Suppose you weren't there. What has this cluster been through today? The API
-# returns an event's text, but not its ID. These are the IDs [7.1] [7.2] [7.3]:
+# (Otherwise, skip to part 3.) RDS records an **event** for each step of a failover. Alerts refer to an event by its ID,
+# but `describe_events` returns only its text [7.1] [7.2] [7.3]:
 #
 # | ID | text | source |
 # |---|---|---|
@@ -574,7 +186,7 @@ lab.check("08.9")
 # | 0049 | Multi-AZ instance failover completed. | instance |
 # | 0006 | DB instance restarted. | instance |
 #
-# **Predict.** You want an alert when an Aurora failover is **done**. Which event do you watch for?
+# **Predict.** You want an alert when an Aurora failover has **finished**. Which event do you use?
 #
 # - **a** `RDS-EVENT-0049`
 # - **b** `RDS-EVENT-0071`
@@ -589,45 +201,113 @@ lab.predict("08.3", choice)
 
 
 # %%
-def log(source, kind):
-    """The events of the last 24 hours, oldest first: pairs of a time and a text."""
-    about = {"SourceIdentifier": source, "SourceType": kind, "Duration": 24 * 60}
-    pages = rds.get_paginator("describe_events").paginate(**about)
-    return [(event["Date"], event["Message"]) for page in pages for event in page["Events"]]
+def messages():
+    """The texts of the cluster's events from the last 24 hours, oldest first."""
+    pages = rds.get_paginator("describe_events").paginate(
+        SourceType="db-cluster", SourceIdentifier="toll", Duration=24 * 60
+    )
+    return [event["Message"] for page in pages for event in page["Events"]]
 
 
-for date, message in log("toll", "db-cluster"):
-    print(date.strftime("%H:%M:%S"), message)
+for message in messages():
+    print(message)
+lab.reveal("08.3")
 
 # %% [markdown]
-# ### 08.3 Read the log
+# ### 08.3 List the failovers
 #
-# Make a list `story` of **all failovers** of this cluster, oldest first. For each, give the ID of the event that
-# **started** it and the new writer, like `("0073", "toll-2")`. There are many, so loop over `log("toll",
-# "db-cluster")`.
+# Loop over `messages()`, and add each failover to the list `story`. An entry has the ID of the event that **started**
+# the failover, and the new writer: `("0073", "toll-2")`.
 
 # %% exercise="08.3"
 story = []
 ### BEGIN SOLUTION
-for _, message in log("toll", "db-cluster"):
+for message in messages():
     if message.startswith("Started"):
-        number = "0072" if "same AZ" in message else "0073"
-        story.append((number, message.split()[-1].rstrip(".")))
+        event_id = "0072" if "same AZ" in message else "0073"
+        story.append((event_id, message.split()[-1].rstrip(".")))
 ### END SOLUTION
-print(*story, sep="\n")
+print(story)
 
 # %% check="08.3"
 lab.check("08.3")
 
 # %% [markdown]
-# The log doesn't say **why**: planned and killed look the same. And `0049` belongs to RDS Multi-AZ, not to Aurora
-# [7.2]: an alarm on it would stay silent forever.
+# These events don't say **why** a failover happened: a planned one and a crash look the same. Event 0049 belongs to RDS
+# Multi-AZ, a different product, so an alert on it never fires for Aurora [7.2].
 
 # %% [markdown]
-# ## If you have time: a driver that knows Aurora
+# ## 3 · Client settings
 #
-# The AWS drivers don't wait for DNS. They ask a surviving instance who the writer
-# is, with `aurora_replica_status()` [7.13]. Here's the one for Python, wrapped around psycopg.
+# DNS translates a host name, such as the cluster endpoint, to an address. Aurora changes that address during a failover.
+# Some clients, such as Java programs, keep addresses in a **DNS cache**. The next cell measures a client that keeps them
+# for 8 seconds.
+#
+# **Predict.** The lab promotes a reader in a second or two. How long is this client down?
+#
+# - **a** a second or two, like the previous client
+# - **b** about 8 seconds
+# - **c** until you restart it
+
+# %% predict="08.4"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("08.4", choice)
+
+# %%
+settings = {"host": WRITER, "dns_cache_seconds": 8}
+with bridge.measure("before", settings):
+    toll.kill_writer()
+lab.reveal("08.4")
+
+# %% [markdown]
+# ### 08.4 Fix the client's settings
+#
+# Change the dictionary `settings` in the answer cell so that it has these four entries. The first one exists only in the
+# lab. The others are standard PostgreSQL connection parameters.
+#
+# | key | value | why |
+# |---|---|---|
+# | `"dns_cache_seconds"` | `0` | look up the address for each connection |
+# | `"host"` | `WRITER + "," + READER` | try both endpoints: the reader endpoint may reach the new writer first [3.12] |
+# | `"target_session_attrs"` | `"read-write"` | skip a host that's read-only |
+# | `"connect_timeout"` | `2` | skip a host that doesn't respond in 2 seconds |
+
+# %% exercise="08.4"
+settings = {
+    "dns_cache_seconds": 8,
+    "host": WRITER,
+}
+### BEGIN SOLUTION
+settings = {
+    "dns_cache_seconds": 0,
+    "host": WRITER + "," + READER,
+    "target_session_attrs": "read-write",
+    "connect_timeout": 2,
+}
+### END SOLUTION
+with bridge.measure("after", settings):
+    toll.kill_writer()
+bridge.plot("before", "after")
+
+# %% check="08.4"
+lab.check("08.4")
+
+# %% [markdown]
+# Never cache an Aurora address for more than 5 seconds [3.16] [3.17]. AWS recommends the same settings for Java [7.11].
+#
+# A machine can also fail without closing its connections, and then the client just waits. To detect that, add
+# `keepalives_idle=1`, `keepalives_interval=1` and `keepalives_count=5`. These **keepalives** test the connection every
+# second, and give up after about 5 seconds [7.10].
+
+# %% [markdown]
+# ## If you have time: the AWS driver
+#
+# (Otherwise, skip to part 4.) A **driver** is the library that connects a program to a database, such as psycopg for
+# Python. AWS's drivers don't wait for DNS: they ask a surviving instance which one is the writer [7.13]. The Python one
+# wraps psycopg.
 
 # %%
 import logging
@@ -640,7 +320,7 @@ logging.getLogger("aws_advanced_python_wrapper").setLevel(logging.CRITICAL)
 socket.gethostbyname = lambda _host: os.environ["PGHOSTADDR"]  # only in the lab
 
 
-def driver():
+def connect_with_aws_driver():
     return AwsWrapperConnection.connect(
         psycopg.Connection.connect,
         host=WRITER,
@@ -654,13 +334,14 @@ def driver():
 
 
 # %% [markdown]
-# Each gate tells its session who it is, once: `set toll.gate = 'north'`. The row for each car records that.
+# After it connects, each client stores the name of its toll gate in a session setting: `set toll.gate = 'north'`. The
+# table copies that setting into each new row.
 #
-# **Predict.** The writer dies. What happens to this driver's connection?
+# **Predict.** The writer crashes. What happens to this driver's connection?
 #
-# - **a** it's broken: open another
-# - **b** it keeps working; nothing is different
-# - **c** it keeps working, after an error and without `toll.gate`
+# - **a** it breaks, and you have to open another
+# - **b** it keeps working, and nothing changes
+# - **c** it keeps working after one error, but loses `toll.gate`
 
 # %% predict="08.5"
 choice = "?"
@@ -670,137 +351,151 @@ choice = "c"
 lab.predict("08.5", choice)
 
 # %%
-ask("""create table if not exists passage (
+toll.query("""create table if not exists passage (
   car integer primary key, gate text default current_setting('toll.gate', true),
   taken_by text default aurora_db_instance_identifier())""")
-NORTH = "set toll.gate = 'north'"
-PASS = "insert into passage (car) values (%s) on conflict do nothing"
-
-
-def seen():
-    settle()
-    query = "select gate, taken_by, count(*), min(car), max(car) from passage group by 1, 2"
-    for row in ask(query):
-        print("gate {}, taken by {}: {} cars, from {} to {}".format(*row))
-
+SET_GATE = "set toll.gate = 'north'"
+INSERT_CAR = "insert into passage (car) values (%s) on conflict do nothing"
 
 # %% [markdown]
-# ### 08.5 Find the mistakes
+# ### 08.5 Handle the driver's failover error
 #
-# 60 cars go through the north gate, and the writer is killed before car 530. The script catches the driver's error and
-# carries on. Run it. Which car is missing, and which ones have no gate? Then fix the `except` block and run it again,
-# until all 60 cars are there, all at `north`.
+# This script records 60 cars, and the writer crashes before car 530. Run it as it is. Which car is missing, and which
+# cars have no gate? Then complete the `except` block, so that all 60 cars are stored with the gate `north`.
 
 # %% exercise="08.5"
-settle()
-ask("delete from passage")
-session = driver()
-session.cursor().execute(NORTH)
+toll.wait_until_available()
+toll.query("delete from passage")
+session = connect_with_aws_driver()
+session.cursor().execute(SET_GATE)
 for car in range(501, 561):
     if car == 530:
-        kill()
+        toll.kill_writer()
     try:
-        session.cursor().execute(PASS, [car])
+        session.cursor().execute(INSERT_CAR, [car])
     except FailoverSuccessError as error:
         print("car", car, error)
         ### BEGIN SOLUTION
-        again = session.cursor()
-        again.execute(NORTH)
-        again.execute(PASS, [car])
+        cursor = session.cursor()
+        cursor.execute(SET_GATE)
+        cursor.execute(INSERT_CAR, [car])
         ### END SOLUTION
 session.close()
-seen()
+toll.query("""select gate, taken_by, count(*), min(car), max(car)
+  from passage group by 1, 2 order by 4""")
 
 # %% check="08.5"
 lab.check("08.5")
 
 # %% [markdown]
-# The driver replaced the connection. The session settings are gone, and the statement must be run again [7.15].
-# Careful: the writer may have stored it just before it died, and then you'd store it twice. With `PASS`, that can't
-# happen: `car` is the primary key, and `on conflict do nothing` skips a car that's already there.
-#
-# Inside a transaction, the driver is honest about what it can't know:
+# The driver replaces the connection, but you have to restore its settings and repeat the statement [7.15]. Inside a
+# transaction, it raises a different error:
 
 # %%
-settle()
-session = driver()
+toll.wait_until_available()
+session = connect_with_aws_driver()
 session.autocommit = False
 cursor = session.cursor()
 cursor.execute("insert into passage (car) values (699)")
-kill()
+toll.kill_writer()
 try:
     session.commit()
 except FailoverError as error:
     print(type(error).__name__, error)
 session.close()
 release_resources()
-settle()
+toll.wait_until_available()
 
 # %% [markdown]
-# | error | meaning | what you do |
+# | error | meaning | what to do |
 # |---|---|---|
-# | `FailoverSuccessError` | you have a new connection | set up the session; run the statement again if that's safe |
-# | `TransactionResolutionUnknownError` | it happened inside a transaction | find out what was stored, as in 08.6 |
-# | `FailoverFailedError` | the driver gave up | open another connection, and alert someone |
+# | `FailoverSuccessError` | you have a new connection | restore the settings, and repeat the statement if that's safe |
+# | `TransactionResolutionUnknownError` | the failover interrupted a transaction | find out what was stored, as in part 4 |
+# | `FailoverFailedError` | the driver gave up | open a new connection, and alert someone |
 #
-# (Our source for this uses the Java driver's names, `…SQLException`; there, the second one is
-# `TransactionStateUnknownSQLException` [7.15].) AWS claims single-digit seconds, versus tens with a plain driver
-# [7.13]. A laptop can't show that.
+# The Java driver has the same three errors, under slightly different names [7.15]. AWS says that its drivers cut the
+# downtime from tens of seconds to less than ten [7.13].
+
+# %% [markdown]
+# ## 4 · Did the commit succeed?
+#
+# A client sends `COMMIT`, and the writer crashes before it replies. The next cell makes that happen to four cars, 601 to
+# 604, which it inserts into the table `ticket`.
+#
+# **Predict.** All four commits end with an error. How many of the cars are in the table afterward?
+#
+# - **a** none: an error means that nothing was stored
+# - **b** all four: the database finishes what it started
+# - **c** some, and the error doesn't tell you which
+
+# %% predict="08.6"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("08.6", choice)
+
+# %%
+bridge.interrupt_commits()
+toll.query("select car from ticket order by car")
+
+# %% [markdown]
+# ### 08.6 Add the missing payments
+#
+# Each of the four cars must be in `ticket` **exactly once**.
+#
+# 1. Set `stored` to the list of cars whose commit succeeded, such as `[1, 2]`.
+# 2. Insert each of the other cars: `toll.query("insert into ticket (car) values (...)")`.
+#
+# To start over, run the cell above again.
+
+# %% exercise="08.6"
+stored = ...
+### BEGIN SOLUTION
+stored = [601, 604]
+toll.query("insert into ticket (car) values (602), (603)")
+### END SOLUTION
+toll.query("select * from ticket order by car")
+
+# %% check="08.6"
+lab.check("08.6")
+
+# %% [markdown]
+# A failover never loses a commit that Aurora has confirmed [2.40]. But after a connection error, the outcome is
+# **unknown**. If you always retry, some cars pay twice. If you never retry, some don't pay at all. Part 6 solves this.
+
+# %% [markdown] tags=["instructor"]
+# **08.6.** This is the main point of the lesson: the same error, with different outcomes. Ask what the programs at
+# people's work do after such an error.
 
 # %% [markdown]
 # ## If you have time: payments without a number
 #
-# In 08.9, each payment had a number. What if there is none?
+# (Otherwise, skip to part 5.) In 08.6, the car's number identified a payment. Here, a payment has only a customer and a
+# price, and two customers cross the bridge twice.
 #
-# Here's a day's list of customers and cents. Two customers cross twice and pay twice, which is correct. `day` works
-# through the list with a function `take`, which you'll see below. The answer to payment 6 gets lost, and the writer
-# also dies before payment 16. Then come 20 more payments, and in each one, the connection breaks at a random moment.
-#
-# `sent` sends a statement once.
+# `bridge.run_day` calls your function `take` for each payment. The reply to payment 6 is lost, and the writer crashes
+# before payment 16. Then it tests 20 more payments, and breaks the connection at a random moment in each.
 
 # %%
-DAY_LIST = [(f"customer-{number}", 250) for number in range(1, 29)]
-DAY_LIST[10], DAY_LIST[20] = DAY_LIST[9], DAY_LIST[19]
-gate = {}
+import uuid
+
+PAYMENTS = [(f"customer-{number}", 250) for number in range(1, 29)]
+PAYMENTS[10], PAYMENTS[20] = PAYMENTS[9], PAYMENTS[19]
 
 
-def sent(statement, *values):
-    """One try, on the gate's connection or a new one. Returns whether an answer came."""
+def attempt(statement, values):
+    """Run the statement once. Return whether the database confirmed it."""
     try:
-        if not gate:
-            gate["session"] = psycopg.connect(host=WRITER, autocommit=True)
-        gate["session"].execute(statement, values)
+        with psycopg.connect(host=WRITER, autocommit=True) as session:
+            session.execute(statement, values)
     except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction):
-        gate.clear()
         return False
     return True
 
 
-# %%
-def day(table):
-    """Take every payment on the list. Returns how many rows there are."""
-    ask("drop table if exists ledger, opened, trials")
-    ask("create table opened as select clock_timestamp() as at")
-    ask(table)
-    gate.clear()
-    for number, payment in enumerate(DAY_LIST, start=1):
-        if number == 16:
-            settle()
-            kill()
-        if number == 6:
-            toll.lose_answer(take, *payment)
-        else:
-            take(*payment)
-    settle()
-    ((found,),) = ask("select count(*) from ledger")
-    count = "select count(*) from ledger where customer = 'trial ' || %s"
-    toll.trials(lambda number: take(f"trial {number}", 250), count)
-    return found
-
-
 # %% [markdown]
-# **Predict.** The script below sends each payment until it gets an answer. The list has 28 payments, with one lost
-# answer and one more failover. How many rows?
+# **Predict.** The script below retries each of the 28 payments until it's confirmed. How many rows does it store?
 #
 # - **a** 26
 # - **b** 28
@@ -814,21 +509,20 @@ choice = "c"
 lab.predict("08.7", choice)
 
 # %% [markdown]
-# ### 08.7 Find the mistake, and fix it
+# ### 08.7 Give each payment a key
 #
-# Run it as it is. Then fix the table **and** `take`, so that each of the 28 payments is in `ledger` once, no matter how
-# often it's sent:
+# Run the cell as it is. Then change the table **and** `take`, so that each payment is stored exactly once:
 #
-# - give each payment its own key, created **once**, before the first try: `uuid.uuid4()`
-# - make the table refuse a second row with the same key
-# - add `on conflict do nothing` to the end of the `insert`, so that a refused row isn't an error
+# 1. Create a random key for each payment, **once**, before the first attempt: `uuid.uuid4()`.
+# 2. Store it in a new column, `key uuid primary key`.
+# 3. End the `insert` with `on conflict do nothing`, so that it skips a key that's already stored.
 
 # %% exercise="08.7"
 TABLE = "create table ledger (customer text, cents integer)"
 
 
 def take(customer, cents):
-    while not sent("insert into ledger values (%s, %s)", customer, cents):
+    while not attempt("insert into ledger values (%s, %s)", [customer, cents]):
         time.sleep(0.05)
 
 
@@ -839,22 +533,176 @@ INSERT = "insert into ledger values (%s, %s, %s) on conflict do nothing"
 
 def take(customer, cents):
     key = uuid.uuid4()
-    while not sent(INSERT, key, customer, cents):
+    while not attempt(INSERT, [key, customer, cents]):
         time.sleep(0.05)
 
 
 ### END SOLUTION
-print(day(TABLE), "rows for", len(DAY_LIST), "payments")
+bridge.run_day(TABLE, take, PAYMENTS)
 
 # %% check="08.7"
 lab.check("08.7")
 
 # %% [markdown]
-# Customer and price don't say which payment it is. The gate knows, so it makes up a key, once, and keeps it for as long
-# as it keeps trying.
+# Only the client knows whether an insert is a retry or a new payment. So the client creates the key, and reuses it in
+# every attempt.
+
+# %% [markdown]
+# ## 5 · A cluster without a reader
+#
+# To save money, the owner keeps only `toll-1`. It runs in the Availability Zone (AZ) `us-west-2a`, one of the Region's
+# separate groups of data centers.
+#
+# **Predict.** That whole AZ fails. What does Aurora do?
+#
+# - **a** it starts the instance in another AZ
+# - **b** nothing, until you create an instance
+# - **c** nothing, because the data is lost
+
+# %% predict="08.8"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("08.8", choice)
+
+# %% [markdown]
+# ### 08.8 Recover from an AZ outage
+#
+# The answer cell deletes the readers, and takes the AZ down. Inside the `with` block, create the instance `toll-4` in an
+# AZ that still works: `us-west-2b` or `us-west-2c`. Keep the indentation:
+#
+# ```python
+#     rds.create_db_instance(
+#         DBInstanceIdentifier=..., AvailabilityZone=...,
+#         DBClusterIdentifier="toll", Engine="aurora-postgresql",
+#         DBInstanceClass="db.r6g.large",
+#     )
+# ```
+
+# %% exercise="08.8"
+bridge.delete_instances_except("toll-1")
+with bridge.measure("alone"):
+    lab.fault("az", "us-west-2a")
+    ### BEGIN SOLUTION
+    rds.create_db_instance(
+        DBInstanceIdentifier="toll-4",
+        AvailabilityZone="us-west-2c",
+        DBClusterIdentifier="toll",
+        Engine="aurora-postgresql",
+        DBInstanceClass="db.r6g.large",
+    )
+    ### END SOLUTION
+lab.fault("az", "us-west-2a", "undo")
+bridge.plot("killed", "alone")
+
+# %% check="08.8"
+lab.check("08.8")
+
+# %% [markdown]
+# The data was safe, because it's stored in three AZs [1.2]. But without a reader, Aurora only recreates the writer **in
+# the same AZ**, typically in less than 10 minutes. If that AZ is down, someone has to step in [4.12]. So in production,
+# keep a reader of the same size in another AZ [4.16].
+
+# %% [markdown]
+# ## 6 · Retry safely
+#
+# The program in 08.9 stores payments number 1, 2, 3, and so on. Its first line, `%%drill`, runs it in a **drill**: a test
+# that first cuts its connection, and then crashes the writer during a commit.
+#
+# **Predict.** The program has no error handling. What happens when its connection is cut?
+#
+# - **a** it reconnects, and continues
+# - **b** it exits with an error
+# - **c** it continues, but stores one payment twice
+
+# %% predict="08.9"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("08.9", choice)
+
+# %% [markdown]
+# ### 08.9 Make a program survive a failover
+#
+# Run the cell after each step, and read the drill's report. A run takes up to 25 seconds.
+#
+# 1. Make the program retry. Replace the line `insert(number)` in `pay` with:
+#
+#    ```python
+#        while True:
+#            try:
+#                insert(number)
+#                return
+#            except psycopg.Error:
+#                time.sleep(0.1)
+#    ```
+#
+# 2. Now a payment is stored twice. In `TABLE`, make `number` the `primary key`. End `INSERT` with
+#    `on conflict do nothing`, so that it skips a number that's already stored.
+
+# %% exercise="08.9"
+# %%drill toll cut crash
+import os
+import time
+
+import psycopg
+
+TABLE = "create table if not exists payment (number int, cents int)"
+INSERT = "insert into payment values (%s, 250)"
+
+
+def insert(number):
+    with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as session:
+        session.execute(INSERT, [number])
+
+
+def pay(number):
+    insert(number)
+
+
+### BEGIN SOLUTION
+TABLE = "create table if not exists payment (number int primary key, cents int)"
+INSERT = "insert into payment values (%s, 250) on conflict do nothing"
+
+
+def pay(number):
+    while True:
+        try:
+            insert(number)
+            return
+        except psycopg.Error:
+            time.sleep(0.1)
+
+
+### END SOLUTION
+with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as session:
+    session.execute(TABLE)
+for number in range(1, 1_000_000):
+    pay(number)
+    time.sleep(0.02)
+
+# %% check="08.9"
+lab.check("08.9")
+
+# %% [markdown]
+# The payment's number is an **idempotency key**: the client picks it before the first attempt, and reuses it in each
+# retry. That makes it safe to retry when the outcome is unknown.
+#
+# You can test **your own program** too, in any language. Make it connect to `DATABASE_URL`, and run this in a terminal,
+# with your own command after the `--`:
+#
+#     aurora-lab drill -- node worker.js
+
+# %% [markdown] tags=["instructor"]
+# **08.9.** With only the retry, the program survives the cut connection, but stores a payment twice in the crash. Let
+# people see that before they add the key. Ask who has a program at work that they could run in the drill today.
 
 # %% [markdown]
 # ## Clean up
+#
+# This deletes the cluster without a final snapshot (a last backup). Don't skip that snapshot in production.
 
 # %%
 toll.delete()
@@ -863,16 +711,14 @@ lab.progress()
 # %% [markdown]
 # ## Optional: the same on AWS
 #
-# The next cells use a real AWS account and cost money. They do nothing until you turn them on: remove the `#` in the
-# first one and name a profile from your `~/.aws` folder. They open a session of their own. (If AWS answers
-# `FreeTierRestrictionError`, your account is on the free plan, and can't run them.)
+# The next cells use a real AWS account, and cost money. To turn them on, remove the `#` in the first one, and enter a
+# profile from your `~/.aws` folder. They don't work on AWS's free plan, which returns `FreeTierRestrictionError`.
 #
 # `aurora-lab aws plan 08 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists what's yours; run it again to delete it.
-# Without this notebook, run `aurora-lab aws teardown 08 --profile my-profile --region us-east-1`, with your profile
-# and Region.
+# network [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists these resources, and deletes them when
+# you run it again. You can also run `aurora-lab aws teardown 08 --profile my-profile --region us-east-1`.
 #
-# What the lab couldn't tell you: how long does Aurora's own part of the gap take? And does the tier decide?
+# How long does a real failover take, and does Aurora follow the tiers?
 
 # %% tags=["real-aws"]
 # lab.use_real_aws("my-profile")
@@ -881,7 +727,7 @@ lab.progress()
 # %%real_aws 08 | 3 Aurora db.t4g.medium
 import secrets
 
-real, mine = lab.aws.rds, lab.aws.name  # a name that nobody else has in this account
+real, mine = lab.aws.rds, lab.aws.name  # a unique name in this account
 real.create_db_cluster(
     DBClusterIdentifier=mine,
     Engine="aurora-postgresql",
@@ -904,9 +750,8 @@ for name, tier in TIERS.items():
     real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
 
 # %% [markdown]
-# Fail over twice without a target. The first failover should go to instance 3, because of its tier [4.9]. Once that one
-# is the writer, who's next? (You're outside the account's network, so you only ask the API and the event log, and don't
-# connect to the database.)
+# Fail over twice without a target. The first failover should go to instance 3, because of its tier [4.9]. Which instance
+# is next? You're outside the account's network, so these cells only call the API, and don't connect to the database.
 
 
 # %% tags=["real-aws"]
@@ -935,32 +780,64 @@ for event in failover_log():
     print(event["Date"].strftime("%H:%M:%S"), event["Message"])
 
 # %% [markdown]
-# From "Started" to "Completed": was it under 30 seconds [4.8]? Which of the two failovers went to another AZ?
+# Did it take less than 30 seconds from "Started" to "Completed" [4.8]? Which of the two failovers went to another AZ?
 
 # %% tags=["real-aws"]
 # %%real_aws
 lab.aws.remove_everything()
 
 # %% [markdown]
+# ## Summary
+#
+# - Aurora promotes the reader with the lowest tier number, and then the largest one.
+# - Every failover breaks the connections to the writer. Clients must reconnect, and must not cache its address for long.
+# - After a connection error, a commit may or may not be stored. Retry it with an idempotency key.
+# - Keep a reader in another AZ. Without one, an AZ outage lasts until you act.
+
+# %% [markdown]
+# ## Commands for work
+#
+# ```sh
+# # Show the writer and the promotion tiers
+# aws rds describe-db-clusters --db-cluster-identifier toll \
+#   --query "DBClusters[0].DBClusterMembers" --output table
+#
+# # Promote a small reader last
+# aws rds modify-db-instance --db-instance-identifier toll-3 \
+#   --promotion-tier 15 --apply-immediately
+#
+# # Add a reader in another AZ
+# aws rds create-db-instance --db-instance-identifier toll-4 --db-cluster-identifier toll \
+#   --engine aurora-postgresql --db-instance-class db.r6g.large --availability-zone us-west-2c
+# aws rds wait db-instance-available --db-instance-identifier toll-4
+#
+# # Test a failover, and read its events
+# aws rds failover-db-cluster --db-cluster-identifier toll
+# aws rds wait db-cluster-available --db-cluster-identifier toll
+# aws rds describe-events --source-type db-cluster --source-identifier toll \
+#   --event-categories failover
+# ```
+
+# %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | who is promoted | machines and AZs: servers are killed or stopped | usually under 60 s [4.8] |
+# | which reader is promoted | machines and AZs: servers are killed or stopped | usually under 60 s [4.8] |
 # <!-- held by test_replica_promotion_prefers_lowest_tier_then_largest_class, test_promotion_order_is_lowest_tier_then_largest_memory | test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not, test_hung_writer_is_fenced_and_replica_is_promoted -->
-# | connections that break, and their errors | the gaps: a second or two | a machine that vanishes [7.10] |
+# | connections that break, and their errors | the downtime: a second or two | a machine that silently disappears [7.10] |
 # <!-- held by test_failover_closes_writer_connections_and_keeps_promoted_readers_open | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
-# | the AWS driver, and what it raises | DNS: the lab answers; the driver is given an address | single-digit seconds [7.13] |
+# | the AWS driver, and its exceptions | DNS: the lab resolves the names | single-digit seconds [7.13] |
 # <!-- held by test_failover_plugin_reconnects_to_new_writer | test_answer_is_cached_until_ttl_expires, test_only_stale_dns_plugin_reaches_new_writer_during_dns_ttl -->
-# | a commit without an answer, and its row | three storage nodes | storage nodes that nobody can stop |
+# | a commit that is stored, but gets no reply | three paused storage nodes | nodes that you can't pause |
 # <!-- held by test_failover_recovers_all_commits_from_three_storage_nodes_alone | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->
-# | with one instance, an AZ outage waits for you | a client that remembers DNS | typically under 10 minutes [4.12] |
+# | without a reader, you must act in an AZ outage | a client with a DNS cache | typically under 10 minutes [4.12] |
 # <!-- held by test_instance_added_during_writer_az_outage_becomes_writer | test_wrong_answer_fails_with_its_own_mistake -->
-# | the text of the events | | a page cache that survives a restart [7.20] |
+# | the text of the events | | cached data that survives a restart [7.20] |
 # <!-- held by test_aurora_event_texts_match_aws_wording, test_multi_az_events_match_aws_wording_and_are_separate_from_aurora_events | -->
 
 # %% [markdown]
 # ## One more question
 #
-# The second instance in part 5 spends most of the year just waiting. What does a month of waiting cost, and what does a
-# minute without the bridge cost? Lesson 09 takes the bill apart, line by line.
+# A reader that's only there for failovers is idle most of the year. What does it cost each month, compared with an hour
+# of downtime? Lesson 09 goes through the bill, line by line.

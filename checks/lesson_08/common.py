@@ -88,20 +88,20 @@ def query_writer(region: RegionView, query: str, *parameters: object) -> list[Ro
         if error.sqlstate == "42P01":
             raise Mistake(
                 "no-table",
-                "This part's table doesn't exist.",
-                "A table that this part's own cells create.",
-                "Run the cells above the exercise.",
+                "This exercise's table doesn't exist.",
+                "The table that the exercise's cells create.",
+                "Run the cell above the exercise, and then your answer cell.",
             ) from error
         raise Mistake(
             "no-answer-from-it",
-            f"The writer isn't answering: {error}",
-            "An answer.",
-            "Wait for it with `settle()`, then check again.",
+            f"The writer isn't responding: {error}",
+            "A writer that responds.",
+            "Wait for it with `toll.wait_until_available()`, then check again.",
         ) from error
 
 
 def fetch_gate_payments(region: RegionView, name: str) -> GatePayments:
-    """Return the payments that `watch` made at a gate. Raise Mistake if there are none."""
+    """Return the payments of the measurement with this name. Raise Mistake if there are none."""
     rows = query_writer(
         region,
         "select extract(epoch from at)::float8, taken_by from payment where gate = %s order by at",
@@ -110,9 +110,9 @@ def fetch_gate_payments(region: RegionView, name: str) -> GatePayments:
     if not rows:
         raise Mistake(
             "no-payments",
-            f"Nobody has paid at the gate `{name}`.",
-            f"Payments at the gate `{name}`, recorded by `watch`.",
-            "Print what `watch` returned: it counts the errors that the gate saw.",
+            f"There are no payments from a measurement named `{name}`.",
+            f"A measurement named `{name}`.",
+            "Run your answer cell, and read what it prints.",
         )
     times = [from_epoch(at) for at, _ in rows]
     return GatePayments(name, tuple(times), tuple(str(taken_by) for _, taken_by in rows))
@@ -123,7 +123,8 @@ def require_failover(gate: GatePayments) -> GatePayments:
     if len(gate.instances) < 2:
         raise Mistake(
             "one-instance",
-            f"{gate.instances[0]} took all {len(gate.times)} payments at the gate `{gate.name}`.",
-            "A failover while cars are paying.",
+            f"{gate.instances[0]} stored all {len(gate.times)} payments of the measurement `{gate.name}`.",
+            "A failover during the measurement.",
+            "Call `toll.kill_writer()` inside the `with` block.",
         )
     return gate

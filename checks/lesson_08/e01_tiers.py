@@ -14,31 +14,31 @@ _FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")\nsettle()\n'
 def _set_tier_code(name: str, tier: int) -> str:
     return f"""
 rds.modify_db_instance(DBInstanceIdentifier="{name}", PromotionTier={tier}, ApplyImmediately=True)
-settle()
+toll.wait_until_available()
 """
 
 
 _RESET_TIERS = f"""
-settle()
+toll.wait_until_available()
 {_set_tier_code("toll-2", 1)}
 {_set_tier_code("toll-3", 0)}
-if writer() != "toll-3":
+if toll.writer() != "toll-3":
     rds.failover_db_cluster(DBClusterIdentifier="toll", TargetDBInstanceIdentifier="toll-3")
-    settle()
+    toll.wait_until_available()
 """
 
 
 @exercise(
     "08.1",
-    "Have it your way",
+    "Change the promotion order",
     hints=[
-        "The lowest number goes first, and 15 goes last. Which of the three tiers has to change?",
-        "Only toll-3's. That leaves the other two in the same tier, and size decides between them.",
-        "Nearly all of it:\n"
+        "Tier 0 is promoted first, and tier 15 last. Which instance's tier has to change?",
+        'Names go in quotes: the instance is `"toll-3"`, and the cluster is `"toll"`. The tier is a number.',
+        "Fill in the rest:\n"
         'rds.modify_db_instance(DBInstanceIdentifier="toll-3", PromotionTier=..., ApplyImmediately=True)\n'
-        "settle()\n"
+        "toll.wait_until_available()\n"
         "rds.failover_db_cluster(DBClusterIdentifier=...)\n"
-        "settle()",
+        "toll.wait_until_available()",
     ],
     wrong={
         "tier-unchanged": Wrong(
@@ -55,8 +55,8 @@ if writer() != "toll-3":
         ),
         "not-the-last": Wrong(
             _set_tier_code("toll-2", 0) + _FAIL_OVER,
-            "The larger one is first in line now. But if toll-2 fails, toll-3 in tier 0 comes before toll-1. Put "
-            "toll-3 in the last tier, and toll-2 back in tier 1.",
+            "Aurora could still promote toll-3 before one of the others. Put toll-3 in tier 15, and the other two in "
+            "tier 1.",
             _RESET_TIERS,
         ),
     },
@@ -64,8 +64,8 @@ if writer() != "toll-3":
         "abc",
         "b",
         "The lowest tier number goes first. Size only decides within a tier [4.9].",
-        tempting="**a**. The strongest should lead.",
-        ask="What would happen if your smallest reader had to take all the writes?",
+        tempting="**a**. The largest instance seems the best choice.",
+        ask="What would happen if your smallest reader had to handle all the writes?",
     ),
 )
 def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
@@ -85,17 +85,19 @@ def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
             "Run the cell above that kills the writer, and see who gets promoted.",
         )
     if tiers.get(SMALL_READER) == 0 and all(tier > 0 for name, tier in tiers.items() if name != SMALL_READER):
-        raise Mistake("tier-unchanged", f"The tiers: {tier_list}.", f"`{SMALL_READER}` is last in line.")
+        raise Mistake(
+            "tier-unchanged", f"The tiers are {tier_list}.", f"`{SMALL_READER}` has the highest tier number."
+        )
     if any(tiers.get(SMALL_READER, 0) <= tier for name, tier in tiers.items() if name != SMALL_READER):
         raise Mistake(
             "not-the-last",
-            f"The tiers: {tier_list}.",
+            f"The tiers are {tier_list}.",
             f"`{SMALL_READER}` has a higher tier number than all the others.",
         )
     if writer == SMALL_READER:
         raise Mistake(
             "small-one-writes",
-            f"The tiers: {tier_list}. The writer is {SMALL_READER}.",
+            f"The tiers are {tier_list}. The writer is {SMALL_READER}.",
             "Another instance is the writer.",
         )
     changed_at = _tier_changed_at(region)
@@ -108,18 +110,18 @@ def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if promoted[-2:] == [LARGE_READER, writer] and tiers[LARGE_READER] == tiers[writer]:
         return Passed(
-            f"The tiers: {tier_list}. {LARGE_READER} was promoted, then {writer} at the next failover: "
+            f"The tiers are {tier_list}. {LARGE_READER} was promoted, then {writer} at the next failover: "
             f"{SMALL_READER} comes last."
         )
     if writer != LARGE_READER:
         raise Mistake(
             "other-writer",
-            f"The tiers: {tier_list}. The writer is {writer}.",
-            f"The larger one is the writer: {LARGE_READER}.",
+            f"The tiers are {tier_list}. The writer is {writer}.",
+            f"The largest instance, {LARGE_READER}, is the writer.",
             "Leave toll-1 and toll-2 in the same tier, so that size decides. Then fail over without a target.",
         )
     return Passed(
-        f"The tiers: {tier_list}. {SMALL_READER} was promoted first, and now {LARGE_READER} is the writer."
+        f"The tiers are {tier_list}. {SMALL_READER} was promoted first, and now {LARGE_READER} is the writer."
     )
 
 

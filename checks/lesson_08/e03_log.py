@@ -12,23 +12,23 @@ MULTI_AZ_EVENT_IDS = frozenset({"0013", "0049", "0050", "0051", "0065"})
 def _scan_events_code(loop_body: str) -> str:
     return f"""
 story = []
-for _, message in log("toll", "db-cluster"):
+for message in messages():
     {loop_body}
 """
 
 
 @exercise(
     "08.3",
-    "Read the log",
+    "List the failovers",
     hints=[
-        "Which lines in the cluster's log say that something started? There's one for each failover.",
-        "Take each line that starts with `Started`: `same AZ` means 0072, `cross AZ` means 0073, and the last word, "
+        "Each failover has exactly one message that begins with `Started`.",
+        "In these messages, `same AZ` means 0072, `cross AZ` means 0073, and the last word, "
         "without its period, is the new writer.",
-        "Nearly all of it:\n"
-        'for _, message in log("toll", "db-cluster"):\n'
+        "Fill in the rest:\n"
+        "for message in messages():\n"
         '    if message.startswith("Started"):\n'
-        '        number = "0072" if ... in message else "0073"\n'
-        '        story.append((number, message.split()[-1].rstrip(".")))',
+        '        event_id = "0072" if ... in message else "0073"\n'
+        '        story.append((event_id, message.split()[-1].rstrip(".")))',
     ],
     wrong={
         "end-not-start": Wrong(
@@ -44,7 +44,7 @@ for _, message in log("toll", "db-cluster"):
             _scan_events_code(
                 'if message.startswith("Started"):\n        story.append(("0073", message.split()[-1].rstrip(".")))'
             ),
-            "Not all of them went to another AZ: toll-1 and toll-3 are in the same one. Read the word before `AZ`.",
+            "The word before `AZ` decides the ID: `same` means 0072, and `cross` means 0073.",
         ),
         "of-multi-az": Wrong(
             _scan_events_code(
@@ -56,13 +56,13 @@ for _, message in log("toll", "db-cluster"):
         "restarts": Wrong(
             _scan_events_code("pass")
             + """
-for name in members():
-    for _, message in log(name, "db-instance"):
+for name in toll.instances():
+    for _, message in toll.events(name):
         if "restarted" in message:
             story.append(("0006", name))
 """,
-            "An instance that restarts is either an old writer or a reader that died, and neither is a failover. "
-            "Failovers are in the cluster's log.",
+            "These IDs are about an instance that stops or restarts, which also happens without a failover. Use the "
+            "cluster's events.",
         ),
     },
     variables=("story",),
@@ -71,11 +71,11 @@ for name in members():
         "b",
         "0071 is Aurora's [7.1]. 0049 means the same for RDS Multi-AZ, and Aurora never sends it [7.2]. 0006 is any "
         "restart [7.3].",
-        tempting="**a**. It's in older articles, and it says exactly what you want. But it belongs to another product.",
+        tempting="**a**. Its text sounds right, but it belongs to another product.",
         ask="How would you test an alert for something that happens once a year?",
         question='Three events: RDS-EVENT-0049 says "Multi-AZ instance failover completed", 0071 says '
         '"Completed failover to DB instance", and 0006 says "DB instance restarted". You want an alert when an '
-        "Aurora failover is **done**. Which one do you watch for?",
+        "Aurora failover has **finished**. Which one do you use?",
     ),
 )
 def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
@@ -110,7 +110,7 @@ def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "not-all",
             seen,
-            "All failovers until now.",
+            "All failovers so far.",
             (
                 "Your pairs are right, but more failovers have happened since. Run your answer cell again, then "
                 "check right away."
@@ -123,7 +123,7 @@ def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
             f"All failovers, oldest first. The first is {expected[0]}."
             if expected
             else "A failover in the log.",
-            "Take every line that starts with `Started`, in order. Names have no period at the end.",
+            "Use every message that starts with `Started`, in order. Names have no period at the end.",
         )
     same_az_count = sum(item.same_az for item in failovers)
     return Passed(f"{len(failovers)} failovers, {same_az_count} of them within an AZ.")

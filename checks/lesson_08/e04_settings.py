@@ -1,76 +1,85 @@
+import re
 from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_dict
-from .common import completed_failovers, fetch_gate_payments, require_failover
+from ..common import read_dict, require_cluster
+from .common import CLUSTER, completed_failovers, fetch_gate_payments, require_failover
 
 SLACK_SECONDS = 4.0
 """How much longer than Aurora's failover a client's downtime may be, even on a busy machine."""
 
-_DELETE_PAYMENTS = "settle()\nask(\"delete from payment where gate = 'after'\")\n"
+_DELETE_PAYMENTS = "toll.wait_until_available()\nask(\"delete from payment where gate = 'after'\")\n"
 
 
-def _watch_with_settings_code(entries: str) -> str:
-    return f"""
-memory.clear()
-settings = {{"hosts": [WRITER, READER], {entries}}}
-after = watch("after", lambda: connect(**settings), kill)
-print("before", before.gap, "after", after.gap)
-"""
+_RIGHT_SETTINGS = {
+    "dns_cache_seconds": "0",
+    "host": 'WRITER + "," + READER',
+    "target_session_attrs": '"read-write"',
+    "connect_timeout": "2",
+}
+
+
+def _settings_code(**changes: str) -> str:
+    """Return the right settings with these changes. An empty value leaves an entry out."""
+    entries = ", ".join(f'"{key}": {value}' for key, value in (_RIGHT_SETTINGS | changes).items() if value)
+    return f"settings = {{{entries}}}\n"
+
+
+def _measure_code(**changes: str) -> str:
+    return f'{_settings_code(**changes)}with bridge.measure("after", settings):\n    toll.kill_writer()\n'
 
 
 @exercise(
     "08.4",
-    "Fix the settings",
+    "Fix the client's settings",
     leaves="",
     hints=[
-        "You need four settings. Two are missing, one is too large, and `hosts` is missing a name.",
-        "Put them into the dictionary. `connect` passes whatever it doesn't use itself on to psycopg.",
-        "Nearly all of it:\n"
-        'settings = {"hosts": [WRITER, READER], "remember": 0,\n'
+        "Two of the four entries are already there, but need new values. The other two are missing.",
+        'Each entry is a line like `"connect_timeout": 2,` with a colon in the middle and a comma at the end.',
+        "Fill in the rest:\n"
+        'settings = {"dns_cache_seconds": 0, "host": WRITER + "," + READER,\n'
         '            "target_session_attrs": ..., "connect_timeout": ...}',
     ],
     wrong={
         "still-remembers": Wrong(
-            _watch_with_settings_code(
-                '"remember": 8, "target_session_attrs": "read-write", "connect_timeout": 2'
-            ),
-            "The client is looking for a session that can write, but at an outdated address. No session setting helps "
-            "with that: `remember` must be 0.",
+            _measure_code(dns_cache_seconds="3"),
+            "With a cached address, the client keeps going back to the old writer. Turn the cache off: set it to 0.",
             _DELETE_PAYMENTS,
         ),
         "any-session": Wrong(
-            _watch_with_settings_code('"remember": 0, "connect_timeout": 2'),
-            "The first host to answer may be a reader, and then the payment is refused as read-only. Set "
-            '`target_session_attrs` to `"read-write"`.',
+            _measure_code(target_session_attrs=""),
+            "The first host that responds may be a reader, which rejects the insert. Set `target_session_attrs` to "
+            '`"read-write"`.',
             _DELETE_PAYMENTS,
         ),
         "no-time-limit": Wrong(
-            _watch_with_settings_code('"remember": 0, "target_session_attrs": "read-write"'),
-            "Here, every host answers right away. A machine that has vanished doesn't, and the client would wait a "
-            "long time before trying the next name. Set `connect_timeout`.",
+            _measure_code(connect_timeout=""),
+            "In the lab, every host responds at once. A machine that has failed may not, and the client would wait "
+            "a long time before it tries the next host. Set `connect_timeout` to 2.",
             _DELETE_PAYMENTS,
         ),
         "one-name": Wrong(
-            _watch_with_settings_code(
-                '"remember": 0, "target_session_attrs": "read-write", "connect_timeout": 2'
-            ).replace("[WRITER, READER]", "[WRITER]"),
-            "For a few seconds after a failover, the writer endpoint can still lead to the old writer. The reader "
-            "endpoint may lead to the new one by then [3.12], so put both into `hosts`.",
+            _measure_code(host="WRITER"),
+            "For a few seconds after a failover, the cluster endpoint can still point to the old writer. The reader "
+            "endpoint may already point to the new one [3.12], so list both.",
             _DELETE_PAYMENTS,
+        ),
+        "no-payments": Wrong(
+            _settings_code(),
+            "The settings haven't been tested yet. Keep the `with` block below them, and run the whole cell.",
         ),
     },
     variables=("settings",),
     prediction=Prediction(
         "abc",
         "b",
-        "The client kept a DNS answer for too long [3.16] [3.17], so it kept going back to the old writer.",
-        tempting="**a**. \"It's always DNS.\" This time, Aurora's part of it was done in seconds.",
-        ask="Where in your own system could an old address be remembered?",
-        question="After a failover, Aurora had a new writer within seconds. But a client that kept connecting "
-        "to the writer endpoint still reached the old writer for much longer. What made the gap so long?",
+        "Until its cached address expired, the client kept going back to the old writer [3.17].",
+        tempting="**a**. Aurora is done in a second or two, so the client should be too.",
+        ask="Which parts of your own system might cache an old address?",
+        question="A client caches the cluster endpoint's address for 8 seconds. Just after it has looked up the "
+        "address, the writer crashes, and a reader is promoted in a second or two. How long is the client down?",
     ),
 )
 def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
@@ -83,23 +92,21 @@ def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
     if not failovers:
         raise Mistake(
             "other-failover",
-            "No failover started while cars were paying at the gate `after`.",
-            "The writer is killed while cars are paying.",
+            "No failover started during the measurement `after`.",
+            "The writer is killed during the measurement.",
             "Run your answer cell again.",
         )
-    failover_seconds = (failovers[-1].completed_at - failovers[-1].started_at).total_seconds()
-    if gate.longest_gap > failover_seconds + SLACK_SECONDS or _float_or_zero(settings.get("remember")) > 1:
+    # Notebooks of earlier releases have the keys `remember` and `hosts`.
+    cache_key = "remember" if "remember" in settings else "dns_cache_seconds"
+    if _float_or_zero(settings.get(cache_key)) > 1:
         raise Mistake(
-            "still-remembers",
-            f"Aurora's failover took {failover_seconds:.1f} s, but the gap was {gate.longest_gap:.1f} s. `remember` is "
-            f"{settings.get('remember')}.",
-            "A client that doesn't cache DNS answers.",
+            "still-remembers", f"`{cache_key}` is {settings[cache_key]}.", "A client without a DNS cache."
         )
     if settings.get("target_session_attrs") not in ("read-write", "primary"):
         raise Mistake(
             "any-session",
             f"`target_session_attrs` is {settings.get('target_session_attrs', 'not set')}.",
-            "Only sessions that can write.",
+            "`read-write`.",
         )
     if not 0 < _float_or_zero(settings.get("connect_timeout")) <= 5:
         raise Mistake(
@@ -107,14 +114,24 @@ def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
             f"`connect_timeout` is {settings.get('connect_timeout', 'not set')}.",
             "A connection timeout of a few seconds.",
         )
-    hosts = settings.get("hosts")
-    if not isinstance(hosts, list) or len(set(map(str, hosts))) < 2:
-        raise Mistake("one-name", f"`hosts` is {str(hosts)[:200]}.", "Both endpoints: `[WRITER, READER]`.")
+    cluster = require_cluster(region, CLUSTER)
+    hosts_key = "hosts" if "hosts" in settings else "host"
+    hosts = str(settings.get(hosts_key, "not set"))
+    if not {cluster["Endpoint"], cluster["ReaderEndpoint"]} <= set(re.findall(r"[\w.-]+", hosts)):
+        raise Mistake(
+            "one-name", f"`{hosts_key}` is {hosts[:200]}.", "The cluster endpoint and the reader endpoint."
+        )
+    failover_seconds = (failovers[-1].completed_at - failovers[-1].started_at).total_seconds()
+    if gate.longest_gap > failover_seconds + SLACK_SECONDS:
+        raise Mistake(
+            "long-downtime",
+            f"The failover took {failover_seconds:.1f} s, but the client was down for {gate.longest_gap:.1f} s.",
+            "A downtime that isn't much longer than the failover.",
+            "Your settings are right. Run the whole answer cell again, to measure with them.",
+        )
     # Report no durations. The cell has already printed the downtime that the client saw, and the table only records
     # when the rows were written.
-    return Passed(
-        f"{gate.instances[-1]} took over, and the client found it: no old address, and no endless wait."
-    )
+    return Passed(f"{gate.instances[-1]} took over, and the client found it without waiting for a DNS cache.")
 
 
 def _float_or_zero(value: Any) -> float:

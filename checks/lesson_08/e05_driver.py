@@ -6,20 +6,20 @@ from .common import query_writer
 
 CARS = range(501, 561)
 
-_DELETE_PASSAGES = 'settle()\nask("delete from passage")\n'
+_DELETE_INSERT_CARAGES = 'toll.wait_until_available()\nask("delete from passage")\n'
 
 
 def _record_cars_code(on_error: str) -> str:
     return f"""
-settle()
-ask("delete from passage")
-session = driver()
-session.cursor().execute(NORTH)
+toll.wait_until_available()
+toll.query("delete from passage")
+session = connect_with_aws_driver()
+session.cursor().execute(SET_GATE)
 for car in range(501, 561):
     if car == 530:
-        kill()
+        toll.kill_writer()
     try:
-        session.cursor().execute(PASS, [car])
+        session.cursor().execute(INSERT_CAR, [car])
     except FailoverSuccessError as error:
 {on_error}
 session.close()
@@ -28,35 +28,35 @@ session.close()
 
 @exercise(
     "08.5",
-    "Find the mistakes",
+    "Handle the driver's failover error",
     leaves="",
     hints=[
-        "The error says that the connection has changed, and that you should set up the session again. And the car "
-        "that was going through at that moment: was it recorded?",
-        "The new session doesn't know its gate, and you can't be sure that the interrupted statement was stored. "
-        "`PASS` is safe to run twice. Do both in the `except` part, on the same `session`.",
-        "Nearly all of it:\n"
+        "The error says that the connection has changed, and that you should set up the session again. What happened "
+        "to the insert that got the error?",
+        "The new session has no `toll.gate`, and the interrupted insert may not have been stored. "
+        "`INSERT_CAR` is safe to run twice. Do both in the `except` block, on the same `session`.",
+        "Fill in the rest:\n"
         "    except FailoverSuccessError as error:\n"
-        "        session.cursor().execute(NORTH)\n"
+        "        session.cursor().execute(SET_GATE)\n"
         "        session.cursor().execute(..., [car])",
     ],
     wrong={
         "gate-lost": Wrong(
-            _record_cars_code("        session.cursor().execute(PASS, [car])"),
-            "No car is missing. But the new session doesn't know its gate: whatever you set in the old session, you "
-            "have to set again, and before the next statement.",
-            _DELETE_PASSAGES,
+            _record_cars_code("        session.cursor().execute(INSERT_CAR, [car])"),
+            "No car is missing, but the new session has lost the setting `toll.gate`. Run `SET_GATE` again, before "
+            "you repeat the insert.",
+            _DELETE_INSERT_CARAGES,
         ),
         "car-lost": Wrong(
-            _record_cars_code("        session.cursor().execute(NORTH)"),
-            "This car's statement hit the error, and was never stored: run it again. (With `PASS`, that would be safe "
-            "even if it had been stored.) Before that, tell the new session its gate.",
-            _DELETE_PASSAGES,
+            _record_cars_code("        session.cursor().execute(SET_GATE)"),
+            "The driver doesn't repeat the statement that got the error. In the `except` block, run `SET_GATE`, and "
+            "then insert this car again.",
+            _DELETE_INSERT_CARAGES,
         ),
         "stopped": Wrong(
             _record_cars_code("        break"),
-            "The driver already has a working connection, but the script stops. Keep going with the same `session`.",
-            _DELETE_PASSAGES,
+            "After the error, the driver already has a working connection. Continue the loop with the same `session`.",
+            _DELETE_INSERT_CARAGES,
         ),
     },
     prediction=Prediction(
@@ -66,8 +66,8 @@ session.close()
         "you [7.15].",
         tempting="**a**. It's true of every other driver.",
         ask="What does your application set on a connection right after opening it?",
-        question="A program uses a driver that knows Aurora and follows a failover. At the start, it has told "
-        "its session who it is: `set toll.gate = 'north'`. The writer dies. What happens to the program's "
+        question="A program uses AWS's driver, which follows a failover. After it connects, it "
+        "runs `set toll.gate = 'north'`. The writer crashes. What happens to the program's "
         "connection?",
     ),
 )
@@ -83,15 +83,22 @@ def check_failover_driver(region: RegionView, _evidence: Evidence) -> Passed:
     missing = sorted(set(CARS) - {int(row[0]) for row in rows})
     without_gate = sorted(int(row[0]) for row in rows if row[1] != "north")
     if not rows:
-        raise Mistake("no-cars", "No car has passed.", f"{len(CARS)} cars.", "Run your answer cell.")
+        raise Mistake(
+            "no-cars",
+            "The table `passage` has none of the cars.",
+            f"{len(CARS)} cars.",
+            "Run your answer cell.",
+        )
     if len(missing) > 1:
-        raise Mistake("stopped", f"{len(missing)} cars are missing, from {missing[0]} on.", "All 60 cars.")
+        raise Mistake(
+            "stopped", f"{len(missing)} cars are missing, starting with {missing[0]}.", "All 60 cars."
+        )
     if missing:
         raise Mistake("car-lost", f"Car {missing[0]} is missing.", "All 60 cars.")
     if without_gate:
         raise Mistake(
             "gate-lost",
-            f"Cars without a gate: {len(without_gate)}, from car {without_gate[0]} on.",
+            f"Cars without a gate: {len(without_gate)}, starting with {without_gate[0]}.",
             "All of them at `north`.",
         )
     if len(writers) < 2:
@@ -99,7 +106,7 @@ def check_failover_driver(region: RegionView, _evidence: Evidence) -> Passed:
             "no-failover",
             f"All cars were recorded by {format_names(writers)}.",
             "A writer that's killed before car 530.",
-            "Leave the call to `kill()` where it is.",
+            "Leave the call to `toll.kill_writer()` where it is.",
         )
     return Passed(
         f"{len(rows)} cars at the north gate, recorded by {format_names(writers)}. None is missing."

@@ -8,46 +8,39 @@ from .common import query_writer
 
 IN_DOUBT_CARS = range(601, 605)
 
-_DELETE_LATE_PAYMENTS = "ask(\"delete from ticket where paid = 'later'\")\n"
-_QUERY_CARS = 'there = [car for (car,) in ask("select car from ticket")]\n'
+_DELETE_LATE_PAYMENTS = "toll.query(\"delete from ticket where paid = 'later'\")\n"
+
+
+def _answer_code(stored: list[int], *inserted: int) -> str:
+    inserts = "".join(f'toll.query("insert into ticket (car) values ({car})")\n' for car in inserted)
+    return f"stored = {stored}\n{inserts}"
 
 
 @exercise(
     "08.6",
-    "Find out, then finish",
+    "Add the missing payments",
     leaves="",
     hints=[
-        "The errors don't tell you, but the table does.",
-        '`ask("select car from ticket")` returns rows with one column, like `[(601,), ...]`. Look first, then add.',
-        "Nearly all of it:\n"
-        'there = [car for (car,) in ask("select car from ticket")]\n'
-        "stored = {car: car in there for car in range(601, 605)}\n"
-        "for car in stored:\n"
-        "    if ...:\n"
-        "        pay_later(car)",
+        "The errors don't tell you which commits succeeded, but the table does. The cell above printed it.",
+        "Put the two cars that are in the table into `stored`. The other two need an `insert`.",
+        'Fill in the rest:\nstored = [601, ...]\ntoll.query("insert into ticket (car) values (602), (...)")',
     ],
     wrong={
         "twice": Wrong(
-            _QUERY_CARS
-            + "stored = {car: car in there for car in range(601, 605)}\nfor car in stored:\n    pay_later(car)\n",
-            "An error doesn't mean that nothing was done: two of the commits are there. Add only what's missing. (Are "
-            "you looking for a car among the rows? A row is a tuple: `(601,)`, not `601`.)",
+            _answer_code([601, 604], *IN_DOUBT_CARS),
+            "Each `insert` adds a row, even if the car is already there. To start over, run the cell above again. "
+            "Then insert only the missing cars, once.",
             _DELETE_LATE_PAYMENTS,
         ),
         "missing": Wrong(
-            _QUERY_CARS + "stored = {car: car in there for car in range(601, 605)}\n",
-            (
-                "These cars are still missing. Check that `stored` tells them apart from the others, and call "
-                "`pay_later` only for the missing ones. (A row is a tuple: `(601,)`, not `601`.)"
-            ),
+            _answer_code([601, 604]),
+            "The commits of these cars never reached the database. Insert each of them once.",
             _DELETE_LATE_PAYMENTS,
         ),
         "other-answer": Wrong(
-            "stored = {car: False for car in range(601, 605)}\n"
-            + _QUERY_CARS
-            + "for car in stored:\n    if car not in there:\n        pay_later(car)\n",
-            "The table is right. But `stored` should say what was there before you added anything: ask the table, not "
-            "the errors.",
+            _answer_code([602, 603], 602, 603),
+            "The table is right, so don't insert anything again. Only `stored` is wrong: it should list the cars "
+            "that paid `at the gate`.",
             _DELETE_LATE_PAYMENTS,
         ),
     },
@@ -55,13 +48,13 @@ _QUERY_CARS = 'there = [car for (car,) in ask("select car from ticket")]\n'
     prediction=Prediction(
         "abc",
         "c",
-        "Two commits had reached the storage nodes, and two had never been sent. To the client, all four looked the "
-        "same.",
-        tempting="**a**. An error means that it didn't work. Except when it means that nobody knows.",
+        "Two commits were stored, and only their replies were lost. The other two never reached the database. The "
+        "client can't tell the difference.",
+        tempting="**a**. An error usually means that nothing happened.",
         ask="What does your program tell the customer at this moment?",
-        question="Four programs each send `COMMIT`, and the writer dies. For two of them, it dies before the "
-        "commit has arrived; for the other two, after the commit has reached the storage nodes, but before the "
-        "answer. All four get an error. How many of their rows are in the table afterward?",
+        question="Four clients each send `COMMIT`, and the writer crashes. For two of them, it crashes before the "
+        "commit arrives. For the other two, it crashes after the commit is stored, but before the "
+        "reply. All four get an error. How many of their rows are in the table afterward?",
     ),
 )
 def check_in_doubt_commits(region: RegionView, evidence: Evidence) -> Passed:
@@ -73,15 +66,26 @@ def check_in_doubt_commits(region: RegionView, evidence: Evidence) -> Passed:
     committed = {str(car) for car, paid in tickets if paid == "at the gate"}
     answer = decode_literal(need(evidence, "stored"))
     if duplicates:
-        raise Mistake("twice", f"Twice in `ticket`: {format_names(duplicates)}.", "Each of the four, once.")
+        raise Mistake(
+            "twice",
+            f"More than once in `ticket`: {format_names(duplicates)}.",
+            "Each of the four cars, exactly once.",
+        )
     if missing:
-        raise Mistake("missing", f"Not in `ticket`: {format_names(missing)}.", "Each of the four, once.")
+        raise Mistake(
+            "missing", f"Not in `ticket`: {format_names(missing)}.", "Each of the four cars, exactly once."
+        )
     if (
         isinstance(answer, list)
         and answer
         and all(isinstance(item, list) and len(item) == 2 for item in answer)
     ):
-        answer = read_dict(evidence, "stored")
+        is_table = all(paid in ("at the gate", "later") for _, paid in answer)  # as `select *` returns it
+        answer = (
+            {car: paid == "at the gate" for car, paid in answer}
+            if is_table
+            else read_dict(evidence, "stored")
+        )
     if isinstance(answer, dict):
         answered_cars = {str(car) for car in answer if parse_number(answer[car], f"stored[{car}]") == 1}
     else:
@@ -90,9 +94,9 @@ def check_in_doubt_commits(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "other-answer",
             f"`stored` is {str(answer)[:100]}. Before you added anything, the table had {format_names(committed)}.",
-            "What was there before you added anything.",
+            "The cars whose commit succeeded.",
         )
     return Passed(
-        f"{format_names(committed)} had been committed, but the answer got lost. The other two hadn't. Now each "
-        "is there once."
+        f"{format_names(committed)} had been committed, but the replies were lost. Now all four cars are "
+        "there exactly once."
     )

@@ -16,9 +16,9 @@ TRIAL_PREFIX = "trial "
 
 _KEYED_COLUMNS = "key uuid primary key, customer text, cents integer"
 _RETRY_WITH_SAME_KEY = (
-    "key = uuid.uuid4()\n    while not sent(INSERT, key, customer, cents):\n        time.sleep(0.05)"
+    "key = uuid.uuid4()\n    while not attempt(INSERT, [key, customer, cents]):\n        time.sleep(0.05)"
 )
-_DROP_TABLES = 'settle()\nask("drop table if exists ledger, opened")\n'
+_DROP_TABLES = 'toll.wait_until_available()\nask("drop table if exists ledger, opened")\n'
 
 
 def _run_day_code(columns: str, take_body: str) -> str:
@@ -29,22 +29,22 @@ INSERT = "insert into ledger values (%s, %s, %s) on conflict do nothing"
 def take(customer, cents):
     {take_body}
 
-print(day(TABLE), "rows for", len(DAY_LIST), "payments")
+bridge.run_day(TABLE, take, PAYMENTS)
 """
 
 
 @exercise(
     "08.7",
-    "Find the mistake, and fix it",
+    "Give each payment a key",
     hints=[
         "How could the table know that the second row is the same payment, and not the customer's second crossing?",
         "With a column `key uuid primary key`. `take` creates the key on its first line, outside the loop, and sends "
-        "the same one on every try.",
-        "Nearly all of it:\n"
+        "the same one in every attempt.",
+        "Fill in the rest:\n"
         'TABLE = "create table ledger (key uuid primary key, customer text, cents integer)"\n'
         "def take(customer, cents):\n"
         "    key = ...\n"
-        '    while not sent("insert into ledger values (%s, %s, %s) on conflict ...", key, customer, cents):\n'
+        '    while not attempt("insert into ledger values (%s, %s, %s) on conflict ...", [key, customer, cents]):\n'
         "        time.sleep(0.05)",
     ],
     wrong={
@@ -57,14 +57,14 @@ print(day(TABLE), "rows for", len(DAY_LIST), "payments")
         "another-key": Wrong(
             _run_day_code(
                 _KEYED_COLUMNS,
-                "while not sent(INSERT, uuid.uuid4(), customer, cents):\n        time.sleep(0.05)",
+                "while not attempt(INSERT, [uuid.uuid4(), customer, cents]):\n        time.sleep(0.05)",
             ),
-            "Each try has its own key, so the table takes it for a different payment. Create the key once, before the "
-            "loop.",
+            "A retry must have the same key as the first attempt, or the table treats it as a new payment. Create the "
+            "key once, before the loop, and store it in the unique column.",
             _DROP_TABLES,
         ),
         "not-sent-again": Wrong(
-            _run_day_code(_KEYED_COLUMNS, "sent(INSERT, uuid.uuid4(), customer, cents)"),
+            _run_day_code(_KEYED_COLUMNS, "attempt(INSERT, [uuid.uuid4(), customer, cents])"),
             "If you give up after an error, you never charge twice, but sometimes you don't charge at all. With a key, "
             "it's safe to send the payment again.",
             _DROP_TABLES,
@@ -73,31 +73,31 @@ print(day(TABLE), "rows for", len(DAY_LIST), "payments")
             _run_day_code(
                 "customer text, cents integer, unique (customer, cents)",
                 'insert = "insert into ledger values (%s, %s) on conflict do nothing"\n'
-                "    while not sent(insert, customer, cents):\n        time.sleep(0.05)",
+                "    while not attempt(insert, [customer, cents]):\n        time.sleep(0.05)",
             ),
-            "Two customers crossed twice, and the table refused their second payment. Customer and price don't "
-            "identify a payment. A key of its own does.",
+            "Two customers crossed twice, and the table rejected their second payment. Customer and price don't "
+            "identify a payment. Give each payment its own key.",
             _DROP_TABLES,
         ),
         "not-each-time": Wrong(
             _run_day_code(
                 _KEYED_COLUMNS,
-                "key = uuid.uuid4()\n    if not sent(INSERT, key, customer, cents):\n"
-                "        settle()\n        sent(INSERT, key, customer, cents)",
+                "key = uuid.uuid4()\n    if not attempt(INSERT, [key, customer, cents]):\n"
+                "        toll.wait_until_available()\n        attempt(INSERT, [key, customer, cents])",
             ),
-            "The second try can fail, too, even if the cluster is fine again. Keep sending the payment until there's "
-            "an answer.",
+            "The second attempt can fail too, even after the cluster has recovered. Retry until the payment is "
+            "confirmed.",
             _DROP_TABLES,
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "One payment was committed, but the answer got lost. So it was sent again, and stored again.",
+        "One payment was committed, but the reply was lost. The retry stored it a second time.",
         tempting="**b**. 28 payments went in, so 28 should come out.",
         ask="What would you look for in your own tables, to find payments that were stored twice?",
-        question="A script sends each of 28 payments until it gets an answer. One of them is committed, but "
-        "the answer gets lost. How many rows are there at the end?",
+        question="A script retries each of 28 payments until it's confirmed. One of them is committed, but "
+        "the reply is lost. How many rows are there at the end?",
     ),
 )
 def check_idempotent_retry(region: RegionView, _evidence: Evidence) -> Passed:
@@ -118,26 +118,32 @@ def check_idempotent_retry(region: RegionView, _evidence: Evidence) -> Passed:
             "not-broken",
             f"{len(failovers)} failovers since the day started.",
             "A day with two failovers.",
-            "Run the last line of the cell: `day(TABLE)`.",
+            "Run the whole answer cell, including its last line.",
         )
     if missing and (
         set(missing) <= set(REPEAT_CUSTOMERS)
         or any(columns <= {"customer", "cents"} for columns in unique_keys)
     ):
         raise Mistake(
-            "unique-on-the-purchase", f"{seen} Missing: {format_names(missing)}.", "Each payment, once."
+            "unique-on-the-purchase",
+            f"{seen} Missing: {format_names(missing)}.",
+            "Each payment, exactly once.",
         )
     if missing:
-        raise Mistake("not-sent-again", f"{seen} Missing: {format_names(missing)}.", "Each payment, once.")
+        raise Mistake(
+            "not-sent-again", f"{seen} Missing: {format_names(missing)}.", "Each payment, exactly once."
+        )
     if not unique_keys:
         raise Mistake(
             "no-constraint",
             f"{seen} {f'Twice: {format_names(duplicates)}. ' if duplicates else ''}`ledger` has no primary key "
             "and no unique column.",
-            "A table that refuses a second row with the same key.",
+            "A table that rejects a second row with the same key.",
         )
     if duplicates:
-        raise Mistake("another-key", f"{seen} Twice: {format_names(duplicates)}.", "Each payment, once.")
+        raise Mistake(
+            "another-key", f"{seen} Twice: {format_names(duplicates)}.", "Each payment, exactly once."
+        )
     trial_summary = verify_trials(
         partial(query_writer, region),
         f"select count(*) from ledger where customer = '{TRIAL_PREFIX}' || t.number",

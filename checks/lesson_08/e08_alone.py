@@ -10,57 +10,58 @@ from .common import CLUSTER, GatePayments, fetch_gate_payments
 AZ_OUT_EVENT = re.compile(r"AZ (\S+) is out")
 ONLY_INSTANCE = "toll-1"
 
-_RESTORE_AZ = 'lab.fault("az", zone, "undo")\nsettle()\n'
-_RESET_TO_ONE_INSTANCE = """
-for name in ("us-west-2a", "us-west-2b", "us-west-2c"):
-    lab.fault("az", name, "undo")
-zone = keep_only("toll-1")
-ask("delete from payment where gate = 'alone'")
-"""
+START_OVER = (
+    "Run the whole answer cell again: its first line brings the AZ back, and deletes the other instances."
+)
+
+_START = 'bridge.delete_instances_except("toll-1")\n'
+_RESTORE_AZ = 'lab.fault("az", "us-west-2a", "undo")\ntoll.wait_until_available()\n'
+_RESET_TO_ONE_INSTANCE = _START + "toll.query(\"delete from payment where gate = 'alone'\")\n"
 
 
-def _watch_outage_code(rescue_body: str) -> str:
-    return f"""
-def rescue():
-    lab.fault("az", zone)
-    {rescue_body}
+def _create_code(zone: str) -> str:
+    return f"""rds.create_db_instance(
+        DBInstanceIdentifier="toll-4", AvailabilityZone="{zone}", DBClusterIdentifier="toll",
+        Engine="aurora-postgresql", DBInstanceClass="db.r6g.large",
+    )"""
 
-alone = watch("alone", plain, rescue)
-"""
+
+def _outage_code(action: str, start: str = _START) -> str:
+    return f'{start}with bridge.measure("alone"):\n    lab.fault("az", "us-west-2a")\n    {action}\n'
 
 
 @exercise(
     "08.8",
-    "Be the one who acts",
+    "Recover from an AZ outage",
     leaves="",
     hints=[
-        "Which AZs are still up when `us-west-2a` is down? Any of them will do.",
-        "`add(name, zone)` creates an instance. Call it in `rescue`, after the fault. Then give `rescue` to `watch`, "
-        "without parentheses.",
-        "Nearly all of it:\n"
-        "def rescue():\n"
-        '    lab.fault("az", zone)\n'
-        '    add("toll-4", ...)\n'
-        'alone = watch("alone", plain, rescue)\n'
-        'lab.fault("az", zone, ...)',
+        "Aurora won't create an instance in another AZ, so your code has to, while `us-west-2a` is down.",
+        "Put the call directly below the first `lab.fault`, with the same indentation. Both names go in quotes.",
+        "Fill in the rest:\n" + _outage_code(_create_code("..."), ""),
     ],
     wrong={
         "waited-for-the-az": Wrong(
-            _watch_outage_code('time.sleep(1)\n    lab.fault("az", zone, "undo")'),
-            "On AWS, you can't bring an AZ back, and nobody knows how long it will be down. Add an instance in another "
-            "AZ.",
+            _outage_code('time.sleep(1)\n    lab.fault("az", "us-west-2a", "undo")'),
+            "On AWS, you can't bring an AZ back, and nobody knows how long it will be down. Create an instance in "
+            "another AZ.",
             _RESET_TO_ONE_INSTANCE,
         ),
         "same-az": Wrong(
-            _watch_outage_code('add("toll-4", zone)') + _RESTORE_AZ,
-            "An instance created there has to wait until its AZ is back, and the bridge waits with it. Delete toll-4, "
-            "and add it in another AZ.",
+            _outage_code(_create_code("us-west-2a")) + _RESTORE_AZ,
+            "An instance can't start in an AZ that's down. Choose `us-west-2b` or `us-west-2c`, and run the whole "
+            "cell again.",
             _RESET_TO_ONE_INSTANCE,
         ),
         "still-out": Wrong(
-            _watch_outage_code('add("toll-4", "us-west-2c")'),
-            "The bridge is open, but `toll-1` can't run while its AZ is down, so you still have only one instance. "
-            "Bring the AZ back.",
+            _outage_code(_create_code("us-west-2c")),
+            "Payments work again, but `toll-1` can't run while its AZ is down. Bring the AZ back: "
+            '`lab.fault("az", "us-west-2a", "undo")`.',
+            _RESET_TO_ONE_INSTANCE,
+        ),
+        "skipped": Wrong(
+            _outage_code("pass", _START + 'toll.add_instance("toll-4", "us-west-2c")\n') + _RESTORE_AZ,
+            "With a reader, Aurora fails over by itself. Here, start with only `toll-1`, and create the new instance "
+            "inside the `with` block.",
             _RESET_TO_ONE_INSTANCE,
         ),
     },
@@ -82,11 +83,18 @@ def check_manual_recovery(region: RegionView, _evidence: Evidence) -> Passed:
     failed_at, zone = _first_outage(region, gate)
     if len(gate.instances) < 2:
         raise _no_takeover_mistake(region, gate, failed_at, zone)
+    successor = region.instances(CLUSTER).get(gate.instances[-1])
+    if successor and successor["InstanceCreateTime"] < gate.times[0]:
+        raise Mistake(
+            "skipped",
+            f"{gate.instances[-1]} took over, but it already existed before the outage.",
+            "An instance that you create during the outage.",
+        )
     if not _was_az_restored(region, zone, failed_at):
         raise Mistake("still-out", f"{zone} is still down.", "It's back up.")
     return Passed(
-        f"{zone} failed, and took {gate.instances[0]} down with it. It took {gate.longest_gap:.1f} s before "
-        f"anybody could pay again, on {gate.instances[-1]}, the instance that you added."
+        f"{zone} failed, and took {gate.instances[0]} down with it. Your new instance, "
+        f"{gate.instances[-1]}, took over."
     )
 
 
@@ -120,8 +128,7 @@ def _require_writer_az_up(region: RegionView) -> None:
             "nobody-there",
             f"The writer is {writer}, in {zone}, which is down.",
             "A writer in an AZ that's up.",
-            f'Bring the AZ back with `lab.fault("az", "{zone}", "undo")`, wait with `settle()`, and start over with '
-            '`zone = keep_only("toll-1")`.',
+            START_OVER,
         )
 
 
@@ -131,9 +138,9 @@ def _first_outage(region: RegionView, gate: GatePayments) -> tuple[datetime, str
     if not outages:
         raise Mistake(
             "no-outage",
-            f"No AZ has failed since the first car paid at the gate `{gate.name}`.",
-            "An AZ that fails while cars are paying.",
-            "Put `lab.fault` inside the function that `watch` calls.",
+            f"No AZ has failed since the measurement `{gate.name}` began.",
+            "An AZ that fails during the measurement.",
+            "Keep the first `lab.fault` inside the `with` block.",
         )
     return outages[0]
 
@@ -144,11 +151,9 @@ def _no_takeover_mistake(region: RegionView, gate: GatePayments, failed_at: date
     if writer and writer["AvailabilityZone"] != zone:
         return Mistake(
             "writer-elsewhere",
-            f"{zone} failed, but {gate.instances[0]} took the payments, in {writer['AvailabilityZone']}.",
+            f"{zone} failed, but {gate.instances[0]} stored the payments, in {writer['AvailabilityZone']}.",
             "The AZ of the only instance fails.",
-            f'Is that instance left over from an earlier try? If {zone} is still down, run `lab.fault("az", '
-            f'"{zone}", "undo")`. Then '
-            'start over with `zone = keep_only("toll-1")`.',
+            START_OVER,
         )
     added_in_zone = [
         instance
@@ -164,12 +169,12 @@ def _no_takeover_mistake(region: RegionView, gate: GatePayments, failed_at: date
     if _was_az_restored(region, zone, failed_at, gate.times[-1]):
         return Mistake(
             "waited-for-the-az",
-            f"{gate.instances[0]} took all the payments: they only resumed when {zone} was back.",
+            f"{gate.instances[0]} stored all the payments. They resumed only when {zone} was back.",
             "A new instance in another AZ, added during the outage.",
         )
     return Mistake(
         "nobody-acted",
-        f"{zone} failed, and nobody has been able to pay since.",
+        f"{zone} failed, and no other instance took over during the measurement.",
         "A new instance in another AZ.",
-        "Aurora won't create one there on its own: `add` one in `rescue`.",
+        "Aurora won't create one for you. Call `rds.create_db_instance` inside the `with` block.",
     )

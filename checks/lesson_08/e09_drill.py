@@ -1,10 +1,16 @@
+import re
+from datetime import UTC
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import DRILL_DATABASE, require_available_writer, require_cluster, verify_drill
-from .common import CLUSTER
+from ..common import require_available_writer, require_cluster, verify_drill
+from .common import CLUSTER, completed_failovers
 
 DRILL_MAGIC_LINE = "%%drill toll cut crash"
+DUPLICATE_KEY_ERROR = re.compile(
+    r"^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d).*ERROR: +duplicate key value", re.MULTILINE
+)
 
 _PLAIN_COLUMNS = "number int, cents int"
 _KEYED_COLUMNS = "number int primary key, cents int"
@@ -47,19 +53,18 @@ for number in itertools.count(1):
 
 @exercise(
     "08.9",
-    "Get it through",
+    "Make a program survive a failover",
     leaves="",
     hints=[
-        "What should `pay` do when it gets an error, and how often? While there's no writer, connecting fails, too.",
-        "Put a `try:` into a `while True:`. If the `insert` works, `return`. After an error, wait a moment. That's the "
-        "first half. The second half is in the table: it can refuse a payment that it already has.",
-        "Nearly all of it:\n"
+        "Connecting also fails while there's no writer, so one retry isn't enough. That's why `pay` needs a loop.",
+        "The loop is the first half. The second half is two changes at the top: one in `TABLE`, and one in `INSERT`.",
+        "Fill in the rest:\n"
         'TABLE = "create table if not exists payment (number int primary key, cents int)"\n'
+        'INSERT = "insert into payment values (%s, 250) on conflict ..."\n'
         "def pay(number):\n"
         "    while True:\n"
         "        try:\n"
-        "            with psycopg.connect(URL, autocommit=True) as session:\n"
-        '                session.execute("insert into payment values (%s, 250) on conflict ...", [number])\n'
+        "            insert(number)\n"
         "            return\n"
         "        except psycopg.Error:\n"
         "            time.sleep(0.1)",
@@ -67,13 +72,13 @@ for number in itertools.count(1):
     wrong={
         "stopped": Wrong(
             _drill_program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", "raise"),
-            "After an error, the program has to connect again and send the same payment again, until there's no error. "
-            "Once isn't enough: for a while, there's no writer.",
+            "After an error, the program must reconnect and retry the same payment until it succeeds. One retry "
+            "isn't enough, because there's no writer for a while.",
         ),
         "twice": Wrong(
             _drill_program_code(_PLAIN_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
-            "This payment had been stored when the writer crashed, but the answer got lost, so the program sent it "
-            "again. Make `number` the primary key, and add `on conflict do nothing` to the `insert`.",
+            "If a payment is stored but the reply is lost, the retry stores it a second time. "
+            "Make `number` the primary key, and add `on conflict do nothing` to the `insert`.",
         ),
         "missing": Wrong(
             _drill_program_code(
@@ -81,25 +86,26 @@ for number in itertools.count(1):
                 f"{_INSERT} on conflict do nothing",
                 f"{_SLEEP_BEFORE_RETRY}\n            return",
             ),
-            "After an error, the program went on to the next payment. Nobody knows whether this one was stored, so it "
-            "has to be sent again.",
+            "After an error, you don't know whether the payment was stored. Retry it before you move on to the next "
+            "one.",
         ),
         "refused": Wrong(
             _drill_program_code(_KEYED_COLUMNS, _INSERT, _SLEEP_BEFORE_RETRY),
-            "The table refused a payment that it already had, which is right. But to the program, that's an error: "
-            "add `on conflict do nothing` to the `insert`.",
+            "The table correctly rejected a duplicate, but the program got that as an error. Add `on conflict do "
+            "nothing` to the `insert`.",
         ),
         "not-each-time": Wrong(
             _drill_program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", _RETRY_ONCE),
-            "After an error, the next try can fail, too. Keep sending the payment until there's no error.",
+            "A retry can fail too. Keep retrying the payment until it succeeds.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "The broken connection raises an error, and nobody catches it.",
-        tempting="**a**. Surely the driver tries again. Most don't: they can't know whether that would be right.",
-        ask="What happens to your own programs after such an error? Who starts them again, and where do they pick up?",
+        "The broken connection raises an error, and the program doesn't catch it.",
+        tempting="**a**. People expect the driver to retry. Most drivers don't, because they can't know whether it's "
+        "safe.",
+        ask="What happens to your own programs after such an error? What restarts them, and where do they resume?",
         question="A program stores the day's payments, one by one:\n"
         "\n"
         "```python\n"
@@ -116,16 +122,16 @@ def check_drill(region: RegionView, _evidence: Evidence) -> Passed:
     try:
         return verify_drill(region, DRILL_MAGIC_LINE, "payment")
     except Mistake as mistake:
-        # A program that got as far as the failover does retry, so it must have stopped at a duplicate key.
-        if mistake.name == "stopped" and "failover" in mistake.seen and _has_unique_key(region):
+        if mistake.name == "stopped" and "failover" in mistake.seen and _has_rejected_duplicate(region):
             raise Mistake("refused", mistake.seen, mistake.expected) from None
         raise
 
 
-def _has_unique_key(region: RegionView) -> bool:
-    query = "select count(*) from pg_index where indrelid = to_regclass('payment') and indisunique"
-    return bool(
-        region.sql(
-            require_available_writer(region, require_cluster(region, CLUSTER)), query, database=DRILL_DATABASE
-        )[0][0]
+def _has_rejected_duplicate(region: RegionView) -> bool:
+    """Return whether the writer's server log shows a duplicate key since the latest failover."""
+    writer = require_available_writer(region, require_cluster(region, CLUSTER))
+    times = [at for server_log in region.logs(writer, 2) for at in DUPLICATE_KEY_ERROR.findall(server_log)]
+    return any(
+        max(times, default="") >= f"{failover.started_at.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
+        for failover in completed_failovers(region)[-1:]
     )

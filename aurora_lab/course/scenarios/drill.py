@@ -80,7 +80,7 @@ class DrillScenario(Scenario):
         if len(self.cluster.instances()) < 2:
             print_line(
                 f"{self.cluster.name} needs a second instance that can take over. Add one, and run this cell again:\n"
-                f'lab.cluster("{self.cluster.name}").add("{self.cluster.name}-9", "us-west-2b")'
+                f'lab.cluster("{self.cluster.name}").add_instance("{self.cluster.name}-9", "us-west-2b")'
             )
             return None
         self.cluster.query(f"drop database if exists {database} with (force)")

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import time
-from collections.abc import Callable
-from threading import Thread, Timer
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from threading import Event, Thread, Timer
 from typing import Any
 
 from aurora_lab.course.output import print_line
@@ -15,9 +18,13 @@ from aurora_lab.course.scenarios.attempts import (
     RECOVERED_ATTEMPTS,
     Attempts,
     ReconnectingClient,
+    summarize_error,
 )
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.faults import injected_faults
+from aurora_lab.course.scenarios.helpers import ZONES
+from aurora_lab.course.scenarios.trials import ConnectionCutScenario
 from aurora_lab.course.waiting import (
     REPORT_AFTER_SECONDS,
     cluster_progress_probe,
@@ -27,7 +34,7 @@ from aurora_lab.course.waiting import (
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
-"""How long `FailoverScenario.watch` runs if no attempt fails, and its stall timeout while attempts are failing."""
+"""How long a client runs if no attempt fails, and its stall timeout while attempts are failing."""
 INCIDENT_STALL_SECONDS = 10.0
 """Stall timeout for an incident that outlasts the watch, such as one that is stuck on a failed AZ."""
 QUORUM_BLOCKING_NODES = ("a1", "b1", "c1")
@@ -36,10 +43,89 @@ COMMIT_STORED_SECONDS = 10.0
 COMMIT_STORED_SQL = """select
   exists (select from pg_stat_activity where wait_event = 'SyncRep') and
   (select count(*) > 2 from aurora_lab_storage_nodes() where scl >= pg_current_wal_lsn())"""
+FIRST_PAYMENT_SECONDS = 5.0
+"""Stall timeout for a client's first payment, which comes before the incident."""
+MEASUREMENT_TABLES_SQL = """create table if not exists payment (
+  gate text, at timestamptz default clock_timestamp(), taken_by text default aurora_db_instance_identifier());
+create table if not exists measurement (gate text, story text)"""
+IS_COMMIT_SENT_BY_CAR = {601: True, 602: False, 603: False, 604: True}
+"""Fixed, so that an answer that lists the cars is also right in the grader's region."""
+LOST_REPLY_PAYMENT, CRASH_PAYMENT = 6, 16
 
 
 class FailoverScenario(Scenario):
     """Injects faults into a cluster, and records their effect on a client."""
+
+    def __init__(self, cluster: LabCluster) -> None:
+        super().__init__(cluster)
+        self._measurements: dict[str, Attempts] = {}
+
+    @contextmanager
+    def measure(self, name: str, settings: Mapping[str, Any] | None = None) -> Iterator[Attempts]:
+        """Insert payments in the background while the block runs, and until the client has recovered.
+
+        Print the downtime and the errors. `settings` are libpq's connection parameters; by default, the client uses
+        the cluster endpoint. With `dns_cache_seconds`, it keeps that endpoint's address for so long. If the client
+        can't pay before the incident, its error is raised and the block doesn't run.
+        """
+        self.cluster.wait_until_available()
+        connect = self._build_connect(settings)
+        self.cluster.query(MEASUREMENT_TABLES_SQL)
+        for table in ("payment", "measurement"):
+            self.cluster.query(f"delete from {table} where gate = %s", name)
+        client = ReconnectingClient(connect, "insert into payment (gate) values (%s)", name)
+        _require_first_success(client)
+        print_line(f"{name}: the client is inserting payments ...")
+        attempts, earlier_fault_count = Attempts(), len(injected_faults)
+        has_ended, is_cancelled = Event(), Event()
+        pool = ThreadPoolExecutor(1)
+        recording = pool.submit(self._record, client, attempts, lambda: not has_ended.is_set(), is_cancelled)
+        try:
+            time.sleep(INCIDENT_DELAY_SECONDS)
+            yield attempts
+            has_ended.set()
+            recording.result()
+        finally:
+            is_cancelled.set()
+            pool.shutdown(wait=False)
+        attempts.faults = tuple(injected_faults[earlier_fault_count:])
+        self._measurements[name] = attempts
+        if attempts[-1][1]:
+            print_line(f"{name}: the client gave up after {attempts.downtime:.1f} s.\n{attempts}")
+            return
+        self.cluster.query("insert into measurement values (%s, %s)", name, attempts.story)
+        self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
+        print_line(f"{name}: {attempts.downtime:.1f} s without a payment.\n{attempts}")
+
+    def plot(self, *names: str) -> None:
+        """Plot the latest `measure` with each of these names."""
+        attempts_plot.plot_attempts({name: self._measurements.get(name, Attempts()) for name in names})
+
+    def _build_connect(self, settings: Mapping[str, Any] | None) -> Callable[[], Any]:
+        """Return a function that connects with these settings. Raise ValueError if the lab's own are invalid."""
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        endpoint = self.cluster.describe()["Endpoint"]
+        params = {"host": endpoint, **(settings or {})}
+        host, cache_seconds = params.pop("host"), params.pop("dns_cache_seconds", 0)
+        if not isinstance(host, str):
+            raise ValueError(f"`host` must be one string, with commas between the names, not {host!r}.")
+        if not isinstance(cache_seconds, int | float):
+            raise ValueError(f"`dns_cache_seconds` must be a number, not {cache_seconds!r}.")
+        hosts = [name.strip() for name in host.split(",")]
+        # The lab's names aren't in the machine's DNS, and libpq wants one address for each name.
+        params["hostaddr"] = ",".join([os.environ["PGHOSTADDR"]] * len(hosts))
+        cached_writer, expires_at = endpoint, 0.0
+
+        def connect() -> Any:
+            nonlocal cached_writer, expires_at
+            if cache_seconds > 0 and time.monotonic() > expires_at:
+                cached_writer = self.cluster.instances()[self.cluster.writer()]["Endpoint"]["Address"]
+                expires_at = time.monotonic() + cache_seconds
+            names = ",".join(cached_writer if name == endpoint else name for name in hosts)
+            return psycopg.connect(**{"autocommit": True, **params, "host": names})
+
+        return connect
 
     def watch(
         self, connect: Callable[[], Any], incident: Callable[[], object] | object, query: str, *values: Any
@@ -56,26 +142,48 @@ class FailoverScenario(Scenario):
             return attempts
         self.cluster.wait_until_available()
         earlier_fault_count = len(injected_faults)
-        client, successes, has_failed = ReconnectingClient(connect, query, *values), 0, False
-        incident_at = time.monotonic() + INCIDENT_DELAY_SECONDS
         incident_timer = Timer(INCIDENT_DELAY_SECONDS, incident)
         incident_timer.daemon = True
         incident_timer.start()
-        no_error_deadline, timeout = (
-            incident_at + NO_ERROR_SECONDS,
-            StallTimeout(INCIDENT_DELAY_SECONDS + OUTAGE_STALL_SECONDS),
+        try:
+            self._record(
+                ReconnectingClient(connect, query, *values), attempts, incident_timer.is_alive, Event()
+            )
+        except BaseException:
+            incident_timer.cancel()
+            raise
+        reason = "The incident isn't over yet. Is it waiting for something in an AZ that's down?"
+        poll_while_pending(
+            lambda: reason if incident_timer.is_alive() else "",
+            INCIDENT_STALL_SECONDS,
+            cluster_progress_probe(self.cluster.rds, self.cluster.name),
         )
+        self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
+        attempts.faults = tuple(injected_faults[earlier_fault_count:])
+        return attempts
+
+    def _record(
+        self,
+        client: ReconnectingClient,
+        attempts: Attempts,
+        is_incident_running: Callable[[], bool],
+        is_cancelled: Event,
+    ) -> None:
+        """Add the client's attempts to `attempts` until it has recovered, has stalled, or has seen no error."""
+        successes, has_failed = 0, False
+        incident_at = time.monotonic() + INCIDENT_DELAY_SECONDS
+        no_error_deadline = incident_at + NO_ERROR_SECONDS
+        timeout = StallTimeout(INCIDENT_DELAY_SECONDS + OUTAGE_STALL_SECONDS)
         progress = cluster_progress_probe(self.cluster.rds, self.cluster.name)
         timeout.expired(progress())
         succeeded_at, reported = time.monotonic(), set[str]()
-        while successes < RECOVERED_ATTEMPTS:
-            if not has_failed and (now := time.monotonic()) >= no_error_deadline:
-                if not incident_timer.is_alive() and self.cluster.describe()["Status"] == "available":
+        while successes < RECOVERED_ATTEMPTS and not is_cancelled.is_set():
+            if attempts and not has_failed and (now := time.monotonic()) >= no_error_deadline:
+                if not is_incident_running() and self.cluster.describe()["Status"] == "available":
                     break
                 no_error_deadline = now + 1.0  # on a busy machine, the incident may only be starting
             error = client.attempt_query()
             if not attempts and client.last_error and is_permanent_error(client.last_error):
-                incident_timer.cancel()
                 raise client.last_error
             if not error:
                 succeeded_at = time.monotonic()
@@ -90,13 +198,66 @@ class FailoverScenario(Scenario):
                 break
             time.sleep(ATTEMPT_PAUSE_SECONDS)
         client.close()
-        reason = "The incident isn't over yet. Is it waiting for something in an AZ that's down?"
-        poll_while_pending(
-            lambda: reason if incident_timer.is_alive() else "", INCIDENT_STALL_SECONDS, progress
+
+    def interrupt_commits(self) -> None:
+        """Recreate the table `ticket`, insert cars 601 to 604, and kill the writer around each commit."""
+        import psycopg  # noqa: PLC0415
+
+        def commit(session: Any, car: int) -> None:
+            try:
+                session.commit()
+                print_line(f"car {car}: committed")
+            except psycopg.Error as error:
+                print_line(f"car {car}: COMMIT failed: {summarize_error(error)}")
+
+        self.cluster.query("drop table if exists ticket")
+        self.cluster.query("create table ticket (car integer, paid text default 'later')")
+        for car, is_sent in IS_COMMIT_SENT_BY_CAR.items():
+            self.cluster.wait_until_available()
+            session = psycopg.connect(host=self.cluster.describe()["Endpoint"])
+            session.execute("insert into ticket values (%s, 'at the gate')", [car])
+            if is_sent:
+                self.lose_commit_ack(commit, session, car)
+            else:
+                self.cluster.kill_writer()
+                commit(session, car)
+            session.close()
+        self.cluster.wait_until_available()
+
+    def run_day(
+        self, table: str, take: Callable[[str, int], object], payments: Sequence[tuple[str, int]]
+    ) -> None:
+        """Create `ledger` with the statement `table`, and call `take(customer, cents)` for each payment.
+
+        The reply to payment 6 is lost, and the writer crashes before payment 16. Then 20 more payments follow, each
+        with a connection that breaks at a random moment.
+        """
+        self.cluster.query("drop table if exists ledger, opened, trials")
+        self.cluster.query("create table opened as select clock_timestamp() as at")
+        self.cluster.query(table)
+        for number, payment in enumerate(payments, start=1):
+            if number == CRASH_PAYMENT:
+                self.cluster.wait_until_available()
+                self.cluster.kill_writer()
+            if number == LOST_REPLY_PAYMENT:
+                self.lose_commit_ack(take, *payment)
+            else:
+                take(*payment)
+        self.cluster.wait_until_available()
+        ((rows,),) = self.cluster.query("select count(*) from ledger") or [(0,)]
+        print_line(f"{rows} rows for {len(payments)} payments.")
+        ConnectionCutScenario(self.cluster).run_trials(
+            lambda number: take(f"trial {number}", payments[0][1]),
+            "select count(*) from ledger where customer = 'trial ' || %s",
         )
-        self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
-        attempts.faults = tuple(injected_faults[earlier_fault_count:])
-        return attempts
+
+    def delete_instances_except(self, name: str) -> None:
+        """Restore all AZs, make this instance the writer, and delete the others."""
+        for zone in ZONES:
+            self.cluster.inject_fault("az", zone, "undo")
+        self.cluster.fail_over(name)
+        self.cluster.delete_instances(*sorted(set(self.cluster.instances()) - {name}))
+        time.sleep(self.cluster.dns_ttl())  # until no endpoint points to them
 
     def plot_attempts(self, **watched: Attempts) -> None:
         """Plot one row per keyword: the client's successful attempts, its errors and its downtime."""
@@ -124,3 +285,16 @@ class FailoverScenario(Scenario):
     def _apply_to_quorum_nodes(self, action: str) -> None:
         for node in QUORUM_BLOCKING_NODES:
             self.cluster.inject_fault("storage-node", node, action, self.cluster.name)
+
+
+def _require_first_success(client: ReconnectingClient) -> None:
+    """Raise the client's error if its query can't succeed even without an incident."""
+
+    def pending_reason() -> str:
+        error = client.attempt_query()
+        if error and client.last_error and is_permanent_error(client.last_error):
+            raise client.last_error
+        return error
+
+    if poll_while_pending(pending_reason, FIRST_PAYMENT_SECONDS) and client.last_error:
+        raise client.last_error

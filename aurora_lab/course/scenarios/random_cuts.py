@@ -103,7 +103,7 @@ class RandomCuts:
                 recovered and not duplicates and not self._record_missing_row(scene, writer, since)
             )
             passed = sum(self.passed_by_seed.values())
-            overwrite_line(f"       {passed} of {len(self.passed_by_seed)} held.")
+            overwrite_line(f"       {passed} of {len(self.passed_by_seed)} trials passed.")
             if not self.passed_by_seed[seed] or timeout.expired():
                 break
         print_line("")

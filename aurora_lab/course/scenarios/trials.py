@@ -73,7 +73,7 @@ class TrialResult:
     @property
     def failure_cause(self) -> str:
         """The fault that the call didn't recover from, as a phrase."""
-        return "an answer got lost" if RESPONSE_LOST in self.steps else "a connection broke"
+        return "a reply was lost" if RESPONSE_LOST in self.steps else "a connection broke"
 
     @property
     def error_suffix(self) -> str:
@@ -84,7 +84,7 @@ class TrialResult:
     def final_state(self) -> str:
         """The state after the call, as a phrase."""
         if self.is_stuck:
-            return f"after {MAX_CALL_SECONDS:.0f} seconds, it was still trying"
+            return f"after {MAX_CALL_SECONDS:.0f} seconds, it was still retrying"
         phrases = {0: "isn't there", 1: "is there once", 2: "is there twice"}
         return f"its row {phrases.get(self.rows, f'is there {self.rows} times')}"
 
@@ -98,7 +98,7 @@ class ConnectionCutScenario(Scenario):
         `count` is a query that counts the rows for a number. A trial passes if there is exactly one.
         """
         register_replay(lambda seed: self._replay_trial(call, count, seed))
-        print_line("Now connections break at random moments:")
+        print_line("Breaking connections at random moments:")
         first_failure: tuple[int, TrialResult] | None = None
         passed = total = 0
         with self._trial_runner(call, count) as runner:
@@ -117,7 +117,7 @@ class ConnectionCutScenario(Scenario):
                 total, passed = total + 1, passed + result.passed
                 if not result.passed:
                     first_failure = first_failure or (seed, result)
-                overwrite_line(f"{passed} of {total} held.")
+                overwrite_line(f"{passed} of {total} trials passed.")
                 if result.is_stuck or timeout.expired():
                     break
         print_line(

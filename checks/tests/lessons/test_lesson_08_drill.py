@@ -27,7 +27,11 @@ def inserts(*numbers: int, interval: float = 0.1) -> list[Write]:
 
 
 def stub_region(
-    writes: list[Write] | SqlError, *, failed_over: bool = True, stopped_by: int | None = None
+    writes: list[Write] | SqlError,
+    *,
+    failed_over: bool = True,
+    stopped_by: int | None = None,
+    server_log: str = "",
 ) -> Any:
     """Return a region in which a drill has recorded these writes: seconds since its start, operation, number.
 
@@ -39,16 +43,17 @@ def stub_region(
         assert database == "drill"
         if isinstance(writes, SqlError):
             raise writes
-        if "pg_index" in query:
-            return [(0,)]
         if "trials" in query:
             return [(stopped_by,)]
         return [(START.timestamp() + at, operation, number) for at, operation, number in writes]
 
-    message = {
-        "Date": START + timedelta(seconds=FAILOVER_SECONDS),
-        "Message": "Completed failover to DB instance: toll-1.",
-    }
+    events = [
+        {
+            "Date": START + timedelta(seconds=FAILOVER_SECONDS),
+            "Message": f"{step} failover to DB instance: toll-1.",
+        }
+        for step in ("Started cross AZ", "Completed")
+    ]
     return SimpleNamespace(
         cluster=lambda _name: {
             "DBClusterIdentifier": "toll",
@@ -56,8 +61,9 @@ def stub_region(
             "DBClusterMembers": [member],
         },
         instance=lambda _name: {"DBInstanceStatus": "available"},
-        events=lambda _name: [message] if failed_over else [],
+        events=lambda _name: events if failed_over else [],
         sql=sql,
+        logs=lambda *_args: [server_log],
     )
 
 
@@ -103,6 +109,14 @@ def test_check_names_mistake_for_duplicate_missing_or_no_writes(
 ) -> None:
     with pytest.raises(Mistake) as caught:
         EXERCISE.check(stub_region(writes), {})
+    assert caught.value.name == mistake
+
+
+@pytest.mark.parametrize(("logged_at", "mistake"), [("00:00:03", "refused"), ("00:00:01", "stopped")])
+def test_check_blames_duplicate_key_only_if_logged_after_failover(logged_at: str, mistake: str) -> None:
+    server_log = f"2026-01-01 {logged_at} UTC::keeper@drill:[7]:ERROR:  duplicate key value violates unique"
+    with pytest.raises(Mistake) as caught:
+        EXERCISE.check(stub_region(inserts(*range(1, 15)), server_log=server_log), {})
     assert caught.value.name == mistake
 
 

@@ -21,3 +21,21 @@ def test_watch_raises_invalid_setting_and_cancels_incident(
         FailoverScenario(MagicMock()).watch(connect, MagicMock(), "select 1")
     assert connect.call_count == 1
     timer.return_value.cancel.assert_called_once()
+
+
+@pytest.mark.parametrize(
+    ("setting", "error"),
+    [
+        ({"target_session_attrs": "read_write"}, psycopg.Error),
+        ({"conect_timeout": 2}, psycopg.Error),
+        ({"host": ["a", "b"]}, ValueError),
+        ({"dns_cache_seconds": "0"}, ValueError),
+    ],
+)
+def test_measure_raises_invalid_setting_before_its_block_runs(
+    setting: dict[str, object], error: type[Exception], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PGHOSTADDR", "127.0.0.1")
+    cluster = MagicMock(**{"describe.return_value": {"Endpoint": "toll"}})
+    with pytest.raises(error, match=next(iter(setting))), FailoverScenario(cluster).measure("after", setting):
+        pytest.fail("the incident must not start")

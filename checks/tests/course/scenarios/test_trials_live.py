@@ -31,13 +31,13 @@ COUNT_REPORT_ROWS = "select count(*) from report where number = -%s"
 KEYED_INSERT = "insert into ledger values (%s, %s, %s) on conflict do nothing"
 ON_CONFLICT_SKIP = "on conflict do nothing"
 CAUSES = {1: RESPONSE_LOST, 2: REQUEST_LOST}
-SUMMARIES = {1: "an answer got lost", 2: "a connection broke"}
-SEND_ONCE = f'sent("{KEYED_INSERT}", key, customer, cents)'
+SUMMARIES = {1: "a reply was lost", 2: "a connection broke"}
+SEND_ONCE = f'attempt("{KEYED_INSERT}", [key, customer, cents])'
 
 all_seeds = pytest.mark.ci(
     "200 broken connections", unless=("solutions/08", "solutions/13", "aurora_lab/testing/cut_relay.py")
 )
-# The lesson's `sent` function doesn't close broken connections, so garbage collection warns about them.
+# An answer that is stopped may not close its connections, so garbage collection warns about them.
 pytestmark = [
     marks.slow("aurora_lab/course/scenarios/trials.py", "aurora_lab/testing/cut_relay.py"),
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
@@ -50,7 +50,7 @@ def take(customer, cents):
 """
 NEW_KEYS = f"""
 def take(customer, cents):
-    while not sent("{KEYED_INSERT}", uuid.uuid4(), customer, cents):
+    while not attempt("{KEYED_INSERT}", [uuid.uuid4(), customer, cents]):
         time.sleep(0.05)
 """
 REPORT_TEMPLATE = """
@@ -105,15 +105,14 @@ def long_trial_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def namespace_after(lesson: str, answer: str, cluster: LabCluster) -> dict[str, Any]:
-    """Run `answer` after the lesson's cell that defines `sent`, if there is one, and return the namespace.
+    """Run `answer` after the lesson's cell that defines `attempt`, if there is one, and return the namespace.
 
     In that namespace, `time.sleep` sleeps for a tenth of the requested time.
     """
-    given = [cell.source for cell in load_source(lesson).cells if "def sent(" in cell.source]
+    given = [cell.source for cell in load_source(lesson).cells if "def attempt(statement" in cell.source]
     namespace: dict[str, Any] = {
         "WRITER": cluster.describe()["Endpoint"],
-        "DAY_LIST": [],
-        "day": str,
+        "bridge": SimpleNamespace(run_day=lambda *_args: None),
         "psycopg": psycopg,
         "settle": cluster.wait_until_available,
         "storm": str,
@@ -152,7 +151,7 @@ def test_solution_survives_200_connection_cuts(
     exercise: str, run_trials: RunTrials, cluster: LabCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     run_trials(cluster, find_solution(load_source(exercise[:2]), exercise), range(1, 201))
-    assert "\r200 of 200 held.\n" in capsys.readouterr().out
+    assert "\r200 of 200 trials passed.\n" in capsys.readouterr().out
 
 
 @marks.experiments
@@ -193,7 +192,7 @@ def test_solution_survives_200_connection_cuts(
             run_report_trials,
             REPORT_TEMPLATE.format(times=10**9, conflict=""),
             1,
-            "after 2 seconds, it was still trying",
+            "after 2 seconds, it was still retrying",
             id="duplicate key is retried forever",
         ),
     ],
