@@ -7,9 +7,9 @@
 #     title: Start here
 #     minutes: 30
 #     objectives:
-#       - run cells, commit to predictions, and have your work checked
-#       - get hints, see your progress, and start over
-#       - create your first Aurora cluster, write a row to it, and remove it
+#       - run cells, make predictions, and use checks and hints
+#       - say what a cluster, an instance and an endpoint are
+#       - create your first Aurora cluster, run SQL on it, and delete it
 #     when_late: Skip 00.5. Nothing later depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
@@ -17,49 +17,51 @@
 #     name: python3
 # ---
 
+# %% [markdown] picture="00_the_lab.png"
+# ## Aurora on your computer
+#
+# ![This notebook calls the RDS API with boto3, and sends SQL to an endpoint. Behind them is an Aurora cluster: instances
+# that share one volume](attachment:00_the_lab.png)
+#
+# **Amazon Aurora** is a PostgreSQL or MySQL database that AWS runs for you. It is part of **RDS**, AWS's Relational
+# Database Service. AWS runs its services in **Regions**, such as Oregon. The **lab** simulates a Region on this
+# computer, with real PostgreSQL servers. It costs nothing, and it's safe to break things.
+
 # %% [markdown]
-# ## Your own piece of AWS
-#
-# This notebook talks to the **lab**: a small AWS Region that runs on this machine. (A Region is a place where AWS runs
-# its services.) You create database clusters with the same tools you'd use on AWS, and real PostgreSQL servers start
-# behind them. Nothing costs money, and nothing you break here matters.
-#
-# Click into the next cell and press **Shift-Enter**. That runs it.
+# This page is a **notebook**: a list of text and code **cells**. A Python process, the **kernel**, runs the code and
+# remembers its variables. Work from top to bottom. Click the next cell, and press **Shift-Enter** to run it.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 00.1 | 00.2 | 00.3 | 00.4 | 00.5 | 00.6 |
 # |---|---|---|---|---|---|---|
-# | minutes | 7 | 6 | 5 | 5 | 4 | 3 |
+# | minutes | 5 | 4 | 7 | 4 | 4 | 5 |
+#
+# Do 00.1 together on the projector. Give a wrong answer first, so that everyone sees a failed check and a hint.
 
 # %%
 import os
 
-import boto3
+import boto3  # AWS's library for Python
+import psycopg  # PostgreSQL's library for Python
 
-from aurora_lab import lab
+from aurora_lab import lab  # this course's checks and helpers
 
+# The login that all SQL in this notebook uses.
 os.environ.update(PGUSER="me", PGPASSWORD="first-steps-1", PGDATABASE="postgres")
-rds = boto3.client("rds")
-lab.map()
+rds = boto3.client("rds")  # sends requests to the RDS API
+lab.map()  # shows your databases: none yet
 
 # %% [markdown]
-# The map is empty: there is no cluster yet. `boto3` is AWS's own library for Python, and `rds` now talks to Amazon RDS,
-# the service that Aurora belongs to.
+# ## 1 · Predict, try, check
 #
-# A red error? Look for the plain English in it: that's what went wrong.
-#
-# ## 1 · Predict, do, check
-#
-# Every experiment starts with a question. Nobody grades your answer, but commit to one **before** you look: a wrong
-# guess makes the right answer stick.
+# Each experiment starts with a prediction, which isn't graded. Click your choice, or put its letter between the quotes
+# and run the cell.
 #
 # **Predict.** You ask `rds` which versions of Aurora PostgreSQL it offers. Who answers?
 #
 # - **a** AWS, over the internet
-# - **b** a program on this machine
-# - **c** nobody: you have no account
-#
-# Click your choice, or put its letter between the quotes and run the cell.
+# - **b** a program on this computer
+# - **c** nobody, because you have no AWS account
 
 # %% predict="00.1"
 choice = "?"
@@ -70,41 +72,40 @@ lab.predict("00.1", choice)
 
 # %%
 print(rds.meta.endpoint_url)
-found = rds.describe_db_engine_versions(Engine="aurora-postgresql")
-for item in found["DBEngineVersions"]:
-    print(item["Engine"], item["EngineVersion"], item["Status"])
+response = rds.describe_db_engine_versions(Engine="aurora-postgresql")
+for item in response["DBEngineVersions"]:
+    print(item["Engine"], item["EngineVersion"])
+lab.reveal("00.1")
 
 # %% [markdown]
-# The address in the first line, 127.0.0.1, is this machine.
-#
 # ### 00.1 Give an answer
 #
-# Put one of the versions you just saw into the variable `version`, as a string: replace the three dots. Run the cell,
-# then the check below it.
+# In the next cell, replace the three dots with one of these versions, in quotes. Run the cell, and then the check below
+# it.
 
 # %% exercise="00.1"
 version = ...
 ### BEGIN SOLUTION
-version = found["DBEngineVersions"][0]["EngineVersion"]
+version = response["DBEngineVersions"][0]["EngineVersion"]
 ### END SOLUTION
 
 # %% check="00.1"
 lab.check("00.1")
 
 # %% [markdown]
-# Green means done. If it isn't green, the card tells you **what the check saw** and what it expected. The check looks
-# at the region and its databases, not at your code, so how you got there is up to you. Check as often as you like.
+# If a check fails, it tells you what it saw and what it expected, and offers a hint. Try as often as you like.
 #
-# ## 2 · A mistake in somebody else's script
+# ## 2 · Create a cluster
 #
-# A colleague sends you a command for the **AWS CLI**, AWS's command-line tool. (In a notebook, such a line starts with
-# `!`.) It's supposed to create an Aurora cluster named `first`.
+# An Aurora database is called a **cluster**. A colleague's script should create one named `first`. It sets the
+# **engine** (the database software) and the **master user** (the administrator's login). AWS creates things in the
+# background, so the script ends with a **waiter**: a call that returns when the cluster is ready.
 #
-# **Predict.** One of its values has a typo. What will the region do?
+# **Predict.** The script has a typo in one value. What will the API do?
 #
 # - **a** guess what you meant
 # - **b** create a cluster that doesn't work
-# - **c** say what's wrong, and create nothing
+# - **c** return an error, and create nothing
 
 # %% predict="00.2"
 choice = "?"
@@ -114,39 +115,43 @@ choice = "c"
 lab.predict("00.2", choice)
 
 # %% [markdown]
-# ### 00.2 Fix it
+# ### 00.2 Fix the script
 #
-# Run the cell, read the last line of the output, fix the script, and run it again. Stuck? Run `lab.hint("00.2")` in a
-# cell of your own: each time, it gives you one more hint.
+# Run the cell, and read the error. Then fix the typo, and run the cell again.
 
 # %% exercise="00.2"
-os.environ["ENGINE"] = "aurora-postgres"
+engine = "aurora-postgres"
 ### BEGIN SOLUTION
-os.environ["ENGINE"] = "aurora-postgresql"
+engine = "aurora-postgresql"
 ### END SOLUTION
-# !aws rds create-db-cluster --db-cluster-identifier first --engine "$ENGINE" \
-#   --master-username "$PGUSER" --master-user-password "$PGPASSWORD" \
-#   --query DBCluster.Status --output text
+rds.create_db_cluster(
+    DBClusterIdentifier="first",
+    Engine=engine,
+    MasterUsername="me",
+    MasterUserPassword="first-steps-1",
+)
+rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="first")
+lab.map()
 
 # %% check="00.2"
 lab.check("00.2")
 
-# %%
-lab.map()
-
 # %% [markdown]
-# ## 3 · The first instance
+# ## 3 · Add an instance
 #
-# An Aurora cluster is a **cluster volume**, which holds the data, plus **DB instances**, which run the queries [1.1]. A
-# cluster created through the API starts with no instances [1.26], as the map shows. (Brackets mark a claim's source:
-# click them, or run `lab.fact("1.26")`. A word with a dotted underline is a link to its definition. Ignore what the map
-# says about storage nodes for now; that's for lessons 01 and 04.)
+# A cluster has a **cluster volume**, which stores the data, and **instances**: database servers that run your SQL [1.1].
+# The API creates a cluster without any instances [1.26].
+#
+# A number like [1.26] is a source, not an exercise. Click it, or run `lab.fact("1.26")`, to see where the statement
+# comes from. Click a word with a dotted underline to see its definition.
+#
+# You connect to an **endpoint**, which is a host name. `lab.query(host, sql)` connects, runs the SQL, and disconnects.
 #
 # **Predict.** What can you do with a cluster that has no instance?
 #
 # - **a** read, but not write
-# - **b** no SQL at all: there's nobody to answer
-# - **c** anything: the volume answers
+# - **b** run no SQL at all
+# - **c** read and write, because the volume has the data
 
 # %% predict="00.3"
 choice = "?"
@@ -155,25 +160,31 @@ choice = "b"
 ### END SOLUTION
 lab.predict("00.3", choice)
 
-# %% [markdown]
-# Let's try. `psql` is PostgreSQL's command-line client, and `-c` gives it a statement to run, in double quotes.
-
 # %%
 cluster = rds.describe_db_clusters(DBClusterIdentifier="first")["DBClusters"][0]
-os.environ["WRITER"] = cluster["Endpoint"]
-# !psql -h "$WRITER" -c "select 1"
+cluster_endpoint = cluster["Endpoint"]
+reader_endpoint = cluster["ReaderEndpoint"]  # for part 5
+try:
+    print(lab.query(cluster_endpoint, "select 1", retry=False))
+except psycopg.Error as error:
+    print(error)
+lab.reveal("00.3")
 
 # %% [markdown]
 # ### 00.3 Add an instance
 #
-# Create a DB instance named `first-1` in the cluster `first`, with the engine `aurora-postgresql` and the instance
-# class `db.t4g.medium` (that's its size). Then wait until it's available.
+# Add an instance named `first-1` to your cluster. Give it the **instance class** (the server size) `db.t4g.medium`,
+# which is small and cheap. Copy this code into the next cell, and fill in the blanks:
 #
-# `rds.create_db_instance(...)` creates it. What the CLI calls `--db-cluster-identifier` is `DBClusterIdentifier` in
-# boto3; the same goes for `DBInstanceIdentifier` and `DBInstanceClass`.
-#
-# `rds.get_waiter("db_instance_available").wait(...)` waits for it. Pass it the instance's name, as in the first call:
-# `DBInstanceIdentifier="first-1"`.
+# ```python
+# rds.create_db_instance(
+#     DBInstanceIdentifier=...,
+#     DBClusterIdentifier=...,
+#     Engine="aurora-postgresql",
+#     DBInstanceClass=...,
+# )
+# rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=...)
+# ```
 
 # %% exercise="00.3"
 ### BEGIN SOLUTION
@@ -191,67 +202,43 @@ lab.map()
 lab.check("00.3")
 
 # %% [markdown]
-# That's an Aurora cluster: a volume, one instance, and two names to connect to. The **writer endpoint** leads to the
-# instance that accepts writes [3.1]. The **reader endpoint** leads to the readers, or to the writer if there aren't any
-# [3.11]. `us-west-2a` on the map is an **availability zone** (AZ): a location that can fail without taking the others
-# down. The tier, also on the map, matters once there are readers: it decides which of them takes over if the writer
-# fails.
-#
 # ## 4 · Write something
 #
-# **Predict.** You insert a row in a transaction, then close psql without a `commit`. What does the next session see?
+# The first instance becomes the **writer**, the only instance that accepts writes. The **cluster endpoint** always
+# points to it [3.1]. (AWS's web console calls it the writer endpoint.) Lesson 01 explains the rest of the map.
 #
-# - **a** the row
-# - **b** no row
-# - **c** an error, until someone commits
+# ### 00.4 Store three notes
+#
+# Replace the three dots with SQL that creates a table `notes` with a column `note` of type `text`, and inserts three
+# rows. Separate the statements with a semicolon. Python's triple quotes let you use several lines.
 
-# %% predict="00.4"
-choice = "?"
+# %% exercise="00.4"
+sql = """
+...
+"""
 ### BEGIN SOLUTION
-choice = "b"
+sql = """
+create table notes (note text);
+insert into notes values ('volume'), ('instance'), ('endpoint');
+"""
 ### END SOLUTION
-lab.predict("00.4", choice)
-
-# %% language="bash"
-# psql -q -h "$WRITER" <<'SQL'
-# create table trial (word text);
-# begin;
-# insert into trial values ('lost?');
-# SQL
-# psql -h "$WRITER" -c "select * from trial"
-
-# %% [markdown]
-# ### 00.4 Leave a note
-#
-# Connect to the writer endpoint, create a table `notes` with a column `note` of type `text`, and leave at least three
-# notes in it. A cell that starts with `%%bash` works like a terminal.
-#
-# Or use a real terminal: File > New > Terminal. It doesn't know this notebook's variables, so type `aurora-lab psql
-# first` there to reach the writer endpoint. The password is in the first cell. (If you hand this notebook in, your
-# commands have to be in its cell, too.)
-
-# %% exercise="00.4" language="bash"
-# ### BEGIN SOLUTION
-# psql -h "$WRITER" <<'SQL'
-# create table notes (note text);
-# insert into notes values ('a cell runs with Shift-Enter'),
-#   ('a check looks from outside'), ('what is not committed is gone');
-# select * from notes;
-# SQL
-# ### END SOLUTION
+lab.query(cluster_endpoint, sql)
 
 # %% check="00.4"
 lab.check("00.4")
 
 # %% [markdown]
-# ## 5 · Who's there?
+# ## 5 · Which instance answers?
 #
-# **Predict.** Aurora has a function that tells you which instance you're connected to [7.34]. You connect to the host
-# name in `$WRITER`. What will it say?
+# Any other instance that you add is a **reader**, which runs read-only queries. The cluster has a second host name for
+# them, the **reader endpoint** [3.2]. The SQL function `aurora_db_instance_identifier()` tells you where your
+# connection ended up [7.34].
 #
-# - **a** `first`
-# - **b** `first-1`
-# - **c** the host name in `$WRITER`
+# **Predict.** Your cluster has no reader yet. What does this function return through the reader endpoint?
+#
+# - **a** `first`, the cluster
+# - **b** `first-1`, the writer
+# - **c** nothing, because the connection fails
 
 # %% predict="00.5"
 choice = "?"
@@ -261,15 +248,14 @@ choice = "b"
 lab.predict("00.5", choice)
 
 # %% [markdown]
-# ### 00.5 Ask it
+# ### 00.5 Query the reader endpoint
 #
-# Run `select aurora_db_instance_identifier()` through the writer endpoint, and keep the answer in the variable `who`.
-# `who = !command` stores the lines that a command prints, and `psql -At` prints just the values.
+# Use `lab.query` to run `select aurora_db_instance_identifier()` on `reader_endpoint`. Store the result in `who`.
 
 # %% exercise="00.5"
 who = ...
 ### BEGIN SOLUTION
-# who = !psql -h "$WRITER" -Atc "select aurora_db_instance_identifier()"
+who = lab.query(reader_endpoint, "select aurora_db_instance_identifier()")
 ### END SOLUTION
 print(who)
 
@@ -277,18 +263,12 @@ print(who)
 lab.check("00.5")
 
 # %% [markdown]
-# An endpoint is just a name. Tomorrow there may be a different instance behind it; in lesson 05, you'll make that
-# happen.
-#
-# So it's better to look things up than to type in what you saw. That also matters if you hand in a notebook: its
-# answers run again in a new region, where measurements come out differently.
-#
 # ## 6 · Clean up
 #
-# **Predict.** You delete the cluster while it still has an instance. What happens?
+# **Predict.** You try to delete the cluster while it still has an instance. What happens?
 #
 # - **a** both are deleted
-# - **b** the region refuses
+# - **b** the API returns an error
 # - **c** the cluster is deleted, and the instance stays
 
 # %% predict="00.6"
@@ -299,13 +279,27 @@ choice = "b"
 lab.predict("00.6", choice)
 
 # %%
-# !aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot
+try:
+    rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)
+except rds.exceptions.ClientError as error:
+    print(error)
+lab.reveal("00.6")
 
 # %% [markdown]
-# ### 00.6 Remove both
+# A **final snapshot** is a last backup, taken when you delete a cluster [1.36]. **Don't skip it in production:** without
+# a backup, the data is gone for good.
 #
-# Delete the instance, then the cluster. You don't need a final snapshot (a last backup), so pass
-# `SkipFinalSnapshot=True`. Wait until both are gone, with the waiters `db_instance_deleted` and `db_cluster_deleted`.
+# ### 00.6 Delete both
+#
+# Delete the instance, and then the cluster. Copy this code, fill in the blanks, and add the `delete_db_cluster` call
+# from above:
+#
+# ```python
+# rds.delete_db_instance(DBInstanceIdentifier=...)
+# rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=...)
+# # Delete the cluster here.
+# rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=...)
+# ```
 
 # %% exercise="00.6"
 ### BEGIN SOLUTION
@@ -323,44 +317,65 @@ lab.check("00.6")
 lab.progress()
 
 # %% [markdown]
-# ## Would this get the points?
+# ## For later: grades and problems
 #
-# If a teacher grades your notebook, it's run again from top to bottom, in a new region. Your earlier tries won't be
-# there, and neither will anything that you did in a terminal.
+# A grader runs your notebook from the top, in an empty lab. To see what you would get, click **Points** in the toolbar.
 #
-# Try it now: press **Points** in the toolbar above the notebook. That saves the notebook, runs it as a grader would,
-# and tells you what each exercise would get. Your own region and your progress stay as they are.
-#
-# No such button in your editor? Save the notebook, and type `aurora-lab points 00` in a terminal.
+# | problem | what to do |
+# |---|---|
+# | A cell never finishes | Click the square (Interrupt) in the toolbar |
+# | The kernel restarted, and variables are "not defined" | Run `from aurora_lab import lab`, and then `lab.resume()` |
+# | You closed everything | Start the lab again. Your clusters and notebooks are still there |
+# | You want to start this lesson over | Open a terminal (File > New > Terminal), and run `aurora-lab reset 00` |
+# | Nothing works | Run `aurora-lab doctor` in a terminal |
 
 # %% [markdown]
-# ## When something goes wrong
+# ## Summary
 #
-# | what happened | what to do |
-# |---|---|
-# | a cell never finishes | press the square (Interrupt) above the notebook |
-# | a name "is not defined" | Python was restarted and forgot it: `lab.resume()` brings it back. (Run `from aurora_lab import lab` first.) |
-# | you closed everything | start the lab the way you did the first time; your clusters and notebooks are still there |
-# | you want to start this lesson over | run `aurora-lab reset 00` in a terminal; your old notebook goes to the folder `backups` |
-# | you want an empty region | `aurora-lab reset` |
-# | nothing works | `aurora-lab doctor` tells you what's missing |
+# - A **cluster** is a volume that stores the data, plus **instances** that run SQL.
+# - One instance is the **writer**. Any others are **readers**.
+# - You connect to an **endpoint**. The cluster endpoint points to the writer, and the reader endpoint to a reader, if
+#   there is one.
+# - AWS makes changes in the background. A **waiter** returns when a change is complete.
+
+# %% [markdown]
+# ## Commands for work
+#
+# The **AWS CLI** makes the same API calls from a terminal. Here is this lesson, with a final snapshot:
+#
+# ```sh
+# export PGPASSWORD='choose-a-password'
+# aws rds create-db-cluster --db-cluster-identifier first --engine aurora-postgresql \
+#   --master-username me --master-user-password "$PGPASSWORD"
+# aws rds create-db-instance --db-instance-identifier first-1 \
+#   --db-cluster-identifier first --engine aurora-postgresql \
+#   --db-instance-class db.t4g.medium
+# aws rds wait db-instance-available --db-instance-identifier first-1
+# aws rds describe-db-clusters --db-cluster-identifier first \
+#   --query 'DBClusters[0].[Endpoint, ReaderEndpoint]'
+#
+# aws rds delete-db-instance --db-instance-identifier first-1
+# aws rds wait db-instance-deleted --db-instance-identifier first-1
+# aws rds delete-db-cluster --db-cluster-identifier first \
+#   --final-db-snapshot-identifier first-final
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | boto3, the AWS CLI, psql | the RDS API: a program on this machine | machines in three buildings |
+# | boto3, the AWS CLI and PostgreSQL's clients | the RDS API: a program on this computer | servers in several data centers |
 # <!-- held by test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target, test_psql_connects_by_endpoint_name_with_tls | test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target, test_unknown_cluster_name_or_foreign_arn_returns_not_found -->
-# | PostgreSQL, its transactions, its errors | instance classes: here, every server is as fast as your machine | an instance of exactly that size |
+# | PostgreSQL, its transactions, its errors | instance classes: here, every instance is as fast as your computer | a server of that size |
 # <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
-# | the endpoint's name, and TLS to it | some error messages end in friendly advice | AWS's exact wording |
+# | the endpoints' names, and encrypted connections | error messages: some include extra advice | AWS's exact wording |
 # <!-- held by test_endpoint_names_have_aurora_format, test_psql_connects_with_verify_full_and_channel_binding | test_unimplemented_operation_or_parameter_gets_501 -->
-# | what psql shows | a new cluster takes seconds, not minutes | bills |
+# | the results of your queries | timing: a new cluster takes seconds, not minutes | the bill |
 # <!-- held by test_psql_connects_by_endpoint_name_with_tls | test_boto3_waiters_succeed_on_first_attempt -->
 
 # %% [markdown]
 # ## One more question
 #
-# You deleted the instance first, then the cluster. In between, nothing could run a query. So where were your notes?
-# In lesson 01, you'll take away the only instance of a busy shop, and find out.
+# You deleted the instance first, and then the cluster. Where were your notes in between? In lesson 01, you'll delete
+# the only instance of a busy shop, and find out.

@@ -415,6 +415,12 @@ class RegionView:
         ]
         return transactions
 
+    def has_master_password(self, cluster: str, password: str) -> bool:
+        """Return whether this is the cluster's master password. Unlike a login, it works without an instance."""
+        return bool(
+            self._call_lab_api("master-password", {"cluster": cluster, "password": password})["matches"]
+        )
+
     def problems(self) -> list[str]:
         """Return a message, with a remedy, for each problem that keeps clusters or instances from running."""
         return [str(cause) for cause in self._call_lab_api("problems")["problems"]]

@@ -8,6 +8,11 @@ from ..common import require_cluster
 CLUSTER = "first"
 INSTANCE = "first-1"
 LOGIN = Login("me", "first-steps-1", "postgres")
+CHANGE_PASSWORD_ADVICE = (
+    "The notebook logs in with that password. To set it, run "
+    f'`rds.modify_db_cluster(DBClusterIdentifier="{CLUSTER}", MasterUserPassword="{LOGIN.password}", '
+    "ApplyImmediately=True)`."
+)
 
 
 def require_instance(region: RegionView) -> Document:
@@ -19,7 +24,8 @@ def require_instance(region: RegionView) -> Document:
             "elsewhere",
             f"`{INSTANCE}` belongs to {other_instance.get('DBClusterIdentifier') or 'no cluster'}.",
             f"It belongs to `{CLUSTER}`.",
-            f'An instance can\'t move. Delete it, and create it again with `DBClusterIdentifier="{CLUSTER}"` and '
+            "An instance can't move to another cluster. Delete it, "
+            f'and create it again with `DBClusterIdentifier="{CLUSTER}"` and '
             "the engine `aurora-postgresql`.",
         )
     if not instances:
@@ -43,9 +49,20 @@ def require_instance(region: RegionView) -> Document:
             "It is available.",
             "Start the cluster with `rds.start_db_cluster`, and wait for it."
             if instance["DBInstanceStatus"] == "stopped"
-            else "Wait for it, then check again. `aurora-lab events` in a terminal shows what has happened.",
+            else "Wait until `lab.map()` shows it as available, then check again.",
         )
     return instance
+
+
+def require_password(region: RegionView) -> None:
+    """Raise Mistake unless the cluster's master password is the one that the notebook logs in with."""
+    if not region.has_master_password(CLUSTER, LOGIN.password):
+        raise Mistake(
+            "other-password",
+            f"The master password of `{CLUSTER}` isn't the one from the first cell.",
+            f"The password `{LOGIN.password}`.",
+            CHANGE_PASSWORD_ADVICE,
+        )
 
 
 def create_instances_code(*names: str, instance_class: str = "db.t4g.medium") -> str:

@@ -12,10 +12,9 @@ ENGINE = "aurora-postgresql"
     "00.1",
     "Give an answer",
     hints=[
-        "Look at what the cell above printed. A version is two numbers with a dot between them. Any version "
-        "in the list will do.",
+        "The cell above printed a list of versions. Each is two numbers with a dot between them. Pick any one.",
         "A string needs quotes. The three dots `...` are just a placeholder.",
-        'Almost there: `version = "17.` and the rest of a version you saw.',
+        'Write `version = "17.X"`, and replace the X to match a version in the list.',
     ],
     wrong={
         "only-major": Wrong(
@@ -27,7 +26,7 @@ ENGINE = "aurora-postgresql"
             "As numbers, 17.10 and 17.1 would be the same. A version is a string, so put it in quotes.",
         ),
         "a-list": Wrong(
-            'version = [item["EngineVersion"] for item in found["DBEngineVersions"]]',
+            'version = [item["EngineVersion"] for item in response["DBEngineVersions"]]',
             "You need one version, not a list of them. Pick one: `[0]` is the first.",
         ),
         "no-version": Wrong(
@@ -35,26 +34,26 @@ ENGINE = "aurora-postgresql"
             "That's the name of the engine. You want the version, which comes right after it.",
         ),
         "more-than-the-version": Wrong(
-            'version = found["DBEngineVersions"][0]["EngineVersion"] + " available"',
-            "The version is in there, but so is something else. Keep just the numbers, with the dot between them.",
+            'version = response["DBEngineVersions"][0]["EngineVersion"] + " available"',
+            "The string contains more than the version. Keep only the two numbers and the dot between them.",
         ),
     },
     variables=("version",),
     prediction=Prediction(
         "abc",
         "b",
-        "The address is 127.0.0.1: this machine. The AWS access keys that this notebook uses are dummies.",
-        tempting="**a**. It's AWS's own library, so surely AWS answers. The address in the first line shows otherwise.",
+        "The requests go to 127.0.0.1, which is this computer. You don't need an AWS account.",
+        tempting="**a**. boto3 is AWS's library, so people expect it to call AWS.",
         ask="How would you find out where a script at work sends its requests?",
         question="In one of this lab's notebooks, you ask Amazon RDS which versions of Aurora PostgreSQL it offers. "
         "Who answers?",
     ),
 )
 def check_version(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that `version` is a version of Aurora PostgreSQL that the region offers."""
+    """Check that `version` is a version of Aurora PostgreSQL that the API offers."""
     version = need(evidence, "version")
     offered = region.engine_versions(ENGINE)
-    expected = f"A string: a version of {ENGINE} that the region offers."
+    expected = f"A string: a version of {ENGINE} that the API offers."
     if isinstance(version, list):
         raise Mistake("a-list", describe_variable("version", version), expected)
     if isinstance(version, dict):
@@ -67,7 +66,7 @@ def check_version(region: RegionView, evidence: Evidence) -> Passed:
     if not isinstance(version, str):
         raise Mistake("a-number", f"`version` is {version}, which is not a string.", expected)
     if version.strip() in offered:
-        return Passed(f"The region offers {ENGINE} {version.strip()}.")
+        return Passed(f"The API offers {ENGINE} {version.strip()}.")
     if version.strip() in {item.partition(".")[0] for item in offered}:
         raise Mistake("only-major", f"`version` is {version!r}.", expected)
     if set(re.findall(r"\d+(?:\.\d+)+", version)) & set(offered):

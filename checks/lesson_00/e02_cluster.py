@@ -2,21 +2,27 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import require_cluster
-from .common import CLUSTER, LOGIN
+from .common import CHANGE_PASSWORD_ADVICE, CLUSTER, LOGIN, require_password
 
 ENGINE = "aurora-postgresql"
 
+_DELETE_CALL = '`rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)`'
+_UNPROTECT_CALL = 'rds.modify_db_cluster(DBClusterIdentifier="first", DeletionProtection=False)'
 
-def _create_cluster_code(name: str, user: str = "$PGUSER", options: str = "", engine: str = ENGINE) -> str:
-    return (
-        f"!aws rds create-db-cluster --db-cluster-identifier {name} --engine {engine} \\\n"
-        f'  --master-username "{user}" --master-user-password "$PGPASSWORD" {options} --query DBCluster.Status\n'
-        f"!aws rds wait db-cluster-available --db-cluster-identifier {name}\n"
-    )
+
+def _create_cluster_code(
+    name: str, user: str = LOGIN.user, password: str = LOGIN.password, engine: str = ENGINE, options: str = ""
+) -> str:
+    return f"""
+rds.create_db_cluster(DBClusterIdentifier="{name}", Engine="{engine}",
+    MasterUsername="{user}", MasterUserPassword="{password}", {options})
+rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")
+"""
 
 
 def _delete_cluster_code(name: str) -> str:
     return f"""
+rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")
 rds.delete_db_cluster(DBClusterIdentifier="{name}", SkipFinalSnapshot=True)
 rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
 """
@@ -24,54 +30,53 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
 
 @exercise(
     "00.2",
-    "Fix it",
+    "Fix the script",
     hints=[
-        "Run the cell and read the last line it prints: the region tells you which value it doesn't understand.",
-        "It's the engine. The error message also tells you the engine's real name.",
-        'Change the first line to `os.environ["ENGINE"] = "aurora-..."`, with the name from the error message.',
+        "Run the cell, and read the error. It names the value that the API doesn't accept.",
+        "The typo is in the engine's name. The list of versions in part 1 shows the correct spelling.",
+        'Two letters are missing at the end of `"aurora-postgres"`.',
     ],
     wrong={
         "no-cluster": Wrong(
             _create_cluster_code("frist"),
-            "If you created one with another name, delete it with `aws rds delete-db-cluster "
-            "--skip-final-snapshot --db-cluster-identifier NAME`. Otherwise, run your answer cell and read the "
-            "last line it prints.",
+            'Run your answer cell. If it ends with an error, read the message. Keep `DBClusterIdentifier="first"`, '
+            "because later cells use that name.",
             _delete_cluster_code("frist"),
         ),
         "other-engine": Wrong(
             _create_cluster_code("first", engine="aurora-mysql"),
-            "Aurora has two engines, and the next cells speak PostgreSQL. Delete the cluster with `aws rds "
-            "delete-db-cluster --db-cluster-identifier first --skip-final-snapshot`, and create it again with "
-            "`aurora-postgresql`.",
+            f"This lesson needs PostgreSQL, and a cluster's engine can't be changed. Run {_DELETE_CALL}, and create "
+            "the cluster again with `aurora-postgresql`.",
             _delete_cluster_code("first"),
         ),
         "other-user": Wrong(
             _create_cluster_code("first", user="postgres"),
-            "You choose the master user when you create a cluster, and it can't be changed later. Delete the "
-            "cluster with `aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot` and "
-            "create it again.",
+            f"The master user's name can't be changed. Run {_DELETE_CALL}, and create the cluster again.",
+            _delete_cluster_code("first"),
+        ),
+        "other-password": Wrong(
+            _create_cluster_code("first", password="my-own-secret-1"),
+            CHANGE_PASSWORD_ADVICE,
             _delete_cluster_code("first"),
         ),
         "protected": Wrong(
-            _create_cluster_code("first", options="--deletion-protection"),
-            "Deletion protection is a good habit for anything you want to keep. Here, turn it off: `aws rds "
-            "modify-db-cluster --db-cluster-identifier first --no-deletion-protection`.",
-            "!aws rds modify-db-cluster --db-cluster-identifier first --no-deletion-protection --query "
-            "DBCluster.Status\n"
-            "!aws rds wait db-cluster-available --db-cluster-identifier first\n"
-            + _delete_cluster_code("first"),
+            _create_cluster_code("first", options="DeletionProtection=True"),
+            f"Deletion protection is a good idea in production. For this lesson, turn it off: `{_UNPROTECT_CALL}`.",
+            _UNPROTECT_CALL + _delete_cluster_code("first"),
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "The API rejects anything it doesn't understand, and says why.",
-        tempting="**a**. Search engines guess what you mean, and many APIs forgive a typo.",
-        ask="Would you rather have a service that guesses, or one that refuses? What about a service that bills you?",
+        "The API validates a request before it creates anything, and its error names the invalid value.",
+        tempting="**a**. Search engines correct typos, so people expect other services to do the same.",
+        ask="What could go wrong if a service that bills you guessed what you meant?",
+        question="A script calls the RDS API to create a cluster, but the engine's name has a typo. What does the "
+        "API do?",
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that the cluster has the lesson's engine and master user, and no deletion protection."""
+    """Check that the cluster has the lesson's engine, master user and password, and no deletion protection."""
     cluster = require_cluster(region, CLUSTER)
     if cluster["Engine"] != ENGINE:
         raise Mistake("other-engine", f"The engine of `{CLUSTER}` is {cluster['Engine']}.", f"{ENGINE}.")
@@ -79,10 +84,11 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "other-user",
             f"The master user of `{CLUSTER}` is {cluster['MasterUsername']}.",
-            f"The master user {LOGIN.user}, as in `$PGUSER`.",
+            f"The master user `{LOGIN.user}`, as in the first cell.",
         )
+    require_password(region)
     if cluster["DeletionProtection"]:
         raise Mistake(
-            "protected", f"`{CLUSTER}` has deletion protection.", "A cluster that you can remove in 00.6."
+            "protected", f"`{CLUSTER}` has deletion protection.", "A cluster that you can delete in 00.6."
         )
-    return Passed(f"The cluster `{CLUSTER}` is there, with the engine {cluster['Engine']}.")
+    return Passed(f"The cluster `{CLUSTER}` exists, with the engine {cluster['Engine']}.")

@@ -8,8 +8,9 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
     "00.3",
     "Add an instance",
     hints=[
-        "The call takes four arguments: the instance's name, the cluster it joins, the engine, and the class.",
-        "The arguments are `DBInstanceIdentifier`, `DBClusterIdentifier`, `Engine` and `DBInstanceClass`.",
+        "Copy the code from the task, and replace each `...` with a name in quotes.",
+        "`DBInstanceIdentifier` is the new instance's name. `DBClusterIdentifier` is the name of your cluster, "
+        "`first`.",
         "Almost the whole answer:\n"
         'rds.create_db_instance(DBInstanceIdentifier="first-1", DBClusterIdentifier="first", ...)\n'
         'rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="first-1")',
@@ -17,28 +18,29 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
     wrong={
         "other-name": Wrong(
             create_instances_code("first"),
-            "A cluster and its instances each have their own names. Later cells expect this one to be called "
+            "Later cells expect the instance to be named "
             "first-1. Delete it with `rds.delete_db_instance`, wait with the waiter `db_instance_deleted`, and "
             "create it again. Keep the cluster.",
             delete_instances_code("first"),
         ),
         "other-class": Wrong(
             create_instances_code("first-1", instance_class="db.r6g.large"),
-            "The class determines memory, processors, and price. Delete the instance and create it again.",
+            "The class sets the memory, the CPUs and the price. Delete the instance with `rds.delete_db_instance`, and "
+            "create it again.",
             delete_instances_code("first-1"),
         ),
         "one-too-many": Wrong(
             create_instances_code("first-1", "first-2"),
-            "One instance is enough for now: readers are for lesson 05. Keep `first-1`, and delete the rest.",
+            "This lesson needs only one instance. Keep `first-1`, and delete the others with `rds.delete_db_instance`.",
             delete_instances_code("first-2", "first-1"),
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "The volume holds data. It takes an instance to run SQL, and there isn't one [1.26].",
-        tempting="**c**. If the volume holds the data, why can't it answer? Because somebody has to run the SQL.",
-        ask="What would you call the thing you connect to every day: the data, or the program in front of it?",
+        "The volume only stores data. SQL runs on an instance, and this cluster has none [1.26].",
+        tempting="**c**. In most databases, the data and the server come as one unit.",
+        ask='When you say "the database", do you mean the data or the server?',
         question="An Aurora cluster has a volume, which holds the data, and DB instances. What can you do with "
         "a cluster that has no instance?",
     ),

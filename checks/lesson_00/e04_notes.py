@@ -1,8 +1,8 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..common import format_names, require_cluster
-from .common import CLUSTER, LOGIN, require_instance
+from .common import CLUSTER, LOGIN, require_instance, require_password
 
 MIN_NOTES = 3
 TEXT_TYPES = ("text", "character varying")
@@ -11,80 +11,68 @@ _COLUMN_TYPE_QUERY = """select format_type(atttypid, null) from pg_attribute
   where attrelid = 'notes'::regclass and attname = 'note'"""
 _TABLES_QUERY = "select tablename::text from pg_tables where schemaname = 'public'"
 
-_INSERT_THREE_NOTES = "insert into notes values ('one'), ('two'), ('three');"
+_INSERT_THREE_NOTES = "insert into notes values ('one'), ('two'), ('three')"
 
 
-def _psql_code(sql: str, options: str = "") -> str:
-    return f"%%bash\npsql -q -h \"$WRITER\" {options} <<'SQL'\n{sql}\nSQL\n"
+def _query_code(sql: str) -> str:
+    return f'lab.query(cluster_endpoint, "{sql}")\n'
+
+
+_DROP_NOTES = _query_code("drop table notes")
 
 
 @exercise(
     "00.4",
-    "Leave a note",
+    "Store three notes",
     hints=[
-        "You need two SQL statements: one creates the table, and one adds rows. The cell above shows how to pass "
-        "them to psql.",
-        "`create table notes (note text)`, and `insert into notes values (...), (...), (...)`. No `begin` is needed.",
+        "You need two SQL statements between the triple quotes: one creates the table, and one inserts the rows.",
+        "The first is `create table notes (note text);`. In the second, put each note in single quotes.",
         "Almost the whole answer:\n"
-        "psql -h \"$WRITER\" <<'SQL'\n"
+        'sql = """\n'
         "create table notes (note text);\n"
-        "insert into notes values ('one'), ...;\n"
-        "SQL",
+        "insert into notes values ('one'), (...), (...);\n"
+        '"""',
     ],
     wrong={
         "no-table": Wrong(
-            _psql_code("begin;\ncreate table notes (note text);\n" + _INSERT_THREE_NOTES),
-            "Did psql print an error? With several statements in one `-c`, an error in one undoes all of them. Or "
-            "did you write `begin` and no `commit`? Then the table disappeared when psql exited, just like `lost?` "
-            "above. If it has another name, rename it: `alter table OLD rename to notes`.",
+            _query_code("create table note (note text)"),
+            "If your cell ended with an error, read the message: when one statement fails, the others are rolled "
+            "back too. Also check how you spelled the table's name.",
+            _query_code("drop table note"),
         ),
         "other-column": Wrong(
-            _psql_code("create table notes (text text);\n" + _INSERT_THREE_NOTES),
-            "Rename it: `alter table notes rename column OLD to note`.",
-            _psql_code("drop table notes;"),
+            _query_code(f"create table notes (text text); {_INSERT_THREE_NOTES}"),
+            "Rename the column in your SQL, put `drop table if exists notes;` at the start, and run the cell again.",
+            _DROP_NOTES,
         ),
         "other-type": Wrong(
-            _psql_code("create table notes (note integer);\ninsert into notes values (1), (2), (3);"),
-            "Turn the column into text: `alter table notes alter column note type text`.",
-            _psql_code("drop table notes;"),
+            _query_code("create table notes (note integer); insert into notes values (1), (2), (3)"),
+            "Put `drop table if exists notes;` at the start of your SQL, change the column's type, "
+            "and run the cell again.",
+            _DROP_NOTES,
         ),
         "empty": Wrong(
-            _psql_code("create table notes (note text);\nbegin;\n" + _INSERT_THREE_NOTES),
-            "Did psql print an error? In SQL, text goes between single quotes. Or did you write `begin` but no "
-            "`commit`? Then PostgreSQL rolled the rows back when psql exited, just like `lost?` above.",
-            _psql_code("drop table notes;"),
+            _query_code("create table notes (note text)"),
+            "Add an `insert` statement. The table exists now, so start your SQL with `drop table if exists notes;`.",
+            _DROP_NOTES,
         ),
         "too-few": Wrong(
-            _psql_code("create table notes (note text);\ninsert into notes values ('one');"),
-            "One `insert` can add several rows: `values ('...'), ('...'), ('...')`.",
-            _psql_code("drop table notes;"),
+            _query_code("create table notes (note text); insert into notes values ('one')"),
+            "One `insert` can add several rows: `values ('a'), ('b'), ('c')`. To run the cell again, start your SQL "
+            "with `drop table if exists notes;`.",
+            _DROP_NOTES,
         ),
     },
-    prediction=Prediction(
-        "abc",
-        "b",
-        "psql exited without a commit, so PostgreSQL rolled the row back.",
-        tempting="**a**. Many clients commit after each statement without being asked, so people forget that there is "
-        "a commit.",
-        ask="What does your own client do when you close it in the middle of a transaction?",
-    ),
 )
 def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the table `notes` has at least three committed rows with text."""
     cluster = require_cluster(region, CLUSTER)
     require_instance(region)
+    require_password(region)
     try:
         rows = region.query(cluster["Endpoint"], "select note::text from notes", LOGIN)
         ((column_type,),) = region.query(cluster["Endpoint"], _COLUMN_TYPE_QUERY, LOGIN)
     except SqlError as error:
-        if "password authentication failed" in str(error):  # a refused connection has no SQLSTATE
-            raise Mistake(
-                "other-password",
-                f"`{CLUSTER}` doesn't let `{LOGIN.user}` in with the password from the first cell.",
-                f"The password {LOGIN.password}: the check connects with it.",
-                f"Set it with `aws rds modify-db-cluster --db-cluster-identifier {CLUSTER} "
-                f"--master-user-password {LOGIN.password} --apply-immediately`.",
-            ) from error
         if error.sqlstate == "42703":
             raise Mistake(
                 "other-column", "`notes` has no column `note`.", "A column named `note`."
@@ -108,7 +96,7 @@ def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
             "Name the column when you add them: `insert into notes (note) values ('...')`.",
         )
     if not notes:
-        raise Mistake("empty", "The table `notes` is there, but it's empty.", f"At least {MIN_NOTES} notes.")
+        raise Mistake("empty", "The table `notes` exists, but it's empty.", f"At least {MIN_NOTES} notes.")
     if len(notes) < MIN_NOTES:
         raise Mistake("too-few", f"Notes in `notes`: {len(notes)}.", f"At least {MIN_NOTES} notes.")
-    return Passed(f"A new connection to the writer endpoint reads {len(notes)} notes.")
+    return Passed(f"A new connection to the cluster endpoint reads {len(notes)} notes.")

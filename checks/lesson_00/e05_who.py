@@ -7,58 +7,67 @@ from .common import CLUSTER
 
 @exercise(
     "00.5",
-    "Ask it",
+    "Query the reader endpoint",
     hints=[
-        "You've run psql before. This time, its output goes into a variable.",
-        '`-h "$WRITER"` is the host, and `-c "..."` is the statement. `-At` leaves out the table\'s borders.',
-        'Almost the whole answer: `who = !psql -h "$WRITER" -Atc "select aurora_db_..."`',
+        "Call `lab.query` as in 00.4, but with another host name and another statement.",
+        "The first argument is the variable `reader_endpoint`, without quotes. The second is the SQL, in quotes.",
+        'Almost the whole answer: `who = lab.query(reader_endpoint, "select ...")`',
     ],
     wrong={
+        "constant": Wrong(
+            'who = "first-1"',
+            "Get the name from the database: pass `reader_endpoint` to `lab.query` as its first argument.",
+        ),
         "the-cluster": Wrong(
             'who = "first"',
-            "A cluster doesn't answer queries; an instance does. The function tells you which one.",
+            "Queries run on an instance, not on the cluster. Run the query to see which instance it is.",
         ),
         "the-host": Wrong(
-            'who = os.environ["WRITER"]',
-            "That's the host name that you connected to. The function tells you which instance answered.",
-        ),
-        "more-than-the-name": Wrong(
-            'who = !psql -h "$WRITER" -c "select aurora_db_instance_identifier()"',
-            "The name is in there, along with the heading that psql prints. `-At` prints just the value.",
+            "who = reader_endpoint",
+            "An endpoint is only a host name. Run the query to see which instance it points to.",
         ),
     },
-    variables=("who",),
+    variables=("who", "reader_endpoint"),
     prediction=Prediction(
         "abc",
         "b",
-        "The function returns the name of the DB instance that answers, whatever name you used to get there.",
-        tempting="**c**. You typed that name, so it feels like the thing you're talking to.",
-        ask="Why would a program want to know which machine is behind a name?",
-        question="The cluster `first` has one instance, `first-1`. You connect to its writer endpoint, and "
-        "call the function that says which instance you're connected to. What does it say?",
+        "The function returns the instance's name. If a cluster has no readers, its reader endpoint points to the "
+        "writer [3.11].",
+        tempting="**c**. Without a reader, the reader endpoint seems to have nothing to point to.",
+        ask="Why is it useful that an application can use the reader endpoint before there is a reader?",
+        question="The cluster `first` has one instance, the writer `first-1`. You connect to its reader endpoint, "
+        "and call `aurora_db_instance_identifier()`. What does it return?",
     ),
 )
 def check_instance_identifier(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that `who` holds the identifier of the instance behind the writer endpoint."""
+    """Check that `who` holds the identifier of the only instance, and that the endpoint was queried.
+
+    Notebooks of earlier releases have no `reader_endpoint`, and query the cluster endpoint.
+    """
     cluster = require_cluster(region, CLUSTER)
     match evidence.get("who"):
         case [[str(name)]]:  # rows as a driver returns them
             lines = [name]
+        case [[*_], *_] as rows:
+            lines = [str(row) for row in rows]
         case _:
             lines = need_lines(evidence, "who")
-    expected = "One line: the name that the function returns."
+    expected = "The name that `aurora_db_instance_identifier()` returns."
     if lines == [writer := require_writer(cluster)]:
-        return Passed(f"{writer} answered, through the writer endpoint.")
+        if evidence.get("reader_endpoint") and not region.connections(cluster["ReaderEndpoint"]):
+            raise Mistake(
+                "constant",
+                f"`who` is {writer}, but there has been no connection to the reader endpoint.",
+                "A query through the reader endpoint.",
+            )
+        return Passed(f"The query ran on {writer}, the cluster's writer.")
     if lines == [CLUSTER]:
-        raise Mistake("the-cluster", f"`who` is {CLUSTER}, which is the cluster.", expected)
-    if lines == [cluster["Endpoint"]]:
-        raise Mistake("the-host", "`who` is the host name that you connected to.", expected)
-    if writer in lines and lines[0] == "aurora_db_instance_identifier":
-        raise Mistake("more-than-the-name", describe_variable("who", " / ".join(lines)), expected)
+        raise Mistake("the-cluster", f"`who` is {CLUSTER}, which is the cluster's name.", expected)
+    if lines in ([cluster["Endpoint"]], [cluster["ReaderEndpoint"]]):
+        raise Mistake("the-host", "`who` is the host name of an endpoint.", expected)
     raise Mistake(
         "something-else",
         describe_variable("who", " / ".join(lines)),
         expected,
-        "If that's an error, read what it says. Otherwise, does psql run the query, and does `who` keep only what "
-        "the function returns?",
+        "Run `select aurora_db_instance_identifier()`, and store only what the function returns.",
     )

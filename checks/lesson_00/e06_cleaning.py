@@ -7,10 +7,11 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
 
 @exercise(
     "00.6",
-    "Remove both",
+    "Delete both",
     hints=[
-        "The order matters: delete first what you created last.",
-        "`rds.delete_db_instance(...)`, wait, then `rds.delete_db_cluster(...)`, which asks for a final snapshot.",
+        "The order matters: a cluster can't be deleted while it has an instance.",
+        "The instance is `first-1`, and the cluster is `first`. "
+        "`rds.delete_db_cluster` needs `SkipFinalSnapshot=True`.",
         "Almost the whole answer:\n"
         'rds.delete_db_instance(DBInstanceIdentifier="first-1")\n'
         'rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="first-1")\n'
@@ -18,16 +19,17 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
     ],
     wrong={
         "instance-left": Wrong(
-            "!aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot",
+            'try:\n    rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)\n'
+            "except rds.exceptions.ClientError as error:\n    print(error)",
             (
-                "The region won't delete a cluster that still has an instance. Delete the instance first. If your "
+                "You can't delete a cluster that still has an instance. Delete the instance first. If your "
                 "answer already does that, did the call end with an error?"
             ),
         ),
         "cluster-left": Wrong(
             delete_instances_code("first-1"),
-            "A cluster with no instances costs less, but it's still there, and so is its data. Delete it, too. "
-            "Did the call fail with an error about a final snapshot? Pass `SkipFinalSnapshot=True`.",
+            "The instance is gone, but the cluster still stores its data. Add the `rds.delete_db_cluster` call, with "
+            "`SkipFinalSnapshot=True`. To run the cell again, put `#` in front of the lines that delete the instance.",
             create_instances_code("first-1"),
         ),
         "stopped": Wrong(
@@ -45,7 +47,7 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
         "b",
         "You can't delete a cluster while it still has instances.",
         tempting="**a**. On a laptop, deleting a folder deletes what's in it.",
-        ask="What's the most expensive thing you've ever deleted by accident? Would a refusal have helped?",
+        ask="What's the most expensive thing you've ever deleted by accident? What would have prevented it?",
     ),
 )
 def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
@@ -55,15 +57,15 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
         if not region.events(CLUSTER):
             raise Mistake(
                 "never-there",
-                f"The region has never had a cluster `{CLUSTER}`.",
-                "A cluster that you created and then removed.",
+                f"The lab has never had a cluster `{CLUSTER}`.",
+                "A cluster that you created and then deleted.",
                 "Start with 00.2.",
             )
         if not region.events(INSTANCE, "db-instance"):
             raise Mistake(
                 "never-two",
                 f"`{CLUSTER}` is gone, but it never had an instance `{INSTANCE}`.",
-                "Both, created and then removed.",
+                "Both, created and then deleted.",
                 "Create the cluster again (00.2), and then its instance (00.3).",
             )
         return Passed(f"`{INSTANCE}` and `{CLUSTER}` are gone.")
@@ -86,8 +88,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
             "not-gone-yet",
             f"Still being deleted: `{format_names(remaining)}`.",
             "Neither the instance nor the cluster.",
-            "Wait until it's gone, and then delete the cluster. The region won't delete a cluster that has "
-            "an instance.",
+            "Wait until it's gone, and then delete the cluster.",
         )
     if remaining:
         raise Mistake(
@@ -100,8 +101,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
             "protected",
             f"`{CLUSTER}` is still there, and has deletion protection.",
             "Neither the instance nor the cluster.",
-            f"Turn that off first: `aws rds modify-db-cluster --db-cluster-identifier {CLUSTER} "
-            "--no-deletion-protection`.",
+            f'Turn that off first: `rds.modify_db_cluster(DBClusterIdentifier="{CLUSTER}", DeletionProtection=False)`.',
         )
     raise Mistake(
         "cluster-left", f"The cluster `{CLUSTER}` is still there.", "Neither the instance nor the cluster."

@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 from datetime import datetime
 
-from aurora_lab.course.exercises import Evidence, Mistake, need
-from aurora_lab.course.region_view import Login, RegionView, SqlError
+from aurora_lab.course.exercises import Mistake
+from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 
-from ..common import describe_variable, from_epoch, parse_number, unwrap_singleton
+from ..common import count_connections, from_epoch
 
 CLUSTER = "bakery"
 LOGIN = Login("baker", "fresh-bread-1", "bakery")
@@ -56,7 +56,7 @@ def require_all_orders(orders: dict[int, Order], first: int, last: int) -> dict[
             "too-few",
             f"Of orders {first} to {last}, {len(orders)} are stored.",
             f"All {expected_count}.",
-            "`take_orders` includes the last number. Did it give up before the end?",
+            "Check the first and last numbers that you passed to `lab.take_orders`, and read what it printed.",
         )
     return orders
 
@@ -92,47 +92,18 @@ def completed_failovers(region: RegionView, since: datetime) -> list[tuple[datet
     ]
 
 
-def read_psql_number(evidence: Evidence, name: str) -> float:
-    """Read a variable as a number. If psql printed something else, raise a Mistake that explains why."""
-    value = need(evidence, name)
-    expected = "One number, as `psql -At` prints it."
-    if value == []:
-        raise Mistake(
-            "nothing-printed",
-            f"`{name}` is an empty list: psql printed nothing.",
-            expected,
-            "Was its statement empty? In a line that uses `$WRITER`, Python variables come out empty: write out "
-            "the statement, or put it into `os.environ`.",
-        )
-    if '"{"' in str(value):
-        raise Mistake(
-            "braces",
-            describe_variable(name, value),
-            expected,
-            "In a line that uses `$WRITER`, `{...}` isn't replaced by a Python variable: write out the statement, "
-            "or put it into `os.environ`.",
-        )
-    if isinstance(unwrap_singleton(value), list) or "error" in str(value).lower():
-        raise Mistake(
-            "not-a-number",
-            describe_variable(name, value),
-            expected,
-            "If it's an error, read what it says: the SQL after `-c` belongs in double quotes. If it's rows, count "
-            "them with `count(*)`. `psql -At` prints just the value.",
-        )
-    return parse_number(value, name)
+def has_connected_since(region: RegionView, cluster: Document, since: datetime) -> bool:
+    """Return whether a client has connected to any of the cluster's endpoints since the given time."""
+    instances = region.instances(CLUSTER).values()
+    hosts = [cluster["Endpoint"], cluster["ReaderEndpoint"]]
+    hosts += [instance["Endpoint"]["Address"] for instance in instances if "Endpoint" in instance]
+    return any(count_connections(region, host, since) for host in hosts)
 
 
-def psql_code(statement: str) -> str:
-    return f'!psql -q -h "$WRITER" -c "{statement}"\n'
-
-
-def psql_capture_code(variable: str, statement: str) -> str:
-    return f'{variable} = !psql -h "$WRITER" -Atc "{statement}"\n'
+def query_code(statement: str, variable: str = "") -> str:
+    assignment = f"{variable} = " if variable else ""
+    return f'{assignment}lab.query(cluster_endpoint, "{statement}")\n'
 
 
 def modify_cluster_code(arguments: str) -> str:
     return f'rds.modify_db_cluster(DBClusterIdentifier="bakery", {arguments})\n'
-
-
-QUERY_WRITER_CODE = psql_capture_code("who", "select aurora_db_instance_identifier()")

@@ -3,7 +3,7 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import from_epoch, require_cluster, require_writer
+from ..common import from_epoch, read_number, require_cluster, require_writer
 from .common import (
     CLUSTER,
     FIRST_ORDER,
@@ -11,62 +11,65 @@ from .common import (
     RESTARTED_EVENT,
     event_times,
     fetch_orders,
-    psql_capture_code,
-    psql_code,
-    read_psql_number,
+    has_connected_since,
+    query_code,
     require_all_orders,
     time_range,
 )
 
 SHUTDOWN_EVENT = "DB instance shutdown."
 LAST_OPENING_ORDER = 20
-"""The orders up to this one are taken when the shop opens, before the exercise."""
+"""Notebooks of earlier releases take the orders up to this one before the exercise."""
 
-_TRUNCATE_ORDERS = psql_code("truncate orders")
-_COUNT_MISSING = psql_capture_code("missing", "select 200 - count(*) from orders where id <= 200")
-_ORDERS_WITH_CRASH = 'wait = take_orders(1, 200, fault="instance bakery-1")\n'
+_TRUNCATE_ORDERS = query_code("truncate orders")
+_COUNT_MISSING = query_code("select 200 - count(*) from orders where id <= 200", "missing")
+_ORDERS_WITH_CRASH = 'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="instance bakery-1")\n'
 
 
 @exercise(
     "01.1",
-    "Crash, and count",
+    "Crash the instance",
     leaves="""
-bakery.ask("insert into orders select generate_series(1, 200)")
+bakery.query("insert into orders select generate_series(1, 200)")
 """,
     hints=[
-        "`take_orders` takes three arguments: the first number, the last one, and what goes wrong halfway through.",
-        "You can only count the orders that are there, so subtract. `count(*)` of the orders up to 200 tells you "
-        "how many there are, and `name = !command` stores what a command prints.",
+        "For `wait`, copy the call from the task. For `missing`, call `lab.query(cluster_endpoint, sql)`.",
+        "`count(*)` tells you how many orders are in the table. Subtract that from 200, inside the SQL.",
         "Almost the whole answer:\n"
-        'wait = take_orders(1, 200, fault="...")\n'
-        'missing = !psql -h "$WRITER" -Atc "select 200 - ... from orders where id <= 200"',
+        'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="...")\n'
+        'missing = lab.query(cluster_endpoint, "select 200 - ... from orders")',
     ],
     wrong={
         "no-crash": Wrong(
-            "wait = take_orders(1, 200)\n" + _COUNT_MISSING,
-            "The shop had a quiet day: nothing was killed while orders were coming in. Empty the table with "
-            "`truncate orders`, then pass the fault to `take_orders`.",
+            "wait = lab.take_orders(cluster_endpoint, 1, 200)\n" + _COUNT_MISSING,
+            'Pass `fault="instance bakery-1"` to `lab.take_orders`. Keep the cell\'s first line, which deletes the '
+            "orders of earlier attempts.",
             _TRUNCATE_ORDERS,
         ),
         "shut-down": Wrong(
-            "wait = take_orders(1, 100)\n"
+            "wait = lab.take_orders(cluster_endpoint, 1, 100)\n"
             'rds.reboot_db_instance(DBInstanceIdentifier="bakery-1")\n'
             'rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="bakery-1")\n'
-            "wait = take_orders(101, 200)\n" + _COUNT_MISSING,
-            "A reboot is polite: PostgreSQL writes everything to disk before it shuts down. A crash doesn't. Empty "
-            "the table with `truncate orders`, and let `take_orders` cause the fault.",
+            "wait = lab.take_orders(cluster_endpoint, 101, 200)\n" + _COUNT_MISSING,
+            "A reboot isn't a crash: PostgreSQL writes everything to disk before it shuts down. Use the `fault` "
+            "argument of `lab.take_orders` instead.",
             _TRUNCATE_ORDERS,
         ),
         "nobody-waited": Wrong(
-            'wait = take_orders(1, 200)\nlab.fault("instance", "bakery-1")\ntake_orders(201, 240)\n'
-            + _COUNT_MISSING,
-            "You pulled the plug after closing time. Empty the table with `truncate orders`, and make the crash "
-            "happen halfway through: `take_orders` can do that.",
+            'wait = lab.take_orders(cluster_endpoint, 1, 200)\nlab.fault("instance", "bakery-1")\n'
+            "lab.take_orders(cluster_endpoint, 201, 240)\n" + _COUNT_MISSING,
+            "The crash came too late to affect these orders. Delete them, as the cell's first line does, and use "
+            "the `fault` argument of `lab.take_orders`.",
             _TRUNCATE_ORDERS,
         ),
         "other-count": Wrong(
-            _ORDERS_WITH_CRASH + psql_capture_code("missing", "select count(*) from orders where id <= 200"),
-            "That's how many orders are there. You want the number that aren't, so subtract it from 200.",
+            _ORDERS_WITH_CRASH + query_code("select count(*) from orders where id <= 200", "missing"),
+            "Count the orders up to number 200, and subtract that count from 200.",
+            _TRUNCATE_ORDERS,
+        ),
+        "constant": Wrong(
+            _ORDERS_WITH_CRASH + "missing = 0\n",
+            "Get the number from the database: run your count with `lab.query` after `lab.take_orders` has returned.",
             _TRUNCATE_ORDERS,
         ),
     },
@@ -74,10 +77,10 @@ bakery.ask("insert into orders select generate_series(1, 200)")
     prediction=Prediction(
         "abc",
         "c",
-        "Writes go synchronously to storage nodes in three AZs [1.3]. Nothing was stored only on the "
-        "instance that crashed.",
+        "Aurora confirms a write only after the cluster volume has stored it [1.3]. No confirmed order existed only "
+        "on the instance that crashed.",
         tempting="**b**. Anyone who has lost a file in a power outage expects to lose the last second.",
-        ask='What does "confirmed" have to mean, so that you can rely on it?',
+        ask='What does "confirmed" have to mean before you can rely on it?',
     ),
 )
 def check_crash(region: RegionView, evidence: Evidence) -> Passed:
@@ -94,8 +97,8 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
     if event_times(region, "bakery-1", SHUTDOWN_EVENT, since=since):
         raise Mistake(
             "shut-down",
-            "The event log says `DB instance shutdown.`: bakery-1 got a warning, and had time to finish.",
-            "A server that's killed while orders are coming in.",
+            "The events of bakery-1 show a clean shutdown.",
+            "A crash while orders are coming in.",
         )
     # The restart event of an earlier crash may be logged only after these orders began, so check the server's start
     # time too.
@@ -114,17 +117,21 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
             "bakery-1 was restarted after the last of these orders.",
             "Orders before the crash, and orders after it.",
         )
-    missing = read_psql_number(evidence, "missing")
+    missing = read_number(evidence, "missing")
     if missing != LAST_ORDER - FIRST_ORDER + 1 - len(orders):
         raise Mistake(
             "other-count",
             f"`missing` is {missing:g}; the table has {len(orders)} of the {LAST_ORDER} orders.",
             "How many of orders 1 to 200 are not in the table.",
         )
+    if not has_connected_since(region, cluster, until):
+        raise Mistake(
+            "constant", "No query has run since the last order was taken.", "A query that counts the orders."
+        )
     orders_after = sum(order.taken_at > recovered_at for order in orders.values())
     return Passed(
-        f"{len(orders) - orders_after} orders were taken before bakery-1 was back and {orders_after} after, and "
-        f"none of the {LAST_ORDER} is missing. One customer waited {read_psql_number(evidence, 'wait'):g} s."
+        f"{len(orders) - orders_after} orders were taken before the crash and {orders_after} after it, and "
+        f"none of the {LAST_ORDER} is missing. The downtime was {read_number(evidence, 'wait'):g} s."
     )
 
 

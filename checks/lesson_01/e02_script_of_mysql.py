@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..common import format_names, require_available_writer, require_cluster
-from .common import CLUSTER, LOGIN, psql_code
+from .common import CLUSTER, LOGIN, query_code
 
 CUSTOMERS = {"Ada", "Grace"}
 
@@ -10,18 +10,14 @@ _CREATE_CUSTOMERS = (
     "create table customers (id integer generated always as identity primary key, name varchar(40));"
 )
 _INSERT_CUSTOMERS = "insert into customers (name) values ('Ada'), ('Grace');"
-_DROP_CUSTOMERS = psql_code("drop table customers")
-
-
-def _run_script_code(script: str) -> str:
-    return f'os.environ["SCRIPT"] = """{script}"""\n!psql -h "$WRITER" -c "$SCRIPT"\n'
+_DROP_CUSTOMERS = query_code("drop table customers")
 
 
 @exercise(
     "01.2",
-    "Find the mistakes",
+    "Run a MySQL script",
     hints=[
-        "psql points at the first thing it doesn't understand. Two things in this script exist only in MySQL.",
+        "The error points to the first thing that PostgreSQL doesn't understand. The script uses two MySQL features.",
         "Remove the backticks around the names, in both statements. Where MySQL has `auto_increment`, PostgreSQL "
         "has `generated always as identity`.",
         "Almost the whole answer:\n"
@@ -30,23 +26,24 @@ def _run_script_code(script: str) -> str:
     ],
     wrong={
         "no-table": Wrong(
-            _run_script_code(_CREATE_CUSTOMERS + _INSERT_CUSTOMERS.replace("customers", "`customers`")),
-            "Did one of the two statements still fail? `psql -c` sends both as one transaction, so if one fails, "
-            "the other is rolled back, too.",
+            "try:\n    "
+            + query_code(_CREATE_CUSTOMERS + _INSERT_CUSTOMERS.replace("customers", "`customers`"))
+            + "except psycopg.Error as error:\n    print(error)\n",
+            "If your cell ended with an error, read the message. The statements run in one transaction, so if one "
+            "fails, the others are rolled back too.",
         ),
         "no-number-by-itself": Wrong(
-            _run_script_code(
+            query_code(
                 "create table customers (id integer primary key, name varchar(40));"
                 "insert into customers values (1, 'Ada'), (2, 'Grace');"
             ),
-            "You've entered the numbers by hand. MySQL's `auto_increment` did that automatically; in PostgreSQL, "
-            "it's `generated always as identity`. Drop the table and create it again.",
+            "Put `generated always as identity` where the original script has `auto_increment`, and run the cell "
+            "again.",
             _DROP_CUSTOMERS,
         ),
         "no-rows": Wrong(
-            _run_script_code(_CREATE_CUSTOMERS),
-            "The table is right, but it's empty. The script's second statement is missing; remove its backticks, "
-            "too.",
+            query_code(_CREATE_CUSTOMERS),
+            "The table is correct, but rows are missing. Keep the script's `insert`, and remove its backticks too.",
             _DROP_CUSTOMERS,
         ),
     },
@@ -83,8 +80,8 @@ def check_ported_mysql_script(region: RegionView, _evidence: Evidence) -> Passed
     if not columns["id"]:
         raise Mistake(
             "no-number-by-itself",
-            "The column `id` is a plain column.",
-            "A column that PostgreSQL numbers automatically.",
+            "The column `id` isn't generated automatically.",
+            "An `id` that PostgreSQL generates.",
         )
     try:
         rows = region.query(require_cluster(region, CLUSTER)["Endpoint"], "select name from customers", LOGIN)
@@ -99,4 +96,4 @@ def check_ported_mysql_script(region: RegionView, _evidence: Evidence) -> Passed
         raise Mistake(
             "no-rows", f"`customers` has: {format_names(customers)}.", f"{format_names(CUSTOMERS)}."
         )
-    return Passed(f"`customers` numbers its rows automatically, and has {format_names(customers)}.")
+    return Passed(f"`customers` generates its ids, and contains {format_names(customers)}.")

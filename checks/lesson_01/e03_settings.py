@@ -15,12 +15,11 @@ _RESET_SETTINGS = modify_cluster_code(
 
 @exercise(
     "01.3",
-    "Change what you can change",
+    "Change the settings",
     leaves="",
     hints=[
-        "You'll find the names of the settings in what the first cell of part 3 printed.",
-        "`BackupRetentionPeriod` is in days, and `PreferredMaintenanceWindow` is a string in the format that the "
-        "cell above printed. `DBClusterIdentifier` names the cluster.",
+        "Copy the `rds.modify_db_cluster` call from the cell above, and change its arguments.",
+        "`BackupRetentionPeriod` is a number of days. `PreferredMaintenanceWindow` is a string, and Monday is `Mon`.",
         "Almost the whole answer:\n"
         'rds.modify_db_cluster(DBClusterIdentifier="bakery", BackupRetentionPeriod=...,\n'
         '    PreferredMaintenanceWindow="Mon:03:00-...")',
@@ -33,15 +32,13 @@ _RESET_SETTINGS = modify_cluster_code(
         ),
         "other-days": Wrong(
             modify_cluster_code(f"BackupRetentionPeriod=35, {_MONDAY_WINDOW}"),
-            "That isn't the number of days she asked for. Only the first day is free [8.36], and how far back "
-            "she can go is her decision.",
+            "The owner asked for seven days. Set `BackupRetentionPeriod` to that number.",
             _RESET_SETTINGS,
         ),
         "other-window": Wrong(
             modify_cluster_code("BackupRetentionPeriod=7"),
-            "The backups are what she wanted. But the maintenance window isn't Monday from 3 to 4 a.m. (UTC) "
-            "yet: set `PreferredMaintenanceWindow`, too. (If the API says that two windows overlap, move "
-            "`PreferredBackupWindow` out of the way.)",
+            "The retention period is correct. Now set `PreferredMaintenanceWindow` too. If the API says that two "
+            "windows overlap, also change `PreferredBackupWindow`.",
             _RESET_SETTINGS,
         ),
     },
@@ -51,7 +48,7 @@ _RESET_SETTINGS = modify_cluster_code(
         "In Aurora, automated backups are always on: you can keep them for 1 to 35 days, but not 0. RDS "
         "allows 0 [11.1].",
         tempting="**a**. On RDS, people do it for test databases.",
-        ask="Who has needed a backup of something they thought wasn't worth one?",
+        ask="Have you ever needed a backup of a database that seemed unimportant?",
         question="The owner of a shop that runs on Aurora wants to save money. Can she turn automated backups "
         "off, by setting the retention period to 0 days?",
     ),

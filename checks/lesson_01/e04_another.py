@@ -9,69 +9,74 @@ from .common import (
     LAST_ORDER,
     event_times,
     fetch_orders,
+    has_connected_since,
     require_all_orders,
 )
 
 CREATED_EVENT = "DB instance created."
 
-_ADD_BAKERY_1 = 'add("bakery-1", "us-west-2a")\n'
+_ADD_BAKERY_1 = 'bakery.add_instance("bakery-1", "us-west-2a")\n'
+_ADD_BAKERY_2 = 'bakery.add_instance("bakery-2", "us-west-2b")\n'
+_DELETE_BAKERY_1 = 'bakery.delete_instances("bakery-1")\n'
+_DELETE_BAKERY_2 = 'bakery.delete_instances("bakery-2")\n'
 
 
 @exercise(
     "01.4",
-    "Another computer",
+    "Replace the instance",
     leaves="""
 import time
 
-remove("bakery-1")
-add("bakery-2", "us-west-2b")
-while bakery.ask("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
+bakery.delete_instances("bakery-1")
+bakery.add_instance("bakery-2", "us-west-2b")
+while bakery.query("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
     time.sleep(0.1)  # the next exercise counts them
 """,
     hints=[
-        "First remove the only instance, and only then add another one.",
-        '`remove("bakery-1")` waits until it\'s gone. Look at `lab.map()` before you go on.',
+        "Write one line for each step. Delete the old instance before you add the new one.",
+        "The lesson's first cell shows how to call `bakery.add_instance`. Run the query with `lab.query`.",
         "Almost the whole answer:\n"
-        'remove("bakery-1")\n'
-        'add("bakery-2", "us-west-...")\n'
-        '!psql -h "$WRITER" -c "select count(*) from orders"',
+        'bakery.delete_instances("bakery-1")\n'
+        'bakery.add_instance("bakery-2", "us-west-...")\n'
+        'lab.query(cluster_endpoint, "select ...")',
     ],
     wrong={
         "still-there": Wrong(
-            'add("bakery-2", "us-west-2b")\n',
-            "As long as bakery-1 is there, the new instance is just a reader, and nothing has been taken away. "
-            "Remove both, and then add bakery-2.",
-            'remove("bakery-2")\n',
+            _ADD_BAKERY_2,
+            "The experiment needs a moment without any instance. Delete bakery-1, and any other instance, before "
+            "you add bakery-2.",
+            _DELETE_BAKERY_2,
         ),
         "never-empty": Wrong(
-            'add("bakery-2", "us-west-2b")\nremove("bakery-1")\n',
-            (
-                "The volume was never without an instance. Take the last one away: remove bakery-2, look at the map, "
-                "and add it again."
-            ),
-            _ADD_BAKERY_1 + 'remove("bakery-2")\n',
+            _ADD_BAKERY_2 + _DELETE_BAKERY_1,
+            "The cluster always had an instance. Delete bakery-2, add it again, and then run the query.",
+            _ADD_BAKERY_1 + _DELETE_BAKERY_2,
         ),
         "no-instance": Wrong(
-            'remove("bakery-1")\n',
-            "Take a moment to look at this: a cluster that holds 200 orders, and nothing that can read them. Now "
-            "add bakery-2.",
+            _DELETE_BAKERY_1,
+            "Step 1 is done, so put `#` in front of that line. Now add bakery-2, and run the query.",
             _ADD_BAKERY_1,
         ),
         "other-az": Wrong(
-            'remove("bakery-1")\nadd("bakery-2", "us-west-2c")\n',
-            "Any AZ would work, because the volume is in all three. But the readers in 01.5 use the other two, "
-            "so remove bakery-2 and add it in us-west-2b.",
-            'remove("bakery-2")\n' + _ADD_BAKERY_1,
+            _DELETE_BAKERY_1 + 'bakery.add_instance("bakery-2", "us-west-2c")\n',
+            "Any AZ would work, because the volume spans all three. But 01.5 uses the other two, so delete bakery-2, "
+            "and add it in us-west-2b.",
+            _DELETE_BAKERY_2 + _ADD_BAKERY_1,
+        ),
+        "skipped-query": Wrong(
+            _DELETE_BAKERY_1 + _ADD_BAKERY_2,
+            "Only step 3 is left. Put `#` in front of the lines for steps 1 and 2, and run the query with `lab.query`.",
+            _DELETE_BAKERY_2 + _ADD_BAKERY_1,
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
         "The data is in the cluster volume, which belongs to the cluster, not to an instance [1.1].",
-        tempting="**a**. With one server and one disk, that's how it ends.",
-        ask="Where's the data, if it isn't on the computer that took the orders?",
-        question="A cluster has 200 orders and a single instance. You delete that instance. Where are the "
-        "orders now?",
+        tempting="**a**. That is what happens when you delete an ordinary server with its disk.",
+        ask="Where is the data, if it isn't on the server that took the orders?",
+        question="A cluster has 200 orders and a single instance. You delete that instance. What happens to the "
+        "orders?",
     ),
 )
 def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passed:
@@ -83,7 +88,7 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
     instances = region.instances(CLUSTER)
     if "bakery-1" in instances:
         status = instances["bakery-1"]["DBInstanceStatus"]
-        raise Mistake("still-there", f"`bakery-1` is still there ({status}).", "`bakery-2` alone.")
+        raise Mistake("still-there", f"`bakery-1` is still there ({status}).", "Only `bakery-2`.")
     deletion_times, creation_times = (
         event_times(region, "bakery-1", DELETED_EVENT),
         event_times(region, "bakery-2", CREATED_EVENT),
@@ -96,7 +101,10 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
         )
     if "bakery-2" not in instances:
         raise Mistake(
-            "other-name", f"The instances: {format_names(instances)}.", "`bakery-2`, in us-west-2b."
+            "other-name",
+            f"The instances: {format_names(instances)}.",
+            "`bakery-2`, in us-west-2b.",
+            "Later exercises need that name. Delete this instance, and add bakery-2.",
         )
     zone = instances["bakery-2"]["AvailabilityZone"]
     if zone != "us-west-2b":
@@ -111,6 +119,10 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
     orders = require_all_orders(
         fetch_orders(region, writer, FIRST_ORDER, LAST_ORDER), FIRST_ORDER, LAST_ORDER
     )
+    if not has_connected_since(region, cluster, instances["bakery-2"]["InstanceCreateTime"]):
+        raise Mistake(
+            "skipped-query", "No query has run on `bakery-2` yet.", "A query that counts the orders."
+        )
     taken_by = sorted({order.taken_by for order in orders.values()})
     return Passed(
         f"{writer} in {zone} shows {len(orders)} orders. They were taken by {format_names(taken_by)}, which is gone."

@@ -1,47 +1,55 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, require_available_writer, require_cluster
-from .common import CLUSTER, LOGIN, READER_ZONES, psql_capture_code, read_psql_number
+from ..common import format_names, read_number, require_available_writer, require_cluster
+from .common import CLUSTER, LOGIN, READER_ZONES, has_connected_since, query_code
 
 COPIES = 6
 
 _COUNT_NODES_QUERY = "select count(*) from aurora_lab_storage_nodes()"
-_ADD_READERS = 'add("bakery-3", "us-west-2c")\nadd("bakery-4", "us-west-2a")\n'
-_REMOVE_READERS = 'remove("bakery-3")\nremove("bakery-4")\n'
+_COUNT_INSTANCES_QUERY = "select count(*) from aurora_replica_status()"
+_ADD_FIRST_READER = 'bakery.add_instance("bakery-3", "us-west-2c")\n'
+_ADD_READERS = _ADD_FIRST_READER + 'bakery.add_instance("bakery-4", "us-west-2a")\n'
+_DELETE_READERS = 'bakery.delete_instances("bakery-3", "bakery-4")\n'
 
 
 @exercise(
     "01.5",
-    "Measure it",
+    "Count the copies",
     hints=[
-        "You run the same count both times. Only the number of instances changes in between.",
-        'Add readers between two psql calls: `before = !psql -h "$WRITER" -Atc "select count(*) from ..."`, then add.',
+        "You need four lines: a query, two new instances, and the same query again.",
+        "The first line is `before = lab.query(cluster_endpoint, count_copies)`. Add the readers as in 01.4.",
         "Almost the whole answer:\n"
-        'before = !psql -h "$WRITER" -Atc "select count(*) from aurora_lab_storage_nodes()"\n'
-        'add("bakery-3", "us-west-2c")\n'
-        "... the other reader, and the same count into `after`",
+        "before = lab.query(cluster_endpoint, count_copies)\n"
+        'bakery.add_instance("bakery-3", "us-west-2c")\n'
+        "bakery.add_instance(..., ...)\n"
+        "after = ...",
     ],
     wrong={
         "no-reader": Wrong(
-            psql_capture_code("before", _COUNT_NODES_QUERY) + psql_capture_code("after", _COUNT_NODES_QUERY),
-            "Both counts are from a cluster with one instance. Add the two readers in between.",
+            query_code(_COUNT_NODES_QUERY, "before") + query_code(_COUNT_NODES_QUERY, "after"),
+            "Add the two readers between the two counts, with `bakery.add_instance`.",
         ),
         "one-reader": Wrong(
-            psql_capture_code("before", _COUNT_NODES_QUERY)
-            + 'add("bakery-3", "us-west-2c")\n'
-            + psql_capture_code("after", _COUNT_NODES_QUERY),
-            "One reader would be enough to see it. But later exercises need the second one, so add bakery-4 and "
-            "count again.",
-            'remove("bakery-3")\n',
+            query_code(_COUNT_NODES_QUERY, "before")
+            + _ADD_FIRST_READER
+            + query_code(_COUNT_NODES_QUERY, "after"),
+            "Later exercises need both readers. Add the missing one, and put `#` in front of the line that adds the "
+            "other.",
+            'bakery.delete_instances("bakery-3")\n',
         ),
         "counted-instances": Wrong(
-            psql_capture_code("before", "select count(*) from aurora_replica_status()")
+            query_code(_COUNT_INSTANCES_QUERY, "before")
             + _ADD_READERS
-            + psql_capture_code("after", "select count(*) from aurora_replica_status()"),
-            "`aurora_replica_status()` has a row for each instance. The storage nodes are rows of "
-            "`aurora_lab_storage_nodes()`.",
-            _REMOVE_READERS,
+            + query_code(_COUNT_INSTANCES_QUERY, "after"),
+            "Those are the numbers of instances. To count storage nodes, run the query in `count_copies`.",
+            _DELETE_READERS,
+        ),
+        "constant": Wrong(
+            _ADD_READERS + "before, after = 6, 6\n",
+            "Get `after` from the database. Put `#` in front of the lines that add the readers, and run the query in "
+            "`count_copies`.",
+            _DELETE_READERS,
         ),
     },
     variables=("before", "after"),
@@ -49,38 +57,53 @@ _REMOVE_READERS = 'remove("bakery-3")\nremove("bakery-4")\n'
         "abc",
         "b",
         "There are six copies, two in each of three AZs [1.4], no matter how many instances you have [1.2].",
-        tempting="**c**. It's a sensible guess: six copies for each instance.",
-        ask="What would each new reader cost if it needed copies of its own?",
+        tempting="**c**. In other databases, each server has its own storage.",
+        ask="What would each new reader cost if it needed its own copies?",
     ),
 )
 def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that two readers were added in other AZs, and that both storage node counts are six."""
-    writer = require_available_writer(region, require_cluster(region, CLUSTER))
+    """Check that two instances were added in other AZs, and that both storage node counts are six.
+
+    The instances' roles don't matter, because a later failover changes them.
+    """
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_available_writer(region, cluster)
     instances = region.instances(CLUSTER)
-    readers = set(instances) - {writer}
-    if not readers:
+    if len(instances) == 1:
         raise Mistake("no-reader", f"`{writer}` is the only instance.", "Two readers as well.")
-    if readers != set(READER_ZONES):
-        mistake_name = "one-reader" if readers < set(READER_ZONES) else "other-names"
+    if absent := READER_ZONES.keys() - instances.keys():
         raise Mistake(
-            mistake_name, f"The readers: {format_names(readers)}.", f"{format_names(READER_ZONES)}."
+            "one-reader" if len(absent) == 1 else "other-names",
+            f"The instances: {format_names(instances)}.",
+            f"{format_names(absent)} as well.",
+            "Later exercises need the names from the task. Delete the other readers, and add these.",
         )
     zones = {name: instances[name]["AvailabilityZone"] for name in READER_ZONES}
     if zones != READER_ZONES:
         seen = ", ".join(f"{name} in {zone}" for name, zone in zones.items())
-        raise Mistake("other-azs", f"{seen}.", "bakery-3 in us-west-2c, bakery-4 in us-west-2a.")
+        raise Mistake(
+            "other-azs",
+            f"{seen}.",
+            "bakery-3 in us-west-2c, bakery-4 in us-west-2a.",
+            "An instance can't move to another AZ. Delete it with `bakery.delete_instances`, and add it again.",
+        )
     nodes = region.sql(
         writer, "select availability_zone from aurora_lab_storage_nodes()", database=LOGIN.database
     )
-    before, after = read_psql_number(evidence, "before"), read_psql_number(evidence, "after")
+    before, after = read_number(evidence, "before"), read_number(evidence, "after")
     if (before, after) == (1, 3):
-        raise Mistake("counted-instances", "`before` is 1 and `after` is 3.", "The number of log copies.")
+        raise Mistake("counted-instances", "`before` is 1 and `after` is 3.", "The number of storage nodes.")
     if (before, after) != (COPIES, len(nodes)):
         raise Mistake(
             "other-count",
             f"`before` is {before:g} and `after` is {after:g}; now there are {len(nodes)} storage nodes.",
-            "The number of log copies, before and after you add the readers.",
-            "Count the rows of `aurora_lab_storage_nodes()`: each is a copy. Several copies can share an AZ.",
+            "The number of storage nodes, before and after you add the readers.",
+            "Count the rows of `aurora_lab_storage_nodes()`. Each row is one copy.",
+        )
+    added_at = max(instances[name]["InstanceCreateTime"] for name in READER_ZONES)
+    if not has_connected_since(region, cluster, added_at):
+        raise Mistake(
+            "constant", "No query has run since the readers were added.", "A count after you add them."
         )
     return Passed(
         f"{len(nodes)} copies in {len({zone for (zone,) in nodes})} AZs, with one instance and with {len(instances)}."

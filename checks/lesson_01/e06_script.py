@@ -13,76 +13,80 @@ from ..common import (
     require_available_writer,
     require_cluster,
 )
-from .common import CLUSTER, fetch_orders, psql_code, time_range
+from .common import CLUSTER, fetch_orders, query_code, time_range
 
 ORDER_RANGE = (301, 330)
 READ_CONNECTIONS = 30
 RERUN_ADVICE = "Did the script stop early? Run its whole cell again, and read what it prints."
 
-_WRITER_HOST, _READER_HOST = 'os.environ["WRITER"]', 'os.environ["READER"]'
-_DELETE_ORDERS = psql_code("delete from orders where id between 301 and 330")
+_WRITER_HOST, _READER_HOST = "cluster_endpoint", "reader_endpoint"
+_ONE_READER_HOST = 'bakery.instances()["bakery-3"]["Endpoint"]["Address"]'
+_DELETE_ORDERS = query_code("delete from orders where id between 301 and 330")
 
 
 def _script_code(to_write: str, to_read: str) -> str:
     return f"""
 to_write, to_read = {to_write}, {to_read}
-TAKE = "insert into orders values (%s) on conflict do nothing"
 for number in range(301, 331):
+    host = to_write[number % len(to_write)]
     try:
-        with psycopg.connect(host=to_write[number % len(to_write)]) as shop:
-            shop.execute(TAKE, [number])
+        lab.query(host, "insert into orders values (%s) on conflict do nothing", number, retry=False)
     except psycopg.Error as error:
         print(error)
 for _ in range(30):
-    with psycopg.connect(host=to_read) as guest:
-        guest.execute("select count(*) from orders").fetchone()
+    lab.query(to_read, "select count(*) from orders")
 """
 
 
 @exercise(
     "01.6",
-    "Fix his script",
+    "Fix the script",
     hints=[
-        "Which host names keep leading to the right instance, even when the instances change roles?",
-        "A cluster has two endpoints: one leads to the writer, the other to the readers. They're in `$WRITER` "
-        "and `$READER`.",
-        'Almost the whole answer: `to_write = [os.environ["..."]]` and `to_read = os.environ["..."]`. '
-        "Keep the brackets: it's a list.",
+        "Which host names always point to the right instance, even after instances are replaced?",
+        "One endpoint points to the writer, and one to the readers. They are in the variables `cluster_endpoint` "
+        "and `reader_endpoint`.",
+        "Almost the whole answer: `to_write = [..._endpoint]` and `to_read = ..._endpoint`. Keep the brackets, "
+        "because `to_write` is a list.",
     ],
     wrong={
         "some-refused": Wrong(
-            _script_code('[item["Endpoint"]["Address"] for item in instances().values()]', _READER_HOST),
-            "Readers rejected the orders that went to them, and his script swallows the errors. Only the writer "
-            "takes orders, so send all of them to the writer endpoint.",
+            _script_code(
+                '[item["Endpoint"]["Address"] for item in bakery.instances().values()]', _READER_HOST
+            ),
+            "Only the writer accepts orders, and readers reject them. Send all orders to the cluster endpoint.",
             _DELETE_ORDERS,
         ),
         "none-stored": Wrong(
             _script_code(f"[{_READER_HOST}]", _READER_HOST),
-            "The reader endpoint leads to readers, and readers can't write. Send the orders to the writer endpoint.",
+            "Run the whole cell, and read the errors that it prints. Orders have to go to the cluster endpoint, "
+            "because readers can't write.",
         ),
         "readers-this-time": Wrong(
             _script_code(f"[{_WRITER_HOST}]", _READER_HOST) + _script_code(f"[{_READER_HOST}]", _READER_HOST),
-            "This time, the readers refused every order: the reader endpoint leads to them, and they can't write. Send "
-            "the orders to the writer endpoint.",
+            "The reader endpoint points to readers, which can't write. Send the orders to the cluster endpoint.",
             _DELETE_ORDERS,
         ),
         "one-writer-by-name": Wrong(
-            _script_code('[instances()["bakery-2"]["Endpoint"]["Address"]]', _READER_HOST),
-            "An instance's own name always leads to that instance, even when it's gone or has become a reader. "
-            "The writer endpoint always leads to the current writer. Run the script again with that.",
+            _script_code('[bakery.instances()["bakery-2"]["Endpoint"]["Address"]]', _READER_HOST),
+            "An instance endpoint stops working for writes when its instance is deleted or becomes a reader. Use the "
+            "cluster endpoint, which always points to the current writer.",
             _DELETE_ORDERS,
         ),
         "read-from-the-writer": Wrong(
-            _script_code(f"[{_WRITER_HOST}]", 'instances()["bakery-3"]["Endpoint"]["Address"]')
+            _script_code(f"[{_WRITER_HOST}]", _ONE_READER_HOST)
             + _script_code(f"[{_WRITER_HOST}]", _WRITER_HOST),
-            "The orders are safe, but the customers are still getting in the writer's way while two readers have "
-            "nothing to do. Have the customers read through the reader endpoint.",
+            "The writer is doing all the work while the readers are idle. Send the reads to the reader endpoint.",
             _DELETE_ORDERS,
         ),
         "one-reader-by-name": Wrong(
-            _script_code(f"[{_WRITER_HOST}]", 'instances()["bakery-3"]["Endpoint"]["Address"]'),
-            "An instance's own name always leads to that instance, even when it's gone or has become the writer. "
-            "The reader endpoint leads to whatever readers there are.",
+            _script_code(f"[{_WRITER_HOST}]", _ONE_READER_HOST),
+            "An instance endpoint stops working when its instance is deleted. Use the reader endpoint, which points to "
+            "the current readers.",
+            _DELETE_ORDERS,
+        ),
+        "skipped-reads": Wrong(
+            _script_code(f"[{_WRITER_HOST}]", _WRITER_HOST) + "to_read = reader_endpoint\n",
+            "The endpoints are correct, but the script hasn't run with them. Run the whole cell again.",
             _DELETE_ORDERS,
         ),
     },
@@ -93,9 +97,9 @@ for _ in range(30):
         "Only the writer accepts writes. The two readers reject them, and a rejected order isn't "
         "stored anywhere.",
         tempting="**c**. If each instance had its own storage, that's exactly what you'd get.",
-        ask="What would two readers that both accept writes do with the same order?",
+        ask="What could go wrong if two instances changed the same row at the same time?",
         question="A cluster has a writer and two readers. A script sends 30 orders, each to the next instance "
-        "in line. How many are stored?",
+        "in turn. How many are stored?",
     ),
 )
 def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
@@ -131,19 +135,19 @@ def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "readers-this-time",
             "The orders are there from an earlier run. Now the script sends them to the reader endpoint.",
-            "Each order through the writer endpoint.",
+            "Each order through the cluster endpoint.",
         )
     if hosts != {cluster["Endpoint"]}:
         raise Mistake(
             "one-writer-by-name",
             f"All orders are stored, but the script sends them to {format_names(map(str, to_write))}.",
-            "Each order through the writer endpoint.",
+            "Each order through the cluster endpoint.",
         )
     if (writer_connections := count_connections(region, cluster["Endpoint"], since).total()) < last - first:
         raise Mistake(
             "not-run",
-            f"All orders are stored, but only {writer_connections} connections came through the writer endpoint.",
-            "Each order through the writer endpoint.",
+            f"All orders are stored, but only {writer_connections} connections came through the cluster endpoint.",
+            "Each order through the cluster endpoint.",
             RERUN_ADVICE,
         )
     reader_endpoints = {
@@ -159,38 +163,40 @@ def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
         raise _wrong_read_host_mistake(region, cluster, to_read.lower())
     if read_counts.total() < READ_CONNECTIONS:
         raise Mistake(
-            "not-run",
+            "skipped-reads",
             f"All orders are stored, but only {read_counts.total()} connections came through the reader endpoint.",
-            f"{READ_CONNECTIONS} customers, through the reader endpoint.",
-            RERUN_ADVICE,
+            f"{READ_CONNECTIONS} reads through the reader endpoint.",
         )
     if read_counts[writer] == read_counts.total():
         raise Mistake(
-            "no-reader-left", f"The reader endpoint led to {writer}, the writer.", "A cluster with readers."
+            "no-reader-left",
+            f"The reader endpoint pointed to {writer}, the writer.",
+            "A cluster with readers.",
+            "Add the readers of 01.5, and run this cell again.",
         )
     return Passed(
-        f"{writer} took all {len(orders)} orders. The reader endpoint led its customers to readers: "
+        f"{writer} took all {len(orders)} orders. The reader endpoint sent the reads to readers: "
         f"{format_counts(read_counts)}."
     )
 
 
 def _wrong_read_host_mistake(region: RegionView, cluster: Document, to_read: str) -> Mistake:
     """Return the Mistake for a script that reads from a host other than a reader endpoint."""
-    expected = f"{READ_CONNECTIONS} customers, through the reader endpoint."
+    expected = f"{READ_CONNECTIONS} reads through the reader endpoint."
     if to_read == cluster["Endpoint"]:
         return Mistake(
             "read-from-the-writer",
-            "All orders are stored, but the customers read through the writer endpoint.",
+            "All orders are stored, but the reads go through the cluster endpoint.",
             expected,
         )
     for name, instance in region.instances(CLUSTER).items():
         if instance["Endpoint"]["Address"] == to_read:
             return Mistake(
-                "one-reader-by-name", f"All customers go to {name}, through its own name.", expected
+                "one-reader-by-name", f"All reads go to the instance endpoint of {name}.", expected
             )
     return Mistake(
         "other-name",
         f"All orders are stored, but `to_read` is {to_read[:80]}.",
         expected,
-        'The reader endpoint\'s name is in `$READER`: `os.environ["READER"]`.',
+        "Use the variable `reader_endpoint`, without quotes.",
     )

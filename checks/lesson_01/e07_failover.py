@@ -3,81 +3,84 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_counts, format_names, require_cluster, require_writer
+from ..common import format_counts, format_names, read_number, require_cluster, require_writer
 from .common import (
     CLUSTER,
-    QUERY_WRITER_CODE,
     RESTARTED_EVENT,
     Order,
     completed_failovers,
     event_times,
     fetch_orders,
-    psql_capture_code,
-    psql_code,
-    read_psql_number,
+    has_connected_since,
+    query_code,
     require_all_orders,
     time_range,
 )
 
 ORDER_RANGE = (501, 700)
 
-_COUNT_MISSING = psql_capture_code(
-    "missing", "select 200 - count(*) from orders where id between 501 and 700"
+_ORDERS_WITH_CRASH = (
+    'gap = lab.take_orders(cluster_endpoint, 501, 700, fault=f"instance {bakery.writer()}")\n'
 )
+_ORDERS_WITHOUT_CRASH = "gap = lab.take_orders(cluster_endpoint, 501, 700)\n"
+_COUNT_MISSING = query_code("select 200 - count(*) from orders where id between 501 and 700", "missing")
 _DELETE_ORDERS = """
-for name in instances():
+for name in bakery.instances():
     rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-""" + psql_code("delete from orders where id > 500")
+""" + query_code("delete from orders where id > 500")
 
 
 @exercise(
     "01.7",
-    "Measure the gap",
+    "Measure a failover",
     hints=[
-        "Do the same as in 01.1, with other numbers and the current writer: use `who` in the fault.",
-        '`who = !psql -h "$WRITER" -Atc "select aurora_db_instance_identifier()"` gives a list of one name. The fault '
-        'is then f"instance {who[0]}".',
+        "Copy your two lines from 01.1. Change the variable's name, the order numbers and the instance's name.",
+        'The fault is "instance " followed by the writer\'s name. The table also has older orders, so the count '
+        "needs a `where` clause.",
         "Almost the whole answer:\n"
-        'gap = take_orders(501, 700, fault=f"instance ...")\n'
-        'missing = !psql -h "$WRITER" -Atc "select 200 - count(*) from orders where id between ..."',
+        'gap = lab.take_orders(cluster_endpoint, 501, 700, fault="instance ...")\n'
+        'missing = lab.query(cluster_endpoint, "select 200 - count(*) from orders where id > ...")',
     ],
     wrong={
         "a-reader-died": Wrong(
-            QUERY_WRITER_CODE
-            + """
+            """
 import time
-reader = next(name for name in instances() if name != who[0])
-gap = take_orders(501, 700, fault=f"instance {reader}")
+reader = next(name for name in bakery.instances() if name != bakery.writer())
+gap = lab.take_orders(cluster_endpoint, 501, 700, fault=f"instance {reader}")
 for _ in range(100):
-    log = rds.describe_events(SourceType="db-instance", SourceIdentifier=reader)["Events"]
-    if log[-1]["Message"] == "DB instance restarted.":
+    if bakery.events(reader)[-1][1] == "DB instance restarted.":
         break
     time.sleep(0.1)
 """
             + _COUNT_MISSING,
-            "The shop didn't notice, because you killed a reader. Delete these orders with `delete from orders "
-            "where id > 500`, ask `$WRITER` which instance is the writer, and kill that instance.",
+            "A reader's crash doesn't affect writes. Use the name that `bakery.writer()` returns: the writer changes "
+            "with each failover.",
             _DELETE_ORDERS,
         ),
         "no-crash": Wrong(
-            "gap = take_orders(501, 700)\n" + _COUNT_MISSING,
-            "No instance was killed while these orders came in. Does the fault name one? `who` is a list, so its "
-            "name is `who[0]`. Delete these orders (`delete from orders where id > 500`), and try again.",
+            _ORDERS_WITHOUT_CRASH + _COUNT_MISSING,
+            "There was no failover during these orders. The cluster needs a reader, and `lab.take_orders` needs a "
+            "`fault` that names the current writer.",
             _DELETE_ORDERS,
         ),
         "nobody-waited": Wrong(
-            "gap = take_orders(501, 700)\n" + QUERY_WRITER_CODE + 'lab.fault("instance", who[0])\n'
-            "take_orders(701, 740)\n" + _COUNT_MISSING,
-            "These orders were stored before the writer died: it died too late, or they were left over from an earlier "
-            "try. Delete them (`delete from orders where id > 500`), ask again who the writer is, and kill it halfway "
-            "through.",
+            _ORDERS_WITHOUT_CRASH
+            + 'lab.fault("instance", bakery.writer())\nlab.take_orders(cluster_endpoint, 701, 740)\n'
+            + _COUNT_MISSING,
+            "These orders were all stored before the failover. Delete them, as the cell's first line does, and crash "
+            "the current writer with the `fault` argument.",
             _DELETE_ORDERS,
         ),
         "other-count": Wrong(
-            QUERY_WRITER_CODE
-            + 'gap = take_orders(501, 700, fault=f"instance {who[0]}")\n'
-            + psql_capture_code("missing", "select count(*) from orders where id between 501 and 700"),
-            "You've counted the orders that are there. Subtract that from 200 to see how many aren't.",
+            _ORDERS_WITH_CRASH
+            + query_code("select count(*) from orders where id between 501 and 700", "missing"),
+            "Count only orders 501 to 700, and subtract that count from 200. Each run crashes the writer, so check "
+            "its name before you run the cell again.",
+            _DELETE_ORDERS,
+        ),
+        "constant": Wrong(
+            _ORDERS_WITH_CRASH + "missing = 0\n",
+            "Ask the new writer: count the orders with `lab.query` after `lab.take_orders` has returned.",
             _DELETE_ORDERS,
         ),
     },
@@ -85,17 +88,18 @@ for _ in range(100):
     prediction=Prediction(
         "abc",
         "b",
-        "Readers follow asynchronously, but writes to storage are synchronous [1.3]. The promoted reader "
-        "has the volume [2.40].",
-        tempting="**a**. The reader never had those orders, so how could it show them?",
+        "The writer doesn't wait for readers, but it does wait for the volume [1.3]. The promoted reader uses the "
+        "same volume [2.40].",
+        tempting="**a**. The reader had never seen those orders, and with ordinary replication they would be lost.",
         ask="What lags: the data, or the reader's view of it?",
     ),
 )
 def check_failover(region: RegionView, evidence: Evidence) -> Passed:
     """Check that all orders are stored, and that two writers took them, with a failover in between."""
-    writer = require_writer(require_cluster(region, CLUSTER))
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
     orders = require_all_orders(fetch_orders(region, writer, *ORDER_RANGE), *ORDER_RANGE)
-    since = time_range(orders)[0]
+    since, until = time_range(orders)
     failovers = completed_failovers(region, since)
     if not failovers:
         crashed = [
@@ -106,30 +110,35 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
         if crashed:
             raise Mistake(
                 "a-reader-died",
-                f"Killed and restarted: {format_names(crashed)}. The writer kept running.",
-                "The writer dies while it's taking orders.",
+                f"Crashed and restarted: {format_names(crashed)}. The writer kept running.",
+                "The writer crashes while it's taking orders.",
             )
         raise Mistake(
             "no-crash",
-            f"All orders were taken by {_format_orders_per_instance(orders)}.",
-            "The writer dies halfway through.",
+            f"Orders taken: {_format_orders_per_instance(orders)}.",
+            "The writer crashes halfway through.",
         )
     new_writer = failovers[-1][1]
     if len({order.taken_by for order in orders.values()}) < 2:
         raise Mistake(
             "nobody-waited",
-            f"{new_writer} became the writer, but all orders were taken by {_format_orders_per_instance(orders)}.",
+            f"{new_writer} became the writer, but one instance took all orders: {_format_orders_per_instance(orders)}.",
             "Orders from both before and after the failover.",
         )
-    if read_psql_number(evidence, "missing") != 0:
+    if read_number(evidence, "missing") != 0:
         raise Mistake(
             "other-count",
-            f"`missing` is {read_psql_number(evidence, 'missing'):g}; the table has all {len(orders)} orders.",
+            f"`missing` is {read_number(evidence, 'missing'):g}; the table has all {len(orders)} orders.",
             "How many of orders 501 to 700 are not in the table.",
         )
+    if not has_connected_since(region, cluster, until):
+        raise Mistake(
+            "constant", "No query has run since the last order was taken.", "A query that counts the orders."
+        )
     return Passed(
-        f"{_format_orders_per_instance(orders)}. {new_writer} took over, no order is missing, and one customer waited "
-        f"{read_psql_number(evidence, 'gap'):g} s."
+        f"Orders taken: {_format_orders_per_instance(orders)}. {new_writer} took over, and no order is missing. "
+        "The downtime was "
+        f"{read_number(evidence, 'gap'):g} s."
     )
 
 

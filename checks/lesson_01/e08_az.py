@@ -3,108 +3,101 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import require_available_writer, require_cluster
+from ..common import read_number, require_available_writer, require_cluster
 from .common import (
     CLUSTER,
     DELETED_EVENT,
-    QUERY_WRITER_CODE,
     READER_ZONES,
     Order,
     completed_failovers,
     event_times,
     fetch_orders,
-    psql_code,
-    read_psql_number,
+    query_code,
     require_all_orders,
 )
 
 ORDER_RANGE = (801, 1000)
 
-_FIND_ZONES = (
-    QUERY_WRITER_CODE + 'zones = {name: item["AvailabilityZone"] for name, item in instances().items()}\n'
-)
-_FIND_READERS = "others = [name for name in zones if name != who[0]]\n"
-_FAIL_WRITER_AZ = 'gap = take_orders(801, 1000, fault=f"az {zones[who[0]]}")\n'
-_RESTORE_WRITER_AZ = 'lab.fault("az", zones[who[0]], "undo")\n'
+_FIND_ZONES = """
+zones = {name: item["AvailabilityZone"] for name, item in bakery.instances().items()}
+writer = bakery.writer()
+readers = [name for name in zones if name != writer]
+"""
+_DELETE_READER = "bakery.delete_instances(readers[0])\n"
 _RESET_CLUSTER = """
 for name in zones:
-    if name not in instances():
-        add(name, zones[name])
+    if name not in bakery.instances():
+        bakery.add_instance(name, zones[name])
 for name in zones:
     rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-take_orders(1001, 1001)
-""" + psql_code("delete from orders where id > 800")
+lab.take_orders(cluster_endpoint, 1001, 1001)
+""" + query_code("delete from orders where id > 800")
+
+
+def _fail_az_code(instance: str, options: str = "") -> str:
+    return f'gap = lab.take_orders(cluster_endpoint, 801, 1000, fault="az " + zones[{instance}], {options})\n'
+
+
+def _restore_az_code(instance: str) -> str:
+    return f'lab.fault("az", zones[{instance}], "undo")\n'
 
 
 @exercise(
     "01.8",
     "Prove it",
     hints=[
-        "She wants two things: the shop keeps selling, and it's cheap. What's the least you need so that "
-        "something can take over?",
-        "Remove one of the two readers. It doesn't matter which, because they're in different AZs. Then check "
-        "`lab.map()` to see which AZ the writer is in.",
-        "Almost the whole answer, if bakery-4 is a reader and the writer is in us-west-2c:\n"
-        'remove("bakery-4")\n'
-        'gap = take_orders(801, 1000, fault="az ...")\n'
+        "When the writer's AZ fails, another instance has to take over. How many readers does that take?",
+        "Delete one of the two readers. The cell above shows which AZ the writer is in.",
+        "Almost the whole answer, if bakery-4 is a reader:\n"
+        'bakery.delete_instances("bakery-4")\n'
+        'gap = lab.take_orders(cluster_endpoint, 801, 1000, fault="az ...")\n'
         'lab.fault("az", ..., "undo")',
     ],
     wrong={
         "one-too-many": Wrong(
-            _FIND_ZONES + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
-            "The shop kept selling, but she's paying for three instances. Would one reader be enough to take "
-            "over? Bring the AZ back, run `delete from orders where id > 800`, remove one reader, and try again.",
+            _FIND_ZONES + _fail_az_code("writer") + _restore_az_code("writer"),
+            "One reader is enough to take over. Run the cell above to see the current roles, delete a reader, and "
+            "try again.",
             _RESET_CLUSTER,
         ),
         "too-cheap": Wrong(
             _FIND_ZONES
-            + _FIND_READERS
-            + "remove(others[0])\nremove(others[1])\n"
-            + _FAIL_WRITER_AZ.replace(")\n", ", patience=3)\n")
-            + _RESTORE_WRITER_AZ,
-            "Your only instance went down with its AZ. Nothing was left to take over, and Aurora doesn't start a "
-            "new instance elsewhere [4.12]. Add a reader in another AZ, and try again.",
+            + "bakery.delete_instances(*readers)\n"
+            + _fail_az_code("writer", "patience=3")
+            + _restore_az_code("writer"),
+            "Without a reader, nothing can take over, and Aurora doesn't start an instance in another AZ for you "
+            "[4.12]. Add a reader in another AZ, and try again.",
             _RESET_CLUSTER,
         ),
         "the-readers-az": Wrong(
-            _FIND_ZONES
-            + _FIND_READERS
-            + "remove(others[0])\n"
-            + 'gap = take_orders(801, 1000, fault=f"az {zones[others[1]]}")\n'
-            + 'lab.fault("az", zones[others[1]], "undo")\n',
-            "It's no surprise that the shop keeps selling without its reader. Delete these orders (`delete from "
-            "orders where id > 800`), and make the other AZ fail.",
+            _FIND_ZONES + _DELETE_READER + _fail_az_code("readers[1]") + _restore_az_code("readers[1]"),
+            "That was the reader's AZ, so no failover was needed. Repeat steps 2 and 3 with the writer's AZ.",
             _RESET_CLUSTER,
         ),
         "nobodys-az": Wrong(
-            _FIND_ZONES
-            + _FIND_READERS
-            + "remove(others[0])\n"
-            + 'gap = take_orders(801, 1000, fault=f"az {zones[others[0]]}")\n'
-            + 'lab.fault("az", zones[others[0]], "undo")\n',
-            (
-                "None of her instances was in that AZ, so nothing had to take over. Delete these orders (`delete "
-                "from orders where id > 800`), and make the writer's own AZ fail."
-            ),
+            _FIND_ZONES + _DELETE_READER + _fail_az_code("readers[0]") + _restore_az_code("readers[0]"),
+            "The outage didn't affect any instance. Repeat steps 2 and 3 with the writer's AZ.",
+            _RESET_CLUSTER,
+        ),
+        "skipped-outage": Wrong(
+            _FIND_ZONES + _DELETE_READER + "gap = 1.0\n",
+            "The number of instances is right. Now test it: pass a `fault` with the writer's AZ to `lab.take_orders`.",
             _RESET_CLUSTER,
         ),
         "still-out": Wrong(
-            _FIND_ZONES + _FIND_READERS + "remove(others[0])\n" + _FAIL_WRITER_AZ,
-            (
-                "The shop is running on one instance, and no reader could take over if it failed. Bring the AZ back: "
-                '`lab.fault("az", "us-west-2a", "undo")`, with the name of the AZ that failed.'
-            ),
-            _RESTORE_WRITER_AZ + _RESET_CLUSTER,
+            _FIND_ZONES + _DELETE_READER + _fail_az_code("writer"),
+            'Only step 3 is left. In a new cell, run `lab.fault("az", ..., "undo")` with the AZ that failed.',
+            _restore_az_code("writer") + _RESET_CLUSTER,
         ),
     },
     variables=("gap",),
     prediction=Prediction(
         "abc",
         "b",
-        "Without a reader, Aurora recreates the instance in the same AZ. If that AZ is out, nothing happens until you "
+        "Without a reader, Aurora recreates the instance in the same AZ. If that AZ is down, nothing happens until you "
         "act [4.12]. One reader in another AZ is enough [4.16].",
         tempting="**a**. Many cloud services do restart somewhere else on their own.",
-        ask="What would you rather pay for: a reader in another AZ, or someone who wakes up at night?",
+        ask="What would you rather pay for: a reader in another AZ, or an engineer on call at night?",
     ),
 )
 def check_az_outage(region: RegionView, evidence: Evidence) -> Passed:
@@ -114,12 +107,12 @@ def check_az_outage(region: RegionView, evidence: Evidence) -> Passed:
     zones = {name: instance["AvailabilityZone"] for name, instance in instances.items()}
     seen = ", ".join(f"{name} in {zone}" for name, zone in sorted(zones.items()))
     if len(instances) > 2:
-        raise Mistake("one-too-many", f"Instances she pays for: {seen}.", "As few as possible.")
+        raise Mistake("one-too-many", f"Instances: {seen}.", "As few as possible.")
     if len(instances) < 2:
         raise Mistake(
             "too-cheap",
             f"Instances: {seen or 'none'}.",
-            "The fewest that keep the shop selling when an AZ fails.",
+            "The fewest that keep the shop open when an AZ fails.",
         )
     if len(set(zones.values())) < 2:
         raise Mistake("in-one-az", f"{seen}.", "Instances in different AZs.")
@@ -145,11 +138,11 @@ def check_az_outage(region: RegionView, evidence: Evidence) -> Passed:
         )
     if not _orders_taken_by(outage_orders, writer):
         raise Mistake(
-            "nobody-sold", f"No order was taken while {zone} was out.", "Orders while the AZ is out."
+            "nobody-sold", f"No order was taken while {zone} was down.", "Orders while the AZ is down."
         )
     return Passed(
         f"{seen}. {zone} failed, {writer} took over, and stored {len(_orders_taken_by(outage_orders, writer))} "
-        f"orders before {zone} was back. One customer waited {read_psql_number(evidence, 'gap'):g} s."
+        f"orders before {zone} was back. The downtime was {read_number(evidence, 'gap'):g} s."
     )
 
 
@@ -163,14 +156,14 @@ def _last_outage(region: RegionView, since: datetime) -> tuple[str, datetime, da
     outages = [(at, message.split()[1]) for at, message in events if " is out" in message]
     if not outages:
         raise Mistake(
-            "not-tried",
-            "No AZ has failed since you last removed an instance.",
+            "skipped-outage",
+            "No AZ has failed since you last deleted an instance.",
             "An AZ that fails while orders are coming in.",
         )
     failed_at, zone = outages[-1]
     recovery_times = [at for at, message in events if message == f"AZ {zone} is back." and at >= failed_at]
     if not recovery_times:
-        raise Mistake("still-out", f"{zone} is still out.", f"{zone} is back.")
+        raise Mistake("still-out", f"{zone} is still down.", f"{zone} is back up.")
     return zone, failed_at, recovery_times[-1]
 
 

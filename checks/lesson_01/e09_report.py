@@ -10,65 +10,68 @@ _SET_CAPACITY_RANGE = modify_cluster_code(
     'ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8}'
 )
 _QUERY_REPORT_INSTANCE = """
-os.environ["REPORT"] = instances()["bakery-report"]["Endpoint"]["Address"]
-!psql -h "$REPORT" -c "select count(*) from orders"
+lab.query(bakery.instances()["bakery-report"]["Endpoint"]["Address"], "select count(*) from orders")
 """
-_REMOVE_REPORT_INSTANCE = 'remove("bakery-report")\n'
+_DELETE_REPORT_INSTANCE = 'bakery.delete_instances("bakery-report")\n'
 
 
 @exercise(
     "01.9",
-    "A different kind of reader",
+    "Add a serverless reader",
     hints=[
-        "Make two calls, as described: the range belongs to the cluster, and the class to the instance.",
-        '`rds.modify_db_cluster(..., ServerlessV2ScalingConfiguration={...})`, then `add(..., size="db.serverless")`.',
+        "Set the range first. It belongs to the cluster, while the class belongs to the instance.",
+        "Call `rds.modify_db_cluster` as in 01.3, and `bakery.add_instance` as in 01.5, "
+        "with the arguments in the task.",
         "Almost the whole answer:\n"
         "rds.modify_db_cluster(\n"
         '    DBClusterIdentifier="bakery",\n'
         '    ServerlessV2ScalingConfiguration={"MinCapacity": ..., "MaxCapacity": ...})\n'
-        'add("bakery-report", "us-west-2a", size=...)\n'
-        'os.environ["REPORT"] = instances()["bakery-report"]["Endpoint"]["Address"]\n'
-        '!psql -h "$REPORT" -c "select count(*) from orders"',
+        'bakery.add_instance("bakery-report", "us-west-2a", size=...)\n'
+        'report_endpoint = bakery.instances()["bakery-report"]["Endpoint"]["Address"]\n'
+        'print(lab.query(report_endpoint, "select count(*) from orders"))',
     ],
     wrong={
         "no-report": Wrong(
             """
 try:
-    add("bakery-report", "us-west-2a", size="db.serverless")
+    bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")
 except rds.exceptions.ClientError as error:
     print(error)
 """,
-            "Was it rejected because there's no range? A serverless instance scales within its cluster's range, "
-            "so set `ServerlessV2ScalingConfiguration` first.",
+            "Add the instance, and read any error in your cell. The cluster needs its "
+            "`ServerlessV2ScalingConfiguration` before it accepts a serverless instance.",
         ),
         "fixed-size": Wrong(
-            _SET_CAPACITY_RANGE + 'add("bakery-report", "us-west-2a")\n' + _QUERY_REPORT_INSTANCE,
-            "By default, `add` creates an instance of a fixed size. Remove it, and add it again with "
+            _SET_CAPACITY_RANGE
+            + 'bakery.add_instance("bakery-report", "us-west-2a")\n'
+            + _QUERY_REPORT_INSTANCE,
+            "By default, `add_instance` creates an instance of a fixed size. Delete it, and add it again with "
             '`size="db.serverless"`.',
-            _REMOVE_REPORT_INSTANCE,
+            _DELETE_REPORT_INSTANCE,
         ),
         "other-range": Wrong(
             modify_cluster_code('ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 128}')
-            + 'add("bakery-report", "us-west-2a", size="db.serverless")\n'
+            + 'bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")\n'
             + _QUERY_REPORT_INSTANCE,
             "The top of the range caps the bill for each serverless instance [5.1]. Use `rds.modify_db_cluster` "
             "to set the range that the exercise asks for.",
-            _REMOVE_REPORT_INSTANCE,
+            _DELETE_REPORT_INSTANCE,
         ),
-        "not-asked": Wrong(
-            _SET_CAPACITY_RANGE + 'add("bakery-report", "us-west-2a", size="db.serverless")\n',
-            "The instance is there, but idle. Connect to its own host name, and have it count the orders: `psql "
-            '-h "$REPORT" ...`.',
-            _REMOVE_REPORT_INSTANCE,
+        "skipped-query": Wrong(
+            _SET_CAPACITY_RANGE
+            + 'bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")\n',
+            "The instance is ready. Put `#` in front of the line that adds it, and count the orders through its "
+            "instance endpoint.",
+            _DELETE_REPORT_INSTANCE,
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "Serverless v2 is an instance class, with a range that you set for the cluster [5.1]. Nothing has to "
-        "move.",
+        "Serverless v2 is an instance class, with a range that you set for the cluster [5.1]. There is nothing "
+        "to migrate.",
         tempting='**a**. "Serverless" sounds like a different product that you migrate to.',
-        ask="Which job at your company needs a powerful machine for one night a month?",
+        ask="Which job at your company needs a powerful server for one night a month?",
     ),
 )
 def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
@@ -107,7 +110,7 @@ def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
         region, report_instance["Endpoint"]["Address"], report_instance["InstanceCreateTime"]
     ):
         raise Mistake(
-            "not-asked",
+            "skipped-query",
             f"Nobody has connected to {report_instance['Endpoint']['Address']}.",
             "A query on bakery-report itself.",
         )

@@ -196,11 +196,11 @@ def test_only_missing_definitions_are_added_without_overwriting() -> None:
     helpers = """import json, re
 DOT = "."
 unused = 1
-found = "mine"
+response = "mine"
 made = rds.create_db_cluster()
-def newest(found):
-    return json.dumps(found) + DOT + str(newest)"""
-    added = {"version = ...": ["!echo\nversion = newest(found), math.pi, made"], "## One more": [helpers]}
+def newest(response):
+    return json.dumps(response) + DOT + str(newest)"""
+    added = {"version = ...": ["!echo\nversion = newest(response), math.pi, made"], "## One more": [helpers]}
     submission, original = lesson_with_added_cells("00", added)
     first = next(item for item in submission.cells if item.cell_type == "code")
     first.source += "\nimport math"

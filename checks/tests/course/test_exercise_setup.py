@@ -21,10 +21,10 @@ def installed_course(tmp_path: Path) -> CoursePaths:
 
 
 def test_plan_ends_with_given_cells_above_answer_and_omits_its_solution() -> None:
-    steps = plan_setup(find_places(), "01.5", Path())
+    steps = plan_setup(find_places(), "01.3", Path())
     assert any("create_db_cluster" in step for step in steps)
-    assert "select * from aurora_lab_storage_nodes()" in steps[-1]
-    assert not [step for step in steps if "bakery-3" in step or "lab.predict" in step]
+    assert "BackupRetentionPeriod=0" in steps[-1]
+    assert not [step for step in steps if "Mon:03:00" in step or "lab.predict" in step]
 
 
 def test_plan_uses_learners_answers_without_solutions(installed_course: CoursePaths, tmp_path: Path) -> None:
@@ -33,9 +33,9 @@ def test_plan_uses_learners_answers_without_solutions(installed_course: CoursePa
         plan_setup(installed_course, "01.6", path)
     next(
         cell for cell in notebook.cells if cell.id == "answer-01-5"
-    ).source = "add('my-reader', 'us-west-2c')"
+    ).source = "bakery.add_instance('my-reader', 'us-west-2c')"
     path.write_text(notebooks.dumps(notebook), encoding="utf-8")
-    assert "add('my-reader', 'us-west-2c')" in plan_setup(installed_course, "01.6", path)
+    assert "bakery.add_instance('my-reader', 'us-west-2c')" in plan_setup(installed_course, "01.6", path)
 
 
 def test_steps_run_silently_and_continue_after_error(capsys: pytest.CaptureFixture[str]) -> None:

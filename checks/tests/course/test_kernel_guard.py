@@ -25,7 +25,9 @@ USER_AWS_VARIABLES = {
     "AWS_SECRET_ACCESS_KEY": "secret",
     "AWS_DEFAULT_REGION": "eu-west-1",
 }
-LESSONS_CELL = "!aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot"
+LESSONS_CELL = next(
+    cell.source for cell in notebooks.read(LESSON).cells if "try:\n    rds.delete_db_cluster" in cell.source
+)
 
 
 @pytest.fixture(autouse=True)

@@ -93,7 +93,7 @@ def test_setup_keeps_definitions_and_omits_earlier_experiments() -> None:
 def test_setup_uses_declared_end_state_in_place_of_earlier_exercise() -> None:
     setup = "\n".join(build_standalone_exercise(PLACES, "01.4", to_python).setup)
     assert "insert into orders select generate_series(1, 200)" in setup
-    assert "wait = take_orders(" not in setup
+    assert "take_orders(" not in setup
 
 
 def test_unknown_exercise_raises_course_error() -> None:

@@ -29,7 +29,7 @@ from support.grader.graded_class import GradedClass, make_results, write_answere
 CRASH = "This check itself failed (KeyError: 'Status')."
 SOLVED = make_results("00", 6)
 CRASHED = [*SOLVED[:5], replace(make_results("00", 5)[5], name=CHECK_CRASHED, seen=CRASH, error=CRASH)]
-VERSION_ANSWER = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
+VERSION_ANSWER = 'version = response["DBEngineVersions"][0]["EngineVersion"]'
 
 
 def stub_grade_batch(monkeypatch: pytest.MonkeyPatch, results: list[Result]) -> None:

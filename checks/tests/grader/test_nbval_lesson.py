@@ -65,7 +65,7 @@ def test_nbval_fails_only_check_cells_of_wrong_answers(tmp_path: Path) -> None:
 def test_selected_cell_runs_after_preceding_cells(tmp_path: Path) -> None:
     notebook = notebooks.read(PLACES.notebook_path("00"))  # as it is handed out, with sample cards as outputs
     (answer,) = (cell for cell in notebook.cells if cell.id == "answer-00-1")
-    answer.source = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
+    answer.source = 'version = response["DBEngineVersions"][0]["EngineVersion"]'
     check = f"{save(notebook, tmp_path / 'ann.ipynb')}::Cell 4"
     outcomes, output = run_pytest(tmp_path, "--nbval", check)
     assert outcomes == {check: "PASSED"}, output

@@ -9,7 +9,6 @@ import pytest
 
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.region_view import SqlError
 from aurora_lab.course.verdicts import run_check
 
 LESSON = load_lesson(find_places().checks_path("00"))
@@ -24,6 +23,7 @@ def fake_region(*instances: str, notes: Any = (), standalone_instance: Any = Non
         "MasterUsername": "me",
         "DeletionProtection": False,
         "Endpoint": "first.cluster-abc",
+        "ReaderEndpoint": "first.cluster-ro-abc",
         "DBClusterMembers": [{"DBInstanceIdentifier": name, "IsClusterWriter": True} for name in instances],
         **fields,
     }
@@ -31,6 +31,8 @@ def fake_region(*instances: str, notes: Any = (), standalone_instance: Any = Non
         cluster=lambda _name: cluster,
         instances=lambda _name: dict.fromkeys(instances, AVAILABLE),
         instance=lambda _name: standalone_instance,
+        has_master_password=lambda _name, password: password == "first-steps-1",
+        connections=lambda _host: [],
         engine_versions=lambda _engine: {"17.4"},
         query=lambda _host, query, _login: (
             [("text",)] if "format_type" in query else [(each,) for each in notes]
@@ -39,10 +41,7 @@ def fake_region(*instances: str, notes: Any = (), standalone_instance: Any = Non
 
 
 def region_with_wrong_password() -> Any:
-    def refuse(*_args: Any) -> None:
-        raise SqlError("", 'connection failed: FATAL:  password authentication failed for user "me"')
-
-    return SimpleNamespace(**vars(fake_region("first-1")) | {"query": refuse})
+    return SimpleNamespace(**vars(fake_region("first-1")) | {"has_master_password": lambda *_: False})
 
 
 @pytest.mark.parametrize(
@@ -64,7 +63,16 @@ def test_alternative_correct_answers_pass(exercise: str, view: Any, evidence: di
         ("00.1", fake_region(), {"version": {"EngineVersion": "17.4"}}, "a dictionary", "quotes"),
         ("00.1", fake_region(), {"version": ["17.4"]}, "not a list", "all the versions"),
         ("00.1", fake_region(), {"version": {"17.4": "x" * 200}}, "x …", "x."),
-        ("00.4", region_with_wrong_password(), {}, "--master-user-password first-steps-1", "try again"),
+        ("00.2", region_with_wrong_password(), {}, 'MasterUserPassword="first-steps-1"', "delete"),
+        ("00.4", region_with_wrong_password(), {}, 'MasterUserPassword="first-steps-1"', "try again"),
+        (
+            "00.5",
+            fake_region("first-1"),
+            {"who": "first-1", "reader_endpoint": "x"},
+            "no connection",
+            "ran on",
+        ),
+        ("00.5", fake_region("first-1"), {"who": [[1]]}, "what the function returns", "string"),
         (
             "00.3",
             fake_region(standalone_instance=AVAILABLE),
@@ -75,7 +83,7 @@ def test_alternative_correct_answers_pass(exercise: str, view: Any, evidence: di
         ("00.4", fake_region("first-1", notes=[None] * 3), {}, "Rows in `notes`: 3", "empty"),
         ("00.5", fake_region("first-1"), {"who": "first-1.abc.example"}, "what the function returns", "-At"),
         ("00.5", fake_region(), {"who": "first-1"}, "has no DB instance", "answered"),
-        ("00.6", fake_region(DeletionProtection=True), {}, "--no-deletion-protection", "snapshot"),
+        ("00.6", fake_region(DeletionProtection=True), {}, "DeletionProtection=False", "snapshot"),
         ("00.6", fake_region("first-1", Status="deleting"), {}, "is being deleted", "Delete the instance"),
     ],
 )

@@ -69,8 +69,8 @@ def test_script_check_counts_only_last_runs_connections() -> None:
 @pytest.mark.parametrize(
     ("runs", "mistake", "seen"),
     [
-        ([(WRITER, "bakery-3.x"), (WRITER, WRITER)], "read-from-the-writer", "through the writer endpoint"),
-        ([(WRITER, READER), (WRITER, "bakery-3.x")], "one-reader-by-name", "go to bakery-3"),
+        ([(WRITER, "bakery-3.x"), (WRITER, WRITER)], "read-from-the-writer", "through the cluster endpoint"),
+        ([(WRITER, READER), (WRITER, "bakery-3.x")], "one-reader-by-name", "endpoint of bakery-3"),
         ([(WRITER, READER), ("bakery-2.x", READER)], "one-writer-by-name", "to bakery-2.x"),
     ],
 )
@@ -89,6 +89,8 @@ def region_after_crash(started: float, logged: float) -> Any:
     """
     cluster = {
         "Status": "available",
+        "Endpoint": WRITER,
+        "ReaderEndpoint": READER,
         "DBClusterMembers": [{"DBInstanceIdentifier": "bakery-1", "IsClusterWriter": True}],
     }
 
@@ -98,7 +100,14 @@ def region_after_crash(started: float, logged: float) -> Any:
         return [(number, START.timestamp() + number, "bakery-1") for number in range(1, 201)]
 
     event = {"Date": START + timedelta(seconds=logged), "Message": "DB instance restarted."}
-    return SimpleNamespace(cluster=lambda _name: cluster, events=lambda *_args: [event], sql=sql)
+    count = SimpleNamespace(at=START + timedelta(seconds=201), instance="bakery-1")
+    return SimpleNamespace(
+        cluster=lambda _name: cluster,
+        instances=lambda _name: {},
+        events=lambda *_args: [event],
+        connections=lambda _host: [count],
+        sql=sql,
+    )
 
 
 def test_crash_during_orders_passes() -> None:

@@ -41,7 +41,6 @@ EXERCISE_FORMAT_MISTAKES = {
 }
 """Mistakes that are specific to one exercise, and are also about a value's format."""
 SECOND_RUN_MISTAKES = {
-    "01.8": {"too-cheap"},
     "08.6": {"other-answer"},
 }
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""

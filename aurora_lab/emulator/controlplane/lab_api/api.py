@@ -182,6 +182,7 @@ class LabApi:
             "fault": self._inject_fault,
             "sql": self._run_postgresql_sql,
             "mysql-sql": self._run_mysql_sql,
+            "master-password": self._compare_master_password,
             "expire-tokens": self._expire_tokens,
             "mysql": self._install_mysql,
         }
@@ -282,6 +283,14 @@ class LabApi:
         """Invalidate all auth tokens that have been issued so far."""
         expire_tokens(self._region)
         return {"expired": True}
+
+    def _compare_master_password(self, body: dict[str, Any]) -> dict[str, Any]:
+        """Return whether a cluster's latest master password is the given one. Without instances, no login can tell."""
+        cluster = self._region.store.get(CLUSTER, str(body.get("cluster", "")).lower())
+        if cluster is None:
+            raise LabError(f"There is no cluster {body.get('cluster')!r}.")
+        password = cluster["_lab"].get("new_password") or cluster["_lab"].get("master_password")
+        return {"matches": password == body.get("password")}
 
     def _install_mysql(self, _body: dict[str, Any]) -> dict[str, Any]:
         """Install MySQL on this machine, unless it is already installed. Raises RuntimeUnavailableError."""

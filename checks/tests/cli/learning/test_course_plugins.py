@@ -19,10 +19,10 @@ from support.course.browser import (
 
 pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
 
-ANSWER_01_5 = """os.environ["COUNT"] = "select count(*) from aurora_lab_storage_nodes()"
-before = !psql -h "$WRITER" -Atc "$COUNT"
-add("bakery-3", "us-west-2c"); add("bakery-4", "us-west-2a")
-after = !psql -h "$WRITER" -Atc "$COUNT"
+ANSWER_01_5 = """count_copies = "select count(*) from aurora_lab_storage_nodes()"
+before = lab.query(cluster_endpoint, count_copies)
+bakery.add_instance("bakery-3", "us-west-2c"); bakery.add_instance("bakery-4", "us-west-2a")
+after = lab.query(cluster_endpoint, count_copies)
 """
 
 
@@ -62,7 +62,7 @@ def choose_path_and_open_lesson(page: Page) -> None:
 
 def look_up_term_and_source(page: Page) -> None:
     lesson, popover = page.locator(".jp-Notebook"), page.locator(".aurora-lab-popover")
-    lesson.get_by_role("button", name="availability zone", exact=True).first.click()
+    lesson.get_by_role("button", name="Availability Zones", exact=True).first.click()
     expect(popover).to_contain_text("one or more data centers in a Region")
     page.keyboard.press("Escape")
     expect(popover).to_have_count(0)

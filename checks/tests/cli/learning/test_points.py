@@ -46,8 +46,8 @@ SOLVED = {
     item.id: strip_solution_markers(item.source)
     for item in notebooks.read(PLACES.source_path("00").with_suffix(".ipynb")).cells
 }
-VERSION_ANSWER = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
-QUERY_INSTANCE = "psql -h $WRITER -Atc 'select aurora_db_instance_identifier()'"
+VERSION_ANSWER = 'version = response["DBEngineVersions"][0]["EngineVersion"]'
+QUERY_INSTANCE = "psql -h {} -Atc 'select aurora_db_instance_identifier()'"
 TOUCH_AND_HANG = "import pathlib, time\npathlib.Path({!r}).touch()\ntime.sleep(600)"
 
 
@@ -130,9 +130,9 @@ def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner)
     learner.save_notebook(
         {
             first: f"{SOLVED[first]}\nimport subprocess",
-            "answer-00-1": "version = any_of(found)",
+            "answer-00-1": "version = any_of(response)",
             "answer-00-3": "rds.create_db_instance()",
-            "answer-00-5": f"who = subprocess.getoutput({QUERY_INSTANCE!r})",
+            "answer-00-5": f"who = subprocess.getoutput({QUERY_INSTANCE!r}.format(reader_endpoint))",
         },
         {
             "check-00-1": ['version = "17"  # what would the card say?'],
@@ -140,14 +140,14 @@ def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner)
             find_cell_id("## 4 · Write something"): [SOLVED["answer-00-3"], 'lab.check("00.3")'],
             "answer-00-4": ["lab.map()", SOLVED["answer-00-4"]],
             find_cell_id("## One more question"): [
-                'def any_of(found):\n    return found["DBEngineVersions"][0]["EngineVersion"]',
+                'def any_of(response):\n    return response["DBEngineVersions"][0]["EngineVersion"]',
                 SOLVED["answer-00-6"],
             ],
         },
     )
     cards = learner.cards("0", **{COURSE_ENV_VAR: str(learner.folder / "course")})
     assert cards["00_start_here.ipynb"] == "✓ 00_start_here.ipynb would get 6 of 6 points.", cards
-    assert cards["00.2"] == "✓ 00.2 Fix it: 1 of 1 point"
+    assert cards["00.2"] == "✓ 00.2 Fix the script: 1 of 1 point"
     assert not (learner.folder / "home").exists()
     assert learner.leftovers() == []
 
@@ -174,7 +174,7 @@ def test_exercise_passed_only_in_learner_region_gets_explanation(learner: Learne
     assert "Did you solve it in a terminal?" in cards["00.2"]
     assert "may be a consequence of 00.1" in cards["00.3"]
     assert "your own region" not in cards["00.3"]
-    assert cards["00.4"] == "○ 00.4 Leave a note: no answer in the notebook"
+    assert cards["00.4"] == "○ 00.4 Store three notes: no answer in the notebook"
     assert "would get 0 of 6 points" in cards["00_start_here.ipynb"]
     assert "you may get more" in cards["00_start_here.ipynb"]
     assert (progress.read_text(), list(progress.parent.iterdir())) == (solved, [progress])
@@ -299,7 +299,7 @@ def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
     with open_browser_page(jupyter.url) as page:
         button, panel = page.get_by_role("button", name="Points"), page.locator(".aurora-lab-points")
         run_cell(page, find_code_cell(page, "version = ..."), VERSION_ANSWER)
-        run_cell(page, find_code_cell(page, 'os.environ["ENGINE"]'), 'raise ValueError("<b>bold</b>")')
+        run_cell(page, find_code_cell(page, 'engine = "aurora-postgres"'), 'raise ValueError("<b>bold</b>")')
         button.click()
         expect(panel).to_contain_text("running in a new region")
         expect(panel).to_contain_text("00_start_here.ipynb would get 1 of 6 points.", timeout=300_000)

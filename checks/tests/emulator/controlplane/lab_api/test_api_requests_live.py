@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
@@ -93,3 +94,14 @@ def test_az_faults_succeed_while_clusters_are_being_deleted(region: LocalRegion)
 
     eventually(inject_faults_and_check_deleted, "the clusters are deleted")
     eventually(lambda: set(folders.iterdir()) == others, "the clusters' folders are deleted")
+
+
+def test_master_password_is_compared_without_an_instance(region: LocalRegion) -> None:
+    view, name = RegionView.from_home(region.home), region.create_cluster(0)
+    assert not view.has_master_password(name, "changed-1234")
+    region.rds.modify_db_cluster(
+        DBClusterIdentifier=name, MasterUserPassword="changed-1234", ApplyImmediately=True
+    )
+    assert view.has_master_password(name, "changed-1234")
+    with pytest.raises(RegionError, match="There is no cluster 'nobody'"):
+        client.call_lab_api(region.home, "master-password", {"cluster": "nobody"})
