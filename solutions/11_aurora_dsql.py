@@ -7,11 +7,11 @@
 #     title: Aurora DSQL
 #     minutes: 60
 #     objectives:
-#       - say who wins when two transactions want the same row and nobody waits
-#       - write a retry that neither loses a sale nor sells a seat twice
-#       - spot the tables where transactions will collide, and change them so that they don't
-#       - find a rule that two correct transactions break together, and enforce it
-#       - tell when DSQL is the better choice, and when it isn't
+#       - say which transaction wins when two change the same row and there are no locks
+#       - write a retry loop that never loses a sale or sells a seat twice
+#       - find a hot row, and change the design to avoid it
+#       - recognize write skew, and prevent it with `select ... for update`
+#       - decide when DSQL is a better fit than Aurora
 #     when_late: Skip 11.6 and 11.7. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
@@ -22,88 +22,93 @@
 # %% [markdown] picture="11_who_decides.png"
 # ## One seat, two cities
 #
-# ![Left, Aurora: Ann in Portland and Ben in Boston both ask one writer, which locks the seat. Right, DSQL: both write
-# at home, at once. Who decides?](attachment:11_who_decides.png)
+# ![Left, Aurora: Ann in Portland and Ben in Boston both use one writer, which locks the seat. Right, DSQL: each writes
+# in the nearest Region, at the same time](attachment:11_who_decides.png)
 #
-# Ann sells concert tickets in Portland, and Ben sells them in Boston. Aurora has one writer, and it's always far away
-# from one of them. **Aurora DSQL** is a different service [10.1]: it has no writer and no instances, and two Regions
-# can both write [10.32]. So who decides when Ann and Ben want the same seat?
+# Ann sells concert tickets in Portland, and Ben sells them in Boston. Aurora has one writer, so it's always far from one
+# of them. **Aurora DSQL** is a separate service [10.1]. It has no writer and no instances, and it accepts writes in two
+# Regions at once [10.32]. So what happens when Ann and Ben sell the same seat?
 #
-# For now, both use one cluster in one Region. At the end, they each get their own, and you'll see what changes.
+# You'll find out on one cluster in one Region. Two Regions behave the same way, as the optional last section shows.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 11.1 | 11.2 | 11.3 | 11.4 | 11.5 | 11.6 | 11.7 |
+# |---|---|---|---|---|---|---|---|
+# | minutes | 11 | 7 | 11 | 8 | 8 | 6 | 7 |
+#
+# Conflicts are the subject, so give 11.2 to 11.5 their time. The section on two Regions works well as a demo.
 
 # %%
-import os
 import random
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import boto3
-import matplotlib.pyplot as plt
 import psycopg
+from psycopg.errors import SerializationFailure
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_11 import TicketSalesScenario
 
-dsql, rds = boto3.client("dsql"), boto3.client("rds")
+dsql = boto3.client("dsql")
 
 # %% [markdown]
-# ## 1 · No password, no instance
+# ## 1 · Create a cluster, and connect
 #
-# A DSQL cluster has an identifier, but no name. So we give it a tag to find it by.
-#
-# It has no password, either. You sign a **token** with your AWS key, and that opens the door for 15 minutes [10.30].
-# Once you're in, you can stay for an hour, and a transaction can last 5 minutes [10.11] [10.13].
-#
-# Time runs fast in the lab. The second cell slows it to normal, so you have time to think. (If you stop halfway, run
-# `lab.clock(10)`. Otherwise, your next lesson will be slow.)
+# There's no instance class or password to choose. DSQL even generates the cluster's identifier, so we add a tag to find
+# the cluster again.
 
 
 # %%
-def shop():
-    """The DSQL cluster with the tag `tickets`, or None."""
+def find_cluster():
+    """Return the active DSQL cluster that is tagged `tickets`, or None."""
     for item in dsql.list_clusters()["clusters"]:
-        found = dsql.get_cluster(identifier=item["identifier"])
-        if found["tags"].get("Name") == "tickets" and found["status"] == "ACTIVE":
-            return found
+        cluster = dsql.get_cluster(identifier=item["identifier"])
+        if cluster["tags"].get("Name") == "tickets" and cluster["status"] == "ACTIVE":
+            return cluster
     return None
 
 
-if not shop():
-    made = dsql.create_cluster(deletionProtectionEnabled=False, tags={"Name": "tickets"})
-    dsql.get_waiter("cluster_active").wait(identifier=made["identifier"])
-HOST = shop()["endpoint"]
+if not find_cluster():
+    new = dsql.create_cluster(deletionProtectionEnabled=False, tags={"Name": "tickets"})
+    dsql.get_waiter("cluster_active").wait(identifier=new["identifier"])
+HOST = find_cluster()["endpoint"]
 HOST
+
+# %% [markdown]
+# Instead of a password, you use an **authentication token**: a string signed with your AWS credentials, which is valid
+# for 15 minutes [10.30]. A connection can last an hour, and a transaction 5 minutes [10.11] [10.13]. The lab's clock runs
+# fast, so this cell slows it to real time. (If you stop before the cleanup, run `lab.clock(10)`.)
+#
+# This lesson is about transactions, so it uses psycopg sessions. A session starts a transaction with its first
+# statement. `with connect() as session:` commits at the end of the block.
 
 # %%
 lab.clock(1)
 
 
-def connect(**options):
-    """A new connection to DSQL, with its own token."""
+def connect(autocommit=False):
+    """Open a session with a new token."""
     token = dsql.generate_db_connect_admin_auth_token(HOST, "us-west-2")
-    login = {"user": "admin", "password": token, "dbname": "postgres"}
-    return psycopg.connect(host=HOST, **login, **options)
+    return psycopg.connect(host=HOST, user="admin", password=token, dbname="postgres", autocommit=autocommit)
 
 
+tickets = TicketSalesScenario(connect)  # simulates the shop's clients
 with connect() as session:
-    print(session.execute("select current_user, now()").fetchone())
+    print(session.execute("select current_user").fetchone())
 
 # %% [markdown]
-# That's it: no engine version, no instance class, no login, no second endpoint for readers. (On AWS, you get a
-# dialect of PostgreSQL 16. Choosing a newer version is still a preview [10.24].)
+# DSQL supports a subset of PostgreSQL 16 [10.1]. On Aurora, the shop's setup script runs these statements in **one
+# transaction**:
 #
-# The old shop, on Aurora, sets up its hall with these three statements, in **one transaction**: all of them, or none.
-
-# %%
-HALL = [
-    "create table seat (number int primary key, buyer text)",
-    "insert into seat select generate_series(1, 50)",
-    "create index on seat (buyer)",
-]
-
-# %% [markdown]
-# **Predict.** PostgreSQL accepts them. Which one does DSQL stop at?
+# ```sql
+# create table seat (number int primary key, buyer text);
+# insert into seat select generate_series(1, 50);
+# create index on seat (buyer);
+# ```
 #
-# - **a** the first: it doesn't want numbers as keys
+# **Predict.** Which statement fails on DSQL?
+#
+# - **a** the first: a primary key can't be an integer
 # - **b** the second
 # - **c** the third
 
@@ -115,87 +120,62 @@ choice = "b"
 lab.predict("11.1", choice)
 
 # %%
+CREATE_TABLE = "create table seat (number int primary key, buyer text)"
+INSERT_SEATS = "insert into seat select generate_series(1, 50)"
+CREATE_INDEX = "create index on seat (buyer)"
 try:
-    with connect() as session:  # one transaction, which commits at the end
-        for statement in HALL:
+    with connect() as session:
+        for statement in (CREATE_TABLE, INSERT_SEATS, CREATE_INDEX):
             print(statement)
             session.execute(statement)
 except psycopg.Error as error:
-    print("Refused:", error)
+    print("Error:", error)
+lab.reveal("11.1")
 
 # %% [markdown]
-# ### 11.1 Set up the hall
+# ### 11.1 Create the seats
 #
-# DDL, like `create`, changes the schema. DML, like `insert`, changes rows. DSQL doesn't mix the two in one transaction,
-# so everything was undone.
+# DDL, such as `create`, changes the schema. DML, such as `insert`, changes rows. DSQL doesn't allow both in one
+# transaction [10.12], so everything was rolled back.
 #
-# Create the table, the 50 seats, and the index. `run("...", "...")` runs each statement in its own transaction. One of
-# the three will still be refused, and its error tells you what to write instead.
+# Create the table, seats 1 to 50, and the index. `run(CREATE_TABLE)` runs one statement in its own transaction. One of
+# the three statements will still fail. Its error tells you how to fix it.
 
 
 # %%
-def run(*statements):
-    """Run each statement in its own transaction, and print any errors."""
-    with connect(autocommit=True) as desk:
-        for statement in statements:
-            try:
-                desk.execute(statement)
-            except psycopg.Error as error:
-                print(error)
+def run(statement):
+    """Run a statement in its own transaction. Print its rows or its error."""
+    with connect(autocommit=True) as session:
+        try:
+            cursor = session.execute(statement)
+            if cursor.description:
+                print(cursor.fetchall())
+        except psycopg.Error as error:
+            print("Error:", error)
 
 
 # %% exercise="11.1"
 ### BEGIN SOLUTION
-run(HALL[0], HALL[1], "create index async on seat (buyer)")
+run(CREATE_TABLE)
+run(INSERT_SEATS)
+run("create index async on seat (buyer)")
 ### END SOLUTION
 
 # %% check="11.1"
 lab.check("11.1")
 
 # %% [markdown]
-# A transaction can make one schema change, and then it can't change rows [10.12]. Tools that run a whole migration in
-# one transaction have to get used to that. Indexes are built in the background: `create index async` returns the ID of
-# a job, which `run` doesn't print [10.22].
+# DSQL builds indexes in the background. The statement returns the ID of a job, whose status is in `sys.jobs` [10.22].
 #
-# ## 2 · Who waits?
+# ## 2 · Two transactions, one row
 #
-# For comparison, here's the same hall on an Aurora cluster:
-
-# %%
-os.environ.update(PGUSER="clerk", PGPASSWORD="encore-encore-11", PGDATABASE="postgres")
-rds.create_db_cluster(
-    DBClusterIdentifier="old-shop",
-    Engine="aurora-postgresql",
-    MasterUsername="clerk",
-    MasterUserPassword="encore-encore-11",
-)
-lab.cluster("old-shop").add()
-OLD = rds.describe_db_clusters(DBClusterIdentifier="old-shop")["DBClusters"][0]["Endpoint"]
-with psycopg.connect(host=OLD) as session:
-    for statement in HALL:
-        session.execute(statement)
-
-
-# %%
-def duel(ann, ben):
-    """Both want seat 7. Ann writes first, then Ben. Neither commits."""
-    for name, session in (("Ann", ann), ("Ben", ben)):
-        begun, says = time.monotonic(), "written"
-        try:
-            session.execute("update seat set buyer = %s where number = 7", [name])
-        except psycopg.Error as error:
-            says = str(error).splitlines()[0]
-        print(f"{name}: {says}, after {time.monotonic() - begun:.1f} s")
-
-
-# %% [markdown]
-# On Aurora, Ann's transaction locks the row, and Ben waits for her. (Here, he gives up after two seconds.)
+# Ann and Ben both update seat 7. On Aurora, Ann's update would lock the row, and Ben would wait until she commits.
 #
 # **Predict.** What happens on DSQL, while Ann hasn't committed yet?
 #
-# - **a** Ben waits there, too
-# - **b** Ben's `update` fails right away
-# - **c** both write, and both think they have the seat
+# - **a** Ben waits here, too
+# - **b** Ben's `update` fails immediately
+# - **c** both updates succeed, and each of them sees their own name
 
 # %% predict="11.2"
 choice = "?"
@@ -206,28 +186,29 @@ lab.predict("11.2", choice)
 
 
 # %%
-def old():
-    return psycopg.connect(host=OLD, options="-c lock_timeout=2s")
+def reserve_seat(name, session):
+    """Update seat 7 and read it back, without committing."""
+    session.execute("update seat set buyer = %s where number = 7", [name])
+    print(name, "sees", session.execute("select * from seat where number = 7").fetchone())
 
 
-for service, how in (("Aurora", old), ("DSQL", connect)):
-    print(service)
-    ann, ben = how(), how()
-    duel(ann, ben)
-    ann.close()
-    ben.close()
-
+ann, ben = connect(), connect()
+reserve_seat("Ann", ann)
+reserve_seat("Ben", ben)
+ann.close()  # closing without a commit rolls back
+ben.close()
+lab.reveal("11.2")
 
 # %% [markdown]
 # ### 11.2 Ben gets the seat
 #
-# Nobody waited, but there's only one seat. End the two transactions so that **Ben** gets it, and Ann finds out from an
-# error. Nobody gives up: both have to commit.
+# Nobody waited, but there's only one seat. Call `commit` for both sessions, in an order that gives **Ben** the seat and
+# Ann an error.
 
 
 # %%
 def commit(name, session):
-    """Commit, and print what the database says."""
+    """Commit, and print the result."""
     try:
         session.commit()
         print(f"{name}: committed")
@@ -237,7 +218,8 @@ def commit(name, session):
 
 # %% exercise="11.2"
 ann, ben = connect(), connect()
-duel(ann, ben)
+reserve_seat("Ann", ann)
+reserve_seat("Ben", ben)
 ### BEGIN SOLUTION
 commit("Ben", ben)
 commit("Ann", ann)
@@ -247,18 +229,18 @@ commit("Ann", ann)
 lab.check("11.2")
 
 # %% [markdown] picture="11_at_commit.png"
-# ![Two timelines. Ann begins and writes, Ben begins, writes and commits. Then Ann commits: has a row that
-# she wrote been changed since she began? Yes: OC000](attachment:11_at_commit.png)
+# ![Two timelines. Ann begins and writes. Ben begins, writes and commits. When Ann commits, her row has changed since she
+# began, so she gets OC000](attachment:11_at_commit.png)
 #
-# `begin` takes a snapshot. Whatever you write stays private until `commit`. Only then does DSQL compare: has anyone
-# else committed a change to the same row since your snapshot? If so, you get `OC000`, and your whole transaction is
-# gone. The first to **commit** wins [10.10].
+# A transaction reads a **snapshot**: the data as it was when the transaction began. At `commit`, DSQL checks whether
+# another transaction has changed any of the rows that yours changed. If so, yours is rolled back with the error `OC000`.
+# The first to **commit** wins [10.10].
 #
-# This is called optimistic concurrency control. It hopes that people rarely collide. What if they do?
+# This is called **optimistic concurrency control**. It assumes that conflicts are rare. What if they aren't?
 #
-# ## 3 · The rush
+# ## 3 · Retry after a conflict
 #
-# 24 customers, 8 offices, 50 free seats. A sale takes the first free seat, and then the money:
+# A sale finds the first free seat, assigns it, and records the payment. `sell` runs a sale and commits it.
 
 # %%
 run("""create table if not exists payment (
@@ -266,90 +248,26 @@ run("""create table if not exists payment (
   customer text, seat int, at timestamptz default now())""")
 
 
-def take(session, customer, seat):
+def book(session, customer, seat):
     session.execute("update seat set buyer = %s where number = %s", [customer, seat])
-    pay = "insert into payment (customer, seat) values (%s, %s)"
-    session.execute(pay, [customer, seat])
+    insert = "insert into payment (customer, seat) values (%s, %s)"
+    session.execute(insert, [customer, seat])
 
 
-# %%
-def sale(session, customer):
-    """The SQL for one sale, without the commit."""
-    free = "select min(number) from seat where buyer is null"
-    (seat,) = session.execute(free).fetchone()
-    take(session, customer, seat)
+def first_free_seat(session, customer):
+    """One sale, without the commit."""
+    query = "select min(number) from seat where buyer is null"
+    book(session, customer, session.execute(query).fetchone()[0])
 
 
 def sell(session, sale, customer):
-    """Make a sale, and commit it."""
-    sale(session, customer)
+    sale(session, customer)  # `sale` is a function, such as first_free_seat
     session.commit()
 
 
-tries_once = sell
-
 # %% [markdown]
-# `rush` opens the offices, and counts how many customers go home **happy**, meaning that `sell` ended without an error.
-# `draw` shows every try. (Run the next three cells. You don't need to read them.)
-
-
-# %%
-OC000 = psycopg.errors.SerializationFailure  # its name in psycopg
-EMPTY = ["delete from payment", "update seat set buyer = null"]
-bars = []  # the tries of the last rush: office, begin, end, whether it sold
-trial = {}  # what came of the rehearsal
-
-
-def serve(session, sale, office, customer):
-    """Sell to one customer, and record each try."""
-    begins, happy = [], True
-
-    def attempt(session, customer):
-        begins.append(time.monotonic())
-        sale(session, customer)
-
-    try:
-        sell(session, attempt, f"customer {customer}")
-    except OC000:
-        session.rollback()  # this customer goes home without a ticket
-        happy = False
-    ends = [*begins[1:], time.monotonic()]
-    for begin, end in zip(begins or ends, ends, strict=True):
-        bars.append((office, begin, end, happy and end == ends[-1]))
-
-
-# %%
-def rush(sale, offices=8):
-    """Sell to 24 customers at once. Returns how many are happy, and the tries for each."""
-    if sell is not tries_once:
-        trial.update(lab.rehearse(sell, sale, connect))
-    run(*EMPTY)
-    bars.clear()
-
-    def office(number):
-        with connect() as session:
-            for customer in range(number, 24, offices):
-                serve(session, sale, number, customer)
-
-    with ThreadPoolExecutor(offices) as pool:
-        list(pool.map(office, range(offices)))
-    happy = sum(sold for *_, sold in bars)
-    return happy, round(len(bars) / max(1, happy), 1)
-
-
-# %%
-def draw(title):
-    _, axes = plt.subplots(figsize=(9, 2.3), layout="tight")
-    opened = min(begin for _, begin, _, _ in bars)
-    for office, begin, end, sold in bars:
-        look = {"color": "tab:blue"} if sold else {"color": "tab:orange", "hatch": "////"}
-        axes.barh(office, end - begin, left=begin - opened, edgecolor="white", **look)
-    axes.set(title=title, xlabel="seconds", ylabel="offices", yticks=[])
-    plt.show()
-
-
-# %% [markdown]
-# **Predict.** `sell` tries once. How many of the 24 go home with a ticket?
+# **Predict.** Eight clients sell to 24 customers at the same time, and there are 50 free seats. `sell` makes one attempt.
+# How many customers get a ticket?
 #
 # - **a** nearly all of them: there are twice as many seats
 # - **b** about 12
@@ -363,100 +281,89 @@ choice = "c"
 lab.predict("11.3", choice)
 
 # %%
-happy, tries = rush(sale)
-print(happy, "of 24 are happy")
-draw("One try each: blue has a ticket, striped got OC000")
+tickets.sell_tickets(sell, first_free_seat)
+tickets.plot_attempts("One attempt per customer")
+lab.reveal("11.3")
 
 # %% [markdown]
 # ### 11.3 Everyone gets a ticket
 #
-# Rewrite `sell` so that it returns only when the sale is committed. Each customer pays once, for a seat that nobody
-# else has. (A lock in Python won't do: the offices are in two cities.)
+# Change `sell` so that it retries until the sale is committed. psycopg raises `OC000` as `SerializationFailure`. Catch
+# only that error, because a retry won't fix a typo. Don't use a Python lock: real clients run on different machines.
 #
-# `sale` is a function that gets passed in: call it as often as you need to, and `rush` keeps count. Catch `OC000`, and
-# nothing else: trying again doesn't fix a typo.
-#
-# Before the rush, 20 customers try your `sell` one by one. For each of them, a rival buys the seat first, up to five
-# times in a row.
+# The last line tests your function twice. First, it sells to 20 customers one at a time, while another client takes
+# their seat up to five times in a row. Then it runs the eight clients again.
 
 
 # %% exercise="11.3"
 def sell(session, sale, customer):
-    """Make a sale, and return when it's committed."""
-    ### BEGIN SOLUTION
+    sale(session, customer)
+    session.commit()
+
+
+### BEGIN SOLUTION
+def sell(session, sale, customer):
     while True:
         try:
             sale(session, customer)
             session.commit()
             return
-        except OC000:
+        except SerializationFailure:
             session.rollback()
             time.sleep(random.random() / 50)
-    ### END SOLUTION
 
 
-happy, tries = rush(sale)
-print(happy, "of 24 are happy, after", tries, "tries each")
-draw("Until it is committed")
+### END SOLUTION
+trial = tickets.test_retries(sell, first_free_seat)
 
 # %% check="11.3"
 lab.check("11.3")
 
 # %% [markdown] tags=["instructor"]
-# **11.3, 9 minutes.** The classic mistake is to retry only the `commit`. It succeeds, because there's nothing left to
-# commit, and the customer finds someone else in their seat. Have learners look at `payment`. Ask what else is in a
-# transaction like this at work. An email? A call to another service? Those would be repeated, too.
+# **11.3.** The classic mistake is to retry only the `commit`. That succeeds, because there's nothing left to commit, and
+# the customer has no seat. Ask what else happens inside such a transaction at work. An email or a call to another
+# service would be repeated, too.
 
 # %% [markdown]
-# You have to redo everything since `begin`, starting with the **read**, because the seat may be gone. So don't put
-# anything in there that you can't do twice, like sending an email.
+# A retry repeats the whole transaction, including the **read**, because the seat may be gone. So keep anything that must
+# not happen twice, such as sending an email, outside the loop. AWS also recommends a **backoff**: a short pause before
+# the next attempt [10.10].
 #
-# AWS also asks you to back off, meaning to pause before the next try [10.10]. With 8 offices, the pause makes no
-# difference.
+# ## 4 · Avoid hot rows
 #
-# ## 4 · Why do they collide?
-#
-# All offices want the **first** free seat. Let's have each of them take any free seat:
+# The clients conflict because they all want the **first** free seat. Let each one pick a random seat instead:
 
 
 # %%
-def anywhere(session, customer):
-    free = "select number from seat where buyer is null order by random() limit 1"
-    (seat,) = session.execute(free).fetchone()
-    take(session, customer, seat)
+def any_free_seat(session, customer):
+    query = "select number from seat where buyer is null order by random() limit 1"
+    book(session, customer, session.execute(query).fetchone()[0])
 
 
-print("first free seat:", tries, "tries per sale")
-print("any free seat:  ", rush(anywhere)[1])
-draw("Any free seat")
+tickets.sell_tickets(sell, any_free_seat)
+tickets.plot_attempts("A random seat for each customer")
 
 # %% [markdown]
-# Same database, same retry, different query. Now the hall wants a screen in the lobby that shows **tickets sold**.
-# Someone adds a counter, and the screen reads the view `lobby`.
+# Now the theater wants a screen in the lobby that shows the number of **tickets sold**. Someone adds a counter, and the
+# screen reads it through the view `lobby`.
 
 # %%
-run(
-    "create table if not exists counter (id int primary key, sold bigint)",
-    "insert into counter values (1, 0) on conflict do nothing",
-    # Refused when it is run again: the view stays as it is.
-    "create view lobby as select sold as total from counter",
-)
-EMPTY.append("update counter set sold = 0")
+run("create table if not exists counter (id int primary key, sold bigint)")
+run("insert into counter values (1, 0) on conflict do nothing")
+run("create or replace view lobby as select sold as total from counter")
 
 
-def counted(session, customer):
-    anywhere(session, customer)
+def sale_with_counter(session, customer):
+    any_free_seat(session, customer)
     session.execute("update counter set sold = sold + 1")
 
 
 # %% [markdown]
-# **Predict.** It's just one more small `update`. How many tries does a sale need now?
+# **Predict.** That's just one more small `update`. How many attempts does a sale need now?
 #
 # - **a** barely more than one, as before
-# - **b** the more offices are selling, the more tries
-# - **c** two, no matter how many offices: one for the seat, one for the counter
-#
-# The experiment takes about 20 seconds.
+# - **b** more and more, as you add clients
+# - **c** always two: one for the seat, and one for the counter
 
 # %% predict="11.4"
 choice = "?"
@@ -466,98 +373,65 @@ choice = "b"
 lab.predict("11.4", choice)
 
 # %%
-OFFICES = (1, 2, 4, 8)
-with_counter = [rush(counted, offices)[1] for offices in OFFICES]
-with_counter
+tickets.compare(sell, {"with the counter": sale_with_counter, "without": any_free_seat})
+lab.reveal("11.4")
 
 # %% [markdown]
-# ### 11.4 Keep the screen, lose the crowd
+# ### 11.4 Remove the hot row
 #
-# 1. Write `apart(session, customer)`, a sale that hardly ever needs a second try, even with 8 offices.
-# 2. The screen has to stay correct. It reads `total` from the view `lobby`, and doesn't care where that number comes
-#    from. (`create or replace view` changes a view.)
-
+# The counter is a **hot row**: every transaction changes it. Keep the screen, but get rid of the conflicts. Use only the
+# existing tables.
+#
+# 1. Complete `new_sale`, so that a sale rarely needs a second attempt, even with eight clients.
+# 2. Complete the view. Its column `total` must be the number of tickets sold, however many that is.
 
 # %% exercise="11.4"
+VIEW = "create or replace view lobby as select ... as total from ..."
+
+
+def new_sale(session, customer): ...
+
+
 ### BEGIN SOLUTION
-def apart(session, customer):
-    anywhere(session, customer)
+VIEW = "create or replace view lobby as select count(*) as total from payment"
 
 
-run("create or replace view lobby as select count(*) as total from payment")
+def new_sale(session, customer):
+    any_free_seat(session, customer)
+
+
 ### END SOLUTION
-print(rush(apart))
-with connect() as session:
-    print("The screen:", session.execute("select total from lobby").fetchone())
+run(VIEW)
+tickets.sell_tickets(sell, new_sale)
+run("select total from lobby")
 
 # %% check="11.4"
 lab.check("11.4")
 
-# %%
-without = [rush(apart, offices)[1] for offices in OFFICES]
-plt.figure(figsize=(7, 3.2), layout="tight")
-plt.plot(OFFICES, with_counter, "s--", c="tab:orange", label="one counter for all")
-plt.plot(OFFICES, without, "o-", c="tab:blue", label="apart")
-plt.xticks(OFFICES)
-plt.ylim(0)
-plt.xlabel("offices")
-plt.ylabel("tries per sale")
-plt.legend()
-plt.show()
-
-# %% [markdown]
-# When you design for DSQL, look out for this: a row that everyone changes. With locks, it's a line to wait in. Here,
-# it's wasted work, and more offices make it worse. **Insert a row instead of changing one**, and count when you read.
-
 # %% [markdown] tags=["instructor"]
-# **11.4, 9 minutes.** Ask for rows like that in their own systems: a balance, an inventory count, `last_login`, the
-# next invoice number. One counter row per office, summed up in the view, is a correct answer, too.
+# **11.4.** Ask for hot rows in their own systems: a balance, an inventory count, the next invoice number. Spreading the
+# counter over many rows, and summing them in the view, is also a correct answer.
 
 # %% [markdown]
-# ## 5 · Nobody at the door
+# On Aurora, a hot row causes a lock queue. On DSQL, it causes wasted work. Where you can, **insert a row instead of
+# updating a shared one**, and count when you read.
 #
-# The concert is sold out, so Ann and Ben are guards tonight. As long as people are in the hall, one of them has to
-# stay. Both are tired, and both are honest: before they leave, they count.
-
+# ## 5 · Write skew
+#
+# Tonight, Ann and Ben are the security guards. The rule is that at least one of them stays on duty. Before leaving, each
+# counts the guards, and then updates only their own row, all in one transaction.
 
 # %%
 run("create table if not exists guard (name text primary key, on_duty boolean)")
 
 
-def may_leave(session, me, other):
-    """Is anyone left if I go?"""
-    (on_duty,) = session.execute("select count(*) from guard where on_duty").fetchone()
-    return on_duty > 1
-
-
-def an_hour_later(me, other):
-    """The other guard is at home, asleep. Does this one stay?"""
-    with connect() as session:
-        leaves = may_leave(session, me, other)
-        if leaves:
-            session.execute("update guard set on_duty = false")
-    print("an hour later,", me, "leaves, too" if leaves else "has to stay")
-
-
-# %%
-def evening():
-    """Both ask at once, and leave if they can. Whoever stays asks again later."""
-    both = "insert into guard values ('Ann', true), ('Ben', true)"
-    run(both + " on conflict (name) do update set on_duty = true")
-    ann, ben = connect(), connect()
-    for session, me, other in ((ann, "Ann", "Ben"), (ben, "Ben", "Ann")):
-        if may_leave(session, me, other):
-            session.execute("update guard set on_duty = false where name = %s", [me])
-    commit("Ann", ann)
-    commit("Ben", ben)
-    stay = [name for (name,) in ann.execute("select name from guard where on_duty")]
-    print("on duty:", *stay or ["nobody"])
-    if len(stay) == 1:
-        an_hour_later(*stay, "Ben" if stay == ["Ann"] else "Ann")
+def may_leave(session, me):
+    """Return whether another guard is on duty."""
+    return session.execute("select count(*) from guard where on_duty").fetchone()[0] > 1
 
 
 # %% [markdown]
-# **Predict.** Both commit. What happens?
+# **Predict.** Both count at the same time, update their own row, and commit. What happens?
 #
 # - **a** Ben gets `OC000`, and has to stay
 # - **b** both go home
@@ -571,63 +445,62 @@ choice = "b"
 lab.predict("11.5", choice)
 
 # %%
-evening()
+tickets.let_guards_leave(may_leave)
+lab.reveal("11.5")
 
 # %% [markdown]
-# Both counted two guards, and both were right. Then each changed a row that the other had only **read**. No row was
-# written twice, so there was no conflict. This is called write skew, and a snapshot doesn't prevent it [10.7].
+# Each transaction changed a row that the other had only **read**, so DSQL saw no conflict. This is called **write skew**
+# [10.7].
 #
-# ### 11.5 Hold the door
+# ### 11.5 Keep one guard on duty
 #
-# Rewrite `may_leave` so that one of them stays. Rows you read with `select ... for update` are compared at `commit` as
-# if you had written them [10.7]. The query has to read the rows themselves, so you can't use it on a count. On AWS, it
-# has been able to read any rows since August 2026 [10.9]. Here, it still reads only one, found by its primary key.
+# Change `may_leave` so that exactly one guard stays. At `commit`, DSQL checks the rows that you read with
+# `select ... for update` as if you had written them [10.7]. The query can have any condition, and return many rows
+# [10.9]. As in PostgreSQL, `for update` doesn't work with `count(*)`, so select the rows themselves.
 
 
 # %% exercise="11.5"
-def may_leave(session, me, other):
-    """Is anyone left if I go?"""
-    ### BEGIN SOLUTION
-    look = "select on_duty from guard where name = %s for update"
-    (stays,) = session.execute(look, [other]).fetchone()
-    return stays
-    ### END SOLUTION
+def may_leave(session, me):
+    rows = session.execute("select ... from guard where ...").fetchall()
+    return len(rows) > 1
 
 
-evening()
+### BEGIN SOLUTION
+def may_leave(session, me):
+    rows = session.execute("select name from guard where on_duty for update").fetchall()
+    return len(rows) > 1
+
+
+### END SOLUTION
+tickets.let_guards_leave(may_leave)
 
 # %% check="11.5"
 lab.check("11.5")
 
 # %% [markdown]
-# In PostgreSQL, `for update` takes a lock, and others wait. Here, it locks nothing: it just makes sure that you find
-# out. Look for rules like this in your own systems: "at least one", "at most ten", "never below zero across all
-# accounts".
+# In PostgreSQL, `for update` takes a lock, and others wait. In DSQL, nobody waits: one of the commits fails instead. Look
+# for write skew wherever a rule spans several rows, such as "at least one" or "never below zero across all accounts".
 #
-# ## 6 · Moving in
+# ## 6 · Load data
 #
-# The old shop has 10,000 customers, and they're coming along.
+# The shop has 10,000 existing customers to import.
 
 # %%
-with psycopg.connect(host=OLD) as session:
-    session.execute("""create table if not exists customer as
-        select id, 'customer ' || md5(id::text) as name
-        from generate_series(1, 10000) id""")
-    customers = session.execute("select id, name from customer order by id").fetchall()
+run("create table if not exists customer (id int primary key, name text)")
+customers = tickets.customers
 
 
 def load(session, rows):
-    """Copy rows into the table `customer`, without a commit."""
+    """Copy rows into the table `customer`, without committing."""
     with session.cursor().copy("copy customer from stdin") as copy:
         for row in rows:
             copy.write_row(row)
 
 
-run("create table if not exists customer (id int primary key, name text)")
-print(len(customers), "customers, the first is", customers[0])
+customers[0:2]
 
 # %% [markdown]
-# **Predict.** That's 400 KB of data. How many transactions does it take to load it?
+# **Predict.** That's about 400 KB of data. How many transactions do you need to load it?
 #
 # - **a** one
 # - **b** four
@@ -645,13 +518,15 @@ try:
     with connect() as session:
         load(session, customers)
 except psycopg.Error as error:
-    print(error)
+    print("Error:", error)
+lab.reveal("11.6")
 
 # %% [markdown]
-# ### 11.6 Bring them all
+# ### 11.6 Load in batches
 #
-# A transaction can change at most 3,000 rows, however small they are [10.11]. Row 3,001 undid everything loaded
-# before it. Get all 10,000 into `customer`, each exactly once. (`customers[0:100]` is the first hundred.)
+# A transaction can change at most 3,000 rows, however small they are [10.11]. The whole load was rolled back.
+#
+# Load all 10,000 customers, each exactly once. (`customers[0:100]` is the first hundred.)
 
 # %% exercise="11.6"
 ### BEGIN SOLUTION
@@ -659,23 +534,23 @@ for start in range(0, len(customers), 2500):
     with connect() as session:
         load(session, customers[start : start + 2500])
 ### END SOLUTION
-with connect() as session:
-    print(session.execute("select count(*) from customer").fetchone())
+run("select count(*) from customer")
 
 # %% check="11.6"
 lab.check("11.6")
 
 # %% [markdown]
-# If the connection breaks, half of the rows may be there. So make a load like this safe to run twice, for example with
-# `on conflict do nothing`.
+# A batched load can fail halfway. At work, make it safe to run again, for example with
+# `insert ... on conflict do nothing`.
 #
-# There's more to move than customers. DSQL has no triggers, no extensions, no temporary tables, no `truncate` [10.21].
-# Since 2026, it does have foreign keys, sequences, JSONB and PL/pgSQL; older articles say otherwise [10.20]. (This lab
-# doesn't have DSQL's PL/pgSQL yet.)
+# Check your schema, too. DSQL has no triggers, extensions, temporary tables or `truncate` [10.21]. It added foreign keys,
+# sequences, JSONB and PL/pgSQL in 2026, so older articles list those as missing [10.20]. (The lab's DSQL doesn't run
+# PL/pgSQL.)
 #
 # ## 7 · What does it cost?
 #
-# Nothing is running, so there's nothing to pay by the hour. You pay for work, in units called **DPUs** [10.34]:
+# There's no hourly charge. You pay for storage, and for work, which is measured in **DPUs** (distributed processing
+# units) [10.34]:
 #
 # | work | DPUs | minimum per transaction |
 # |---|---|---|
@@ -684,15 +559,14 @@ lab.check("11.6")
 # | write | 0.0000488 per byte | 1,024 bytes |
 
 # %% [markdown]
-# **A million** DPUs cost 8 dollars, and 100,000 a month are free (us-east-1, 2026-09) [8.21].
-#
-# One sale uses 5 ms of compute, reads 600 bytes and writes 300.
+# **A million** DPUs cost 8 dollars, and the first 100,000 each month are free (us-east-1, 2026-09) [8.21]. Assume that one
+# sale uses 5 ms of compute, reads 600 bytes and writes 300.
 #
 # **Predict.** The shop sells 50,000 tickets a month. What do these sales cost?
 #
 # - **a** nothing
 # - **b** about 25 dollars
-# - **c** about 190 dollars, like an Aurora cluster's instance
+# - **c** about 190 dollars, like an Aurora instance
 
 # %% predict="11.7"
 choice = "?"
@@ -702,59 +576,64 @@ choice = "a"
 lab.predict("11.7", choice)
 
 # %% [markdown]
-# ### 11.7 Find the break-even
+# ### 11.7 Find the break-even point
 #
 # A `db.r6g.large` costs 0.26 dollars an hour (us-east-1, 2026-07) [8.16], and a month has 730 hours.
 #
-# 1. Put the DPUs of one sale into `dpus`.
-# 2. How many sales a month would cost as much on DSQL as that instance does? Put that into `sales`. (Ignore the free
-#    part, and storage.)
+# 1. Set `dpus` to the DPUs of one sale.
+# 2. Set `sales` to the number of sales a month at which DSQL costs as much as that instance. Ignore the free tier and
+#    storage.
 
 # %% exercise="11.7"
-dpus, sales = ..., ...
+dpus = ...
+sales = ...
 ### BEGIN SOLUTION
 dpus = 0.005 + 2048 * 0.00000183 + 1024 * 0.0000488
 sales = 0.26 * 730 / (8 / 1_000_000) / dpus
 ### END SOLUTION
-print(dpus, "DPUs a sale;", sales, "sales a month")
+print(dpus, "DPUs per sale;", sales, "sales a month")
 
 # %% check="11.7"
 lab.check("11.7")
 
 # %% [markdown]
-# That's about 150 sales every second, all month long. A shop that's busy on Friday nights never gets there. A workload
-# that never rests does.
+# That's about 150 sales a second, all month long. A shop that's only busy on Friday nights never gets close.
 #
 # | DSQL is a better fit for | Aurora is a better fit for |
 # |---|---|
-# | many small transactions that rarely collide | one row that everyone changes |
-# | quiet hours: when idle, you only pay for storage [10.34] | steady load, day and night |
-# | two Regions that both write [10.32] | triggers, extensions, temporary tables [10.21] |
+# | many small transactions that rarely conflict | hot rows that you can't avoid |
+# | long idle periods, in which you only pay for storage [10.34] | steady load, day and night |
+# | writes in two Regions [10.32] | triggers, extensions, temporary tables [10.21] |
 # | | transactions longer than 5 minutes [10.11] |
 
 # %% [markdown] tags=["instructor"]
-# **11.7, 6 minutes.** The arithmetic is short, and the discussion is worth more. Have everyone name one system at work,
-# and the table row that decides. Failed tries are work, too: on DSQL, a hot row costs money.
+# **11.7.** The discussion is worth more than the arithmetic. Have everyone name a system at work, and the row of the table
+# that decides the choice. Failed attempts do work, too, so a hot row costs money on DSQL.
 
 # %% [markdown]
-# ## 8 · One on each coast
+# ## If you have time: two Regions
 #
-# Now Ann gets a cluster in Oregon, and Ben one in Virginia. They become one database as soon as each names the other
-# [10.35]. A third Region, the **witness**, keeps a log, but you can't connect to it [10.32]. The three can even
-# be on different continents, but the farther apart the two clusters are, the longer each `commit` takes [10.36].
+# Ann gets a cluster in Oregon, and Ben gets one in Virginia. The two become one database once each lists the other as its
+# peer [10.35]. A third Region, the **witness**, stores the transaction log, but has no endpoint [10.32]. The farther
+# apart the peers are, the longer each `commit` takes [10.36].
 
 # %%
 virginia = boto3.client("dsql", region_name="us-east-1")
-witness = {"witnessRegion": "us-east-2"}
-anns = dsql.create_cluster(deletionProtectionEnabled=False, multiRegionProperties=witness)
-both = {**witness, "clusters": [anns["arn"]]}
-bens = virginia.create_cluster(deletionProtectionEnabled=False, multiRegionProperties=both)
-both = {**witness, "clusters": [bens["arn"]]}
-dsql.update_cluster(identifier=anns["identifier"], multiRegionProperties=both)
+west = dsql.create_cluster(
+    deletionProtectionEnabled=False, multiRegionProperties={"witnessRegion": "us-east-2"}
+)
+east = virginia.create_cluster(
+    deletionProtectionEnabled=False,
+    multiRegionProperties={"witnessRegion": "us-east-2", "clusters": [west["arn"]]},
+)
+dsql.update_cluster(
+    identifier=west["identifier"],
+    multiRegionProperties={"witnessRegion": "us-east-2", "clusters": [east["arn"]]},
+)
 
 
-def at_home(client, cluster):
-    """A connection to a cluster in the client's own Region."""
+def connect_to(client, cluster):
+    """Open a session on a cluster in the client's Region."""
     client.get_waiter("cluster_active").wait(identifier=cluster["identifier"])
     host = cluster["endpoint"]
     token = client.generate_db_connect_admin_auth_token(host, client.meta.region_name)
@@ -762,73 +641,108 @@ def at_home(client, cluster):
 
 
 # %% [markdown]
-# Ann creates the table on her coast, and Ben adds seat 7 on his. Then they both want it. What has changed?
+# Ann creates the table in Oregon, and Ben adds the seats in Virginia. Then they repeat 11.2. Do you expect a different
+# result?
 
 # %%
-with at_home(dsql, anns) as session:
-    session.execute(HALL[0])
-with at_home(virginia, bens) as session:
-    session.execute("insert into seat values (7)")
+with connect_to(dsql, west) as session:
+    session.execute(CREATE_TABLE)
+with connect_to(virginia, east) as session:
+    session.execute(INSERT_SEATS)
 
-ann, ben = at_home(dsql, anns), at_home(virginia, bens)
-duel(ann, ben)
+ann, ben = connect_to(dsql, west), connect_to(virginia, east)
+reserve_seat("Ann", ann)
+reserve_seat("Ben", ben)
 commit("Ben", ben)
 commit("Ann", ann)
 
 # %% [markdown]
-# Nothing. Two endpoints, one database, and the same `OC000`. So what's the second Region good for? Take Oregon down:
+# It's the same: there are two endpoints, but only one database. Now take Oregon down while Ben sells another seat:
 
 # %%
 lab.fault("region", "us-west-2")
 try:
-    ben.execute("update seat set buyer = 'sold while Oregon was down'")
+    ben.execute("update seat set buyer = 'sold during the outage' where number = 8")
     commit("Ben", ben)
 finally:
     lab.fault("region", "us-west-2", "undo")
-with at_home(dsql, anns) as session:
-    print("Ann sees:", session.execute("select buyer from seat").fetchone())
+with connect_to(dsql, west) as session:
+    print("Ann sees", session.execute("select * from seat where number = 8").fetchone())
 
 # %% [markdown]
-# Ben kept selling, with no failover. When Oregon came back, nothing was missing.
+# Ben kept selling without a failover, and nothing was missing when Oregon came back.
 #
-# To get rid of the database, you delete both clusters. The first one waits for the second [10.35].
+# To delete the database, delete both clusters. The first one waits for the second [10.35].
 
 # %%
-print(dsql.delete_cluster(identifier=anns["identifier"])["status"])
-print(virginia.delete_cluster(identifier=bens["identifier"])["status"])
+print(dsql.delete_cluster(identifier=west["identifier"])["status"])
+print(virginia.delete_cluster(identifier=east["identifier"])["status"])
 
 # %% [markdown]
 # ## Clean up
+#
+# This deletes the cluster with its data. In production, turn on deletion protection and point-in-time recovery [10.37].
 
 # %%
-if shop():
-    dsql.delete_cluster(identifier=shop()["identifier"])
-lab.cluster("old-shop").delete()
+if find_cluster():
+    dsql.delete_cluster(identifier=find_cluster()["identifier"])
 lab.clock(10)
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - DSQL has no instances and no locks. If two transactions change the same row, the first to commit wins.
+# - On `OC000` (SQLSTATE 40001), retry the whole transaction. Don't retry other errors in the same way.
+# - A hot row causes more retries as you add clients. Insert rows instead of updating a shared one.
+# - Rows that you only read aren't checked. If a rule depends on them, read them with `for update`.
+# - A transaction can run one DDL statement, or change up to 3,000 rows [10.11] [10.12].
+
+# %% [markdown]
+# ## Commands for work
+#
+# ```sh
+# id=$(aws dsql create-cluster --region us-west-2 --tags Name=tickets \
+#   --deletion-protection-enabled --query identifier --output text)
+# aws dsql wait cluster-active --region us-west-2 --identifier "$id"
+#
+# export PGHOST=$(aws dsql get-cluster --region us-west-2 --identifier "$id" \
+#   --query endpoint --output text)
+# export PGPASSWORD=$(aws dsql generate-db-connect-admin-auth-token \
+#   --region us-west-2 --hostname "$PGHOST")
+# psql "user=admin dbname=postgres sslmode=require" \
+#   -c "create table seat (number int primary key, buyer text)" \
+#   -c "create index async on seat (buyer)" \
+#   -c "select job_id, status from sys.jobs"
+#
+# # Delete the cluster and its data
+# aws dsql update-cluster --region us-west-2 --identifier "$id" \
+#   --no-deletion-protection-enabled
+# aws dsql wait cluster-active --region us-west-2 --identifier "$id"
+# aws dsql delete-cluster --region us-west-2 --identifier "$id"
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | nobody waits, and `OC000` comes at `commit` | one PostgreSQL server keeps the rows | three AZs [10.3] |
+# | nobody waits, and `OC000` comes at `commit` | one PostgreSQL server stores the rows | three AZs [10.3] |
 # <!-- held by test_conflicting_updates_do_not_block_and_second_commit_fails | test_killed_region_keeps_commits_and_discards_open_transaction -->
 # | write skew, and `for update` to prevent it | copies of the tables, compared at `commit` | only the changed keys are compared [10.5] |
-# <!-- held by test_write_skew_is_prevented_only_by_select_for_update | test_transaction_reads_snapshot_from_begin_and_concurrent_insert_conflicts, test_concurrent_random_transfers_match_serial_execution -->
+# <!-- held by test_write_skew_is_prevented_only_by_select_for_update, test_for_update_checks_exactly_the_rows_that_any_query_returns | test_transaction_reads_snapshot_from_begin_and_concurrent_insert_conflicts, test_concurrent_random_transfers_match_serial_execution -->
 # | a token for one cluster, which expires | the key that signs it is a dummy | IAM decides who may connect [10.30] |
 # <!-- held by test_sigv4_verification_rejects_wrong_action_cluster_expiry_or_signature | test_sigv4_verification_rejects_wrong_action_cluster_expiry_or_signature -->
-# | one database in two Regions | both endpoints lead to one server | at `commit`, a trip between Regions [10.5] |
+# | one database in two Regions | both endpoints point to one server | a round trip between Regions at `commit` [10.5] |
 # <!-- held by test_linked_clusters_share_data_and_detect_cross_region_conflicts | test_peer_keeps_committing_while_one_region_is_down -->
-# | 3,000 rows, one schema change | | a bill in DPUs [10.34] |
+# | the limits of 3,000 rows and one DDL statement | | a bill in DPUs [10.34] |
 # <!-- held by test_transaction_is_limited_to_3000_rows_and_one_ddl_statement | -->
 
 # %% [markdown]
 # ## One more question
 #
-# There's no writer to fail here, and nobody holds a lock. But a `delete` without a `where` is committed like anything
-# else, and both coasts see it right away.
+# A second Region protects you from an outage, but not from a mistake. A `delete` without a `where` is committed like any
+# other statement, and both Regions see it immediately.
 #
-# DSQL can give you a new cluster with the data from just before the mistake, if you've turned on point-in-time recovery
-# first. It's off by default, and goes back 35 days at most [10.37]. But the new cluster doesn't have the tickets you've
-# sold since. How do you get the old rows back, and keep the new ones?
+# A backup can give you a new cluster with the data from just before the mistake. But that cluster doesn't have the
+# tickets that you've sold since. How do you get the old rows back, and keep the new ones?

@@ -85,7 +85,8 @@ def recent_transactions(region: RegionView) -> list[Transaction]:
             "forgotten",
             "The lab has no record of any transaction on this cluster.",
             "The transactions from your answer cell.",
-            "Run your answer cell again. The lab forgets transactions when it restarts.",
+            "Run your answer cell again. The lab records only transactions that end with "
+            "a commit or a rollback, and it forgets them when it restarts.",
         )
     return sorted(
         (item for item in transactions if item.changed_rows or item.has_locked_rows),
@@ -93,16 +94,17 @@ def recent_transactions(region: RegionView) -> list[Transaction]:
     )
 
 
-def latest_rush_transactions(region: RegionView) -> list[Transaction]:
+def latest_sales(region: RegionView) -> list[Transaction]:
     """Return the transactions within the time span of the stored payments. Raise Mistake `no-rush`."""
     query = "select extract(epoch from min(at))::float8, extract(epoch from max(at))::float8 from payment"
     ((first, last),) = query_dsql(region, query)
     if first is None:
         raise Mistake(
             "no-rush",
-            "Nobody has paid: the table `payment` is empty.",
-            "A rush, with `rush(...)`.",
-            "Does `sell` make any sales? It has to call `sale` and commit, and `rush` opens the offices.",
+            "The table `payment` is empty.",
+            "Sales from concurrent clients.",
+            "No sale was committed. Run your answer cell, and read its output. A sale has to book a seat, and `sell` "
+            "has to commit it.",
         )
     return [
         item

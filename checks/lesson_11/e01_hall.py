@@ -6,62 +6,64 @@ from .common import SEATS, query_dsql
 BUYER_INDEX_QUERY = """select count(*) from pg_index join pg_attribute on attrelid = indrelid and attnum = any (indkey)
   where indrelid = 'seat'::regclass and attname = 'buyer'"""
 
-_DROP_TABLE = 'with connect(autocommit=True) as session:\n    session.execute("drop table seat")\n'
+_DROP_TABLE = 'run("drop table seat")\n'
+_CREATE_INDEX = 'run("create index async on seat (buyer)")\n'
 
 
 @exercise(
     "11.1",
-    "Set up the hall",
+    "Create the seats",
     hints=[
-        "Three statements, three transactions. Run them, and read what DSQL says about the last one.",
-        "`run(*HALL)` runs all three. What's done stays done. Only the index is missing, and here, you create it with "
-        "`async`.",
-        'Nearly all of it: `run(HALL[0], ..., "create index async on ...")`',
+        "Each statement needs its own transaction, so call `run` three times. Read the error from the last one.",
+        "DSQL builds an index in the background, and you have to say so with the keyword `async`.",
+        'Nearly all of it:\nrun(CREATE_TABLE)\nrun(...)\nrun("create index async on ...")',
     ],
     wrong={
         "no-table": Wrong(
-            "with connect() as session:\n"
-            "    session.execute(HALL[0])\n"
-            "    session.execute(HALL[1])\n"
-            '    session.execute("create index async on seat (buyer)")\n',
-            "Nothing has been committed. In one transaction, or in one string, the second statement is refused, and "
-            "takes the table down with it. Use `run`, and give it each statement as a string of its own.",
+            'run(CREATE_TABLE + "; " + INSERT_SEATS)\n',
+            "The table hasn't been committed. If one statement of a transaction fails, all of them are rolled back, "
+            "and several statements in one string count as one transaction. Call `run` once for each statement.",
         ),
         "no-index": Wrong(
-            "run(*HALL)\n",
-            "The table and the seats are there, and they'll stay. Only the index is missing. If it was refused, the "
-            "error tells you how to create one here. Run only that.",
+            "run(CREATE_TABLE)\nrun(INSERT_SEATS)\nrun(CREATE_INDEX)\n",
+            "Only the index is missing. In DSQL, the statement starts with `create index async`. You don't need to "
+            "repeat the other two statements.",
             _DROP_TABLE,
         ),
         "empty-hall": Wrong(
-            "session = connect()\nsession.execute(HALL[0])\nsession.commit()\nsession.execute(HALL[1])\n",
-            "The seats are written, but not committed, so nobody else can see them. Use `session.commit()`, or start "
-            "over with `run`.",
-            "session.close()\n" + _DROP_TABLE,
+            f"run(CREATE_TABLE)\n{_CREATE_INDEX}",
+            "The table exists, but no seats have been committed. Insert them with `run`, which commits for you.",
+            _DROP_TABLE,
+        ),
+        "other-seats": Wrong(
+            f'run(CREATE_TABLE)\nrun("insert into seat select generate_series(0, 49)")\n{_CREATE_INDEX}',
+            'The seats have to be numbered 1 to 50. Remove them with `run("delete from seat")`, and then run '
+            "`INSERT_SEATS`.",
+            _DROP_TABLE,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "It can create the table, but not add rows in the same transaction: a transaction can make one schema change, "
-        "and do nothing else [10.12].",
-        tempting="**c**. Three steps, and the last one usually breaks.",
+        "DSQL creates the table, but can't add rows in the same transaction. A transaction that changes the schema "
+        "can't also change rows [10.12].",
+        tempting="**c**. Of three steps, people expect the last one to fail.",
         ask="What do your migration scripts put into one transaction?",
         question="One transaction has three statements. The first creates a table, the second inserts 50 rows, "
-        "and the third creates an index. Which one does Aurora DSQL stop at?",
+        "and the third creates an index. Which one fails on Aurora DSQL?",
     ),
 )
 def check_seat_table(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the table exists, with all seats and an index on the buyer."""
-    query = "select count(*), count(distinct number) from seat"
-    ((seats, _),) = query_dsql(
-        region, query, "A refused transaction leaves nothing behind, not even the table."
-    )
+    query = "select count(distinct number), min(number), max(number) from seat"
+    ((seats, lowest, highest),) = query_dsql(region, query, "Create the table first, in its own transaction.")
     ((indexes,),) = query_dsql(region, BUYER_INDEX_QUERY)
-    seen = f"`seat` has {seats} rows, and {indexes or 'no'} index on `buyer`."
-    expected = f"{SEATS} seats, and an index on `buyer`."
-    if seats < SEATS:
-        raise Mistake("empty-hall", seen, expected)
+    expected = f"Seats 1 to {SEATS}, and an index on `buyer`."
+    if not seats:
+        raise Mistake("empty-hall", "The table `seat` is empty.", expected)
+    seen = f"`seat` has {seats} rows, numbered {lowest} to {highest}, and {'an' if indexes else 'no'} index on `buyer`."
+    if (seats, lowest, highest) != (SEATS, 1, SEATS):
+        raise Mistake("other-seats", seen, expected)
     if not indexes:
         raise Mistake("no-index", seen, expected)
     return Passed(seen)

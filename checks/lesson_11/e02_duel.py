@@ -5,7 +5,7 @@ from .common import COMMITTED, CONFLICT, query_dsql, recent_transactions
 
 CONTESTED_SEAT = 7
 
-_START_DUEL = "ann, ben = connect(), connect()\nduel(ann, ben)\n"
+_RESERVE_SEAT = 'ann, ben = connect(), connect()\nreserve_seat("Ann", ann)\nreserve_seat("Ben", ben)\n'
 
 
 @exercise(
@@ -18,30 +18,27 @@ _START_DUEL = "ann, ben = connect(), connect()\nduel(ann, ben)\n"
     ],
     wrong={
         "ann-won": Wrong(
-            _START_DUEL + 'commit("Ann", ann)\ncommit("Ben", ben)\n',
-            "Ann committed first, so the seat is hers. Run the cell again, in the other order.",
+            _RESERVE_SEAT + 'commit("Ann", ann)\ncommit("Ben", ben)\n',
+            "Ann committed first, so the seat is hers. Swap the two commits, and run the cell again.",
         ),
         "one-after-another": Wrong(
-            _START_DUEL
+            _RESERVE_SEAT
             + 'commit("Ann", ann)\nben.rollback()\n'
             + 'ben.execute("update seat set buyer = \'Ben\' where number = 7")\ncommit("Ben", ben)\n',
-            (
-                "Did Ann commit, too? She only learns about the conflict when she does. Or had she finished before "
-                "Ben started? Then he overwrote her seat, and she got no error. Let both of them write, then let "
-                "both commit."
-            ),
+            "A conflict needs two transactions that are open at the same time, and both have to commit. Let both "
+            "sessions update the seat, and then commit each of them.",
         ),
         "ann-gave-up": Wrong(
-            _START_DUEL + 'ann.rollback()\ncommit("Ben", ben)\n',
-            "A rollback reports no conflict, so Ann may think she could have had the seat. Let her commit, too.",
+            _RESERVE_SEAT + 'ann.rollback()\ncommit("Ben", ben)\n',
+            "DSQL only checks for conflicts at `commit`, so a rollback never gets the error. Let Ann commit, too.",
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "There are no locks. Whether two changes are compatible is only decided at COMMIT [10.10].",
-        tempting="**a**. It's what PostgreSQL does, and what you've just seen.",
-        ask="Which is friendlier: to wait without knowing why, or to be told at the end?",
+        "DSQL has no locks. It only checks for conflicts at `commit` [10.10].",
+        tempting="**a**. It's what PostgreSQL does.",
+        ask="Which is easier for an application to handle: a wait, or an error at the end?",
         question="Ann and Ben want to change the same row, each in a transaction. On Aurora, Ben waits for "
         "Ann. What happens on DSQL, while Ann hasn't committed yet?",
     ),
@@ -51,8 +48,8 @@ def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
     ((buyer,),) = query_dsql(region, f"select max(buyer) from seat where number = {CONTESTED_SEAT}")
     seen = f"Seat {CONTESTED_SEAT} belongs to {buyer or 'nobody'}."
     expected = "Ben has it, and Ann got `OC000`."
-    if buyer not in ("Ann", "Ben") and _has_past_duel(region):
-        return Passed("Ben had the seat, and Ann got `OC000`. The rush has since cleared the hall.")
+    if buyer not in ("Ann", "Ben") and _has_past_conflict(region):
+        return Passed("Ben had the seat, and Ann got `OC000`. A later exercise has reset the seats.")
     if buyer != "Ben":
         mistake_name = "ann-won" if buyer == "Ann" else "no-duel"
         raise Mistake(
@@ -68,15 +65,13 @@ def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if not conflicts:
         raise Mistake("ann-gave-up", f"{seen} The other transaction was {overlapping[-1].outcome}.", expected)
-    return Passed(
-        f"{seen} The transaction that started {ben.started_at - conflicts[-1].started_at:.2f} s before his got `OC000`."
-    )
+    return Passed(f"{seen} The transaction that overlapped with his got `OC000`.")
 
 
-def _has_past_duel(region: RegionView) -> bool:
+def _has_past_conflict(region: RegionView) -> bool:
     """Return whether a one-row transaction (Ann's) lost a conflict to one that began later (Ben's).
 
-    The transactions of other exercises can't be mistaken for these two: a sale in a rush changes more than one row, and
+    The transactions of other exercises can't be mistaken for these two: a sale changes more than one row, and
     in 11.5 the later transaction loses.
     """
     try:

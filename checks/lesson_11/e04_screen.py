@@ -1,94 +1,140 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
-from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.region_view import RegionView, SqlError
 
-from .common import COMMITTED, latest_rush_transactions, max_concurrency, query_dsql
+from .common import COMMITTED, CUSTOMERS, latest_sales, max_concurrency, query_dsql
 
-MAX_TRIES_PER_SALE = 1.6
-"""The most tries per sale that pass. With 8 offices that take any free seat, a sale needs about 1.1."""
+MAX_ATTEMPTS_PER_SALE = 1.9
+"""With 8 clients that pick any free seat, a sale needs about 1.2 attempts. With a hot row, it needs over 4."""
+ROWS_PER_SALE = 2
+"""A sale changes a seat and a payment. One that also counts itself somewhere changes more rows."""
+SAMPLE_SIZES = (7, 13)
+RELATIONS_QUERY = """select quote_ident(relname), case relkind when 'v' then pg_get_viewdef(oid) end from pg_class
+  where relnamespace = 'public'::regnamespace and relkind in ('r', 'v')"""
+READING_FUNCTIONS_QUERY = (
+    "select proname::text from pg_proc where pronamespace = 'public'::regnamespace and prosrc ~* '\\mfrom\\M'"
+)
 
-_DEFINE_APART = "def apart(session, customer):\n"
-_VIEW_FROM_PAYMENTS = 'run("create or replace view lobby as select count(*) as total from payment")\n'
-_VIEW_FROM_COUNTER = 'run("create or replace view lobby as select sold as total from counter")\n'
+
+def _answer(view: str, sale: str = "any_free_seat") -> str:
+    return f'run("create or replace view lobby as select {view}")\ntickets.sell_tickets(sell, {sale})\n'
 
 
 @exercise(
     "11.4",
-    "Keep the screen, lose the crowd",
+    "Remove the hot row",
     leaves="",
     hints=[
-        "Which row does every sale change? And what does every sale **insert** anyway?",
-        "`anywhere` is a sale that takes just a seat and a payment. The number of payments is the number of tickets.",
+        "Which row does every sale update? And which row does every sale **insert** anyway?",
+        "`any_free_seat` only books a seat and records a payment. There is one payment for each ticket sold.",
         "Nearly all of it:\n"
-        "def apart(session, customer):\n"
-        "    anywhere(session, customer)\n"
-        'run("create or replace view lobby as select count(...) as total from ...")',
+        'VIEW = "create or replace view lobby as select count(*) as total from ..."\n'
+        "def new_sale(session, customer):\n"
+        "    any_free_seat(...)",
     ],
     wrong={
         "still-meet": Wrong(
-            _DEFINE_APART
-            + '    session.execute("update counter set sold = sold + 1")\n'
-            + "    anywhere(session, customer)\nprint(rush(apart))\n",
-            "The counter is still one row for everyone, and changing it earlier doesn't help. Look for a number that "
-            "doesn't need its own row.",
+            _answer("sold as total from counter", "sale_with_counter"),
+            "The sales still update `counter`, and they still conflict. Leave the counter out of the sale, and let "
+            "the view count rows instead.",
         ),
         "same-seat": Wrong(
-            'run("create or replace view lobby as select count(*) as total from payment")\n'
-            + _DEFINE_APART
-            + "    sale(session, customer)\nprint(rush(apart))\n",
-            (
-                "Nobody changes `counter` anymore, but the sales still want the same row. If that row is the first "
-                "free seat, let each office take any free one, as `anywhere` does."
-            ),
-            _VIEW_FROM_COUNTER,
+            _answer("count(*) as total from payment", "first_free_seat"),
+            "The sales no longer update `counter`, but they still conflict on some row. Let each client pick a "
+            "random seat, as `any_free_seat` does, and update no other shared row.",
         ),
         "screen-stands-still": Wrong(
-            _DEFINE_APART + "    anywhere(session, customer)\nprint(rush(apart))\n",
-            "Nobody changes the counter anymore, but the screen still reads it. Make the view `lobby` count something "
-            "that every sale inserts.",
+            _answer("sold as total from counter"),
+            "The sales don't change anything that the view reads. Make `lobby` count the rows that the sales insert.",
         ),
         "other-number": Wrong(
-            'run("create or replace view lobby as select count(*) as total from seat")\n'
-            + _DEFINE_APART
-            + "    anywhere(session, customer)\nprint(rush(apart))\n",
-            "The screen no longer needs the counter, but what it counts isn't the tickets sold. Free seats are rows in "
-            "`seat`, too. What does every sale insert?",
-            _VIEW_FROM_COUNTER,
+            _answer("count(*) as total from seat"),
+            "The view doesn't count the tickets sold. Which table gets exactly one new row for each sale?",
+        ),
+        "constant": Wrong(
+            _answer("24::bigint as total"),
+            "The number is only right for this one run. The view has to compute it from the rows that the sales "
+            "write, so that it changes with every sale.",
         ),
         "one-office": Wrong(
-            _VIEW_FROM_PAYMENTS + "print(rush(counted, 1))\n",
-            "With just one office, there's nobody to collide with, whatever the tables look like. Open all eight: "
-            "`rush(apart)`.",
-            _VIEW_FROM_COUNTER,
+            _answer("count(*) as total from payment", "sale_with_counter, clients=1"),
+            "A single client never has a conflict, whatever the tables look like. Use all eight: "
+            "`tickets.sell_tickets(sell, new_sale)`.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "Every sale changes the same row, so of all the sales in progress, only one can commit. The more offices, "
-        "the more tries.",
-        tempting="**c**. One more row, one more try.",
+        "Every sale updates the same row, so only one of the sales in progress can commit. More clients mean more "
+        "failed attempts.",
+        tempting="**c**. One more row sounds like one more attempt.",
         ask="What's the busiest single row in your database?",
-        question="On DSQL, each sale takes a free seat at random, and hardly ever has to try twice. Now each "
-        "sale also adds 1 to a counter, which is one row for the whole shop. How many tries does a sale need "
-        "now?",
+        question="On DSQL, each sale picks a free seat at random, and rarely needs a second attempt. Now each "
+        "sale also adds 1 to a counter, which is a single row. How many attempts does a sale need?",
     ),
 )
 def check_no_hot_row(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that the view shows the number of tickets sold, and that the latest rush had few conflicts."""
-    rush = latest_rush_transactions(region)
+    """Check that the view follows the number of tickets sold, and that the latest sales had few conflicts."""
+    sales = latest_sales(region)
     ((total, sold),) = query_dsql(
         region, "select (select sum(total)::int from lobby), (select count(*)::int from payment)"
     )
-    committed = sum(item.outcome == COMMITTED for item in rush)
-    tries = len(rush) / max(1, committed)
-    seen = f"The screen shows {total}, {sold} tickets are sold, and a sale took {tries:.1f} tries."
-    expected = "The right number on the screen, and barely more than one try per sale with 8 offices."
-    if tries > MAX_TRIES_PER_SALE:
-        # Each rush resets the counter to 0, so a nonzero value means that the sales still update it.
+    committed = [item for item in sales if item.outcome == COMMITTED]
+    attempts = len(sales) / max(1, len(committed))
+    seen = f"The view shows {total or 0}, {sold} tickets are sold, and a sale took {attempts:.1f} attempts."
+    expected = f"A view that counts the tickets sold, and about one attempt for each of {CUSTOMERS} sales."
+    if attempts > MAX_ATTEMPTS_PER_SALE:
+        # Each run resets the counter to 0, so a nonzero value means that the sales still update it.
         ((counter_value,),) = query_dsql(region, "select coalesce(sum(sold), 0)::int from counter")
         raise Mistake("still-meet" if counter_value else "same-seat", seen, expected)
     if total != sold:
         raise Mistake("other-number" if total else "screen-stands-still", seen, expected)
-    if max_concurrency(rush) < 2:
-        raise Mistake("one-office", f"{seen} One office was open.", expected)
-    return Passed(f"{seen} Up to {max_concurrency(rush)} sales ran at once.")
+    if max_concurrency(sales) < 2:
+        raise Mistake("one-office", f"{seen} No two sales ran at the same time.", expected)
+    if sold < CUSTOMERS:
+        raise Mistake(
+            "skipped-sales",
+            seen,
+            expected,
+            "Some customers got no ticket. Use your `sell` from 11.3, which retries.",
+        )
+    sales_keep_count = all(item.changed_rows > ROWS_PER_SALE for item in committed)
+    if problem := _find_wrong_total(region, total, sales_keep_count=sales_keep_count):
+        raise Mistake("constant", f"{seen} {problem}", expected)
+    return Passed(f"{seen} Up to {max_concurrency(sales)} sales ran at once.")
+
+
+def _find_wrong_total(region: RegionView, total: int, *, sales_keep_count: bool) -> str:
+    """Evaluate the view on fewer sales. Return a sentence about a wrong result, or "" if it follows the sales."""
+    relations: dict[str, str | None] = dict(query_dsql(region, RELATIONS_QUERY))
+    definitions = " ".join(filter(None, relations.values()))
+    if any(f"{name}(" in definitions for (name,) in query_dsql(region, READING_FUNCTIONS_QUERY)):
+        return ""  # a function's body always reads the stored tables, so its input can't be varied
+    totals = {size: _total_with_sales(region, relations, size) for size in SAMPLE_SIZES}
+    if sales_keep_count and total not in totals.values():
+        return ""  # the view reads the sales' own count, which the sample lacks
+    for size, sample_total in totals.items():
+        if sample_total != size:
+            return f"But with only {size} of these sales, the view would show {sample_total or 0}."
+    return ""
+
+
+def _total_with_sales(region: RegionView, relations: dict[str, str | None], size: int) -> int | None:
+    """Return the view's total if only `size` of the sales existed, and all other tables were empty.
+
+    A check must not write, so common table expressions with the same names replace the tables and the views.
+    """
+    queries = {name: (view or f"select * from public.{name} where false") for name, view in relations.items()}
+    queries["payment"] = f"select * from public.payment order by id limit {size}"
+    queries["seat"] = (
+        "select (jsonb_populate_record(s, case when number in (select seat from payment) then '{}'::jsonb "
+        "else '{\"buyer\": null}' end)).* from public.seat s"
+    )
+    # With RECURSIVE, an expression can refer to a later one.
+    tables = ", ".join(f"{name} as ({query.rstrip(';')})" for name, query in queries.items())
+    try:
+        ((total,),) = query_dsql(region, f"with recursive {tables} select sum(total)::int from lobby")
+    except SqlError as error:
+        if not error.sqlstate.startswith("22"):  # a data exception, such as a division by zero
+            raise
+        return None
+    return None if total is None else int(total)

@@ -6,82 +6,78 @@ from aurora_lab.course.region_view import RegionView
 from ..common import format_names
 from .common import COMMITTED, CONFLICT, Transaction, query_dsql, recent_transactions
 
-_DEFINE_MAY_LEAVE = "def may_leave(session, me, other):\n"
-_READ_OTHER_GUARD = (
-    '    (stays,) = session.execute("select on_duty from guard where name = %s", [other]).fetchone()\n'
-)
-_RUN_EVENING = "    return stays\nevening()\n"
+MAX_CHANGED_ROWS = 2
+"""A guard's transaction changes no more rows than there are guards. A batch of 11.6 changes many more."""
+
+_COUNT_GUARDS = 'len(session.execute("select name from guard where on_duty").fetchall()) > 1'
+
+
+def _answer(*lines: str) -> str:
+    body = "".join(f"    {line}\n" for line in lines)
+    return f"def may_leave(session, me):\n{body}tickets.let_guards_leave(may_leave)\n"
 
 
 @exercise(
     "11.5",
-    "Hold the door",
+    "Keep one guard on duty",
     leaves="",
     hints=[
-        "Which row must not change between your check and your `commit`? It isn't your own.",
-        "Look up whether the other guard is on duty, `where name = %s`, with `[other]`. Two words at the end make DSQL "
-        "compare that row at `commit`.",
-        "Nearly all of it:\n"
-        "def may_leave(session, me, other):\n"
-        '    look = "select on_duty from guard where name = %s for ..."\n'
-        "    (stays,) = session.execute(look, [...]).fetchone()\n"
-        "    return stays",
+        "Which rows does the decision depend on? DSQL has to check those rows at `commit`.",
+        "Select the guards who are on duty. Two words at the end of the query make DSQL check those rows.",
+        "Nearly all of it: the query is `select name from guard where on_duty for ...`",
     ],
     wrong={
         "own-row": Wrong(
-            _DEFINE_MAY_LEAVE
-            + '    session.execute("select from guard where name = %s for update", [me])\n'
-            + _READ_OTHER_GUARD
-            + _RUN_EVENING,
-            "You protected your own row, which you're changing anyway. The row that must not change is the other "
-            "guard's.",
+            _answer(
+                'session.execute("select from guard where name = %s for update", [me])',
+                f"return {_COUNT_GUARDS}",
+            ),
+            "You used `for update`, but the two transactions didn't conflict. The rows that the query returns have to "
+            "include the **other** guard's row.",
         ),
         "both-left": Wrong(
-            _DEFINE_MAY_LEAVE + _READ_OTHER_GUARD + _RUN_EVENING,
-            (
-                "Whatever query you use, each guard sees the table as it was at their `begin`. DSQL has to compare "
-                "the row that you rely on at `commit`: read it `for update`."
-            ),
+            _answer(f"return {_COUNT_GUARDS}"),
+            "Each guard reads a snapshot in which the other is still on duty, and DSQL doesn't check rows that were "
+            "only read. Read them with `for update`.",
         ),
         "last-one-left": Wrong(
-            _DEFINE_MAY_LEAVE
-            + '    session.execute("select from guard where name = %s for update", [other])\n'
-            + "    return True\nevening()\n",
-            "At first, one of them had to stay. An hour later, the same one asked again and was allowed to leave, "
-            "though the other was at home by then. Look up whether the other guard is on duty, and let that be your "
-            "answer.",
+            _answer('session.execute("select from guard for update")', "return True"),
+            "The conflict stopped one guard at first. But that guard asked again later, and `may_leave` said yes. It "
+            "has to return False when nobody else is on duty.",
         ),
         "both-stay": Wrong(
-            _DEFINE_MAY_LEAVE
-            + '    session.execute("set transaction isolation level serializable")\n'
-            + _READ_OTHER_GUARD
-            + _RUN_EVENING,
-            "Nobody could leave: `may_leave` was never true. Did you ask for `serializable`? That would've worked in "
-            "PostgreSQL, but DSQL has only one isolation level [10.7]. Did you use `for update` on a count? It has "
-            "to read the rows themselves. Read the other guard's row.",
+            _answer('session.execute("select count(*) from guard where on_duty for update")', "return True"),
+            "Neither guard signed off. Your answer cell's output shows whether `may_leave` raised an error or returned "
+            "False. It has to return True while both guards are on duty.",
+        ),
+        "constant": Wrong(
+            _answer('return me == "Ann"'),
+            "One guard stayed, but the database didn't enforce that. `may_leave` has to base its answer on the table, "
+            "and treat both guards the same.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "Each wrote their own row. Rows that were only read aren't compared at COMMIT [10.7].",
-        tempting="**a**. They disagree, so one of them has to lose. The database never saw the disagreement.",
-        ask="Which rule in your system depends on rows that someone only reads?",
+        "Each guard updated a different row. DSQL doesn't check rows that a transaction only read [10.7].",
+        tempting="**a**. Together they break the rule, so one should fail. But the database doesn't know the rule.",
+        ask="Which rule in your system depends on rows that a transaction only reads?",
         question="Two guards are on duty, and one of them has to stay. On DSQL, Ann and Ben each begin a "
-        "transaction, see that the other one is there, and sign off, each in their own row. Both commit. What "
-        "happens?",
+        "transaction, see that the other is on duty, and sign off in their own row. Both commit. What happens?",
     ),
 )
 def check_no_write_skew(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that one guard is still on duty, because FOR UPDATE made the two transactions conflict."""
     guards = query_dsql(region, "select name, on_duty from guard")
     on_duty = [name for name, stays in guards if stays]
-    transactions = recent_transactions(region)
+    transactions = [item for item in recent_transactions(region) if item.changed_rows <= MAX_CHANGED_ROWS]
     latest = transactions[-3:]
     seen = f"On duty: {format_names(on_duty) if on_duty else 'nobody'}."
     expected = "One of the two."
     if not guards:
-        raise Mistake("no-guards", "There are no guards yet.", expected, "Run the cell with `evening()`.")
+        raise Mistake(
+            "no-guards", "There are no guards yet.", expected, "Run your answer cell, with its last line."
+        )
     if len(on_duty) > 1:
         raise Mistake("both-stay", seen, expected)
     if not on_duty:
@@ -91,17 +87,14 @@ def check_no_write_skew(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "last-one-left" if _has_conflict(latest) else "own-row" if locked else "both-left", seen, expected
         )
-    # Updating the other guard's row instead of reading it FOR UPDATE is correct too. Such a transaction doesn't have
-    # `has_locked_rows` set, so include the latest transactions as well.
-    if not _has_conflict([item for item in transactions if item.has_locked_rows] + latest):
+    # Updating the other guard's row instead of reading it FOR UPDATE is correct too, so any conflict counts.
+    if not _has_conflict(latest):
         raise Mistake(
-            "by-hand",
+            "constant",
             f"{seen} But nobody got `OC000`.",
-            "Both want to leave, and the database refuses one of them.",
-            "The right number stayed, but the database didn't decide that. Leave `evening()` as it is, and have "
-            "`may_leave` ask the table whether the other guard is on duty.",
+            "Both guards try to sign off, and one of the commits fails.",
         )
-    return Passed(f"{seen} The other guard left first, and this guard's `commit` got `OC000`.")
+    return Passed(f"{seen} The other guard committed first, so this guard's `commit` got `OC000`.")
 
 
 def _has_conflict(transactions: Sequence[Transaction]) -> bool:

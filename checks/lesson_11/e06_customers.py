@@ -15,7 +15,7 @@ _DELETE_CUSTOMERS = "".join(
 
 @exercise(
     "11.6",
-    "Bring them all",
+    "Load in batches",
     hints=[
         "Use several transactions, each with part of the list. How many rows can each one have?",
         "`range(0, len(customers), 2500)` counts 0, 2500, 5000, 7500. Take 2,500 customers, starting at each of "
@@ -30,31 +30,31 @@ _DELETE_CUSTOMERS = "".join(
             "with connect() as session:\n"
             "    for start in range(0, len(customers), 2500):\n"
             "        load(session, customers[start : start + 2500])\n",
-            "Nothing was committed. Several parts in one `with` are still one transaction: put the `with` inside the "
-            "loop.",
+            "No batch was committed. Each one needs at most 3,000 rows and its own transaction, so the `with` has to "
+            "be inside the loop.",
         ),
         "some-missing": Wrong(
             "for start in range(0, 9000, 3000):\n"
             "    with connect() as session:\n"
             "        load(session, customers[start : start + 3000])\n",
-            "The last part is missing. The customers who are already there stay, and would be refused a second time. "
-            "Start your loop where it stopped, not at 0.",
+            "The end of the list is missing. Loading the existing rows again would fail with a duplicate key, so start "
+            "your loop where it stopped.",
             _DELETE_CUSTOMERS,
         ),
         "gaps": Wrong(
             "for start in range(0, 10000, 2500):\n"
             "    with connect() as session:\n"
             "        load(session, customers[start : start + 2499])\n",
-            "Some are missing in between: each part has to begin where the last one ended. `customers[0:2500]` stops "
-            'just before position 2500, so the next part starts there. To start over, `run("drop table customer")`, '
+            "There are gaps in the IDs. Each batch has to begin where the last one ended. `customers[0:2500]` stops "
+            'just before position 2500, so the next batch starts there. To start over, `run("drop table customer")`, '
             "and create the table again.",
             _DELETE_CUSTOMERS,
         ),
         "other-people": Wrong(
             "for start in range(1, 10001, 2500):\n"
             "    run(f\"insert into customer select n, 'customer' from generate_series({start}, {start + 2499}) n\")\n",
-            "The number is right, but the names are made up. Delete these rows, at most 3,000 at a time, and `load` "
-            "the real ones.",
+            "Some rows aren't from the list `customers`. Delete them, at most 3,000 at a time, and `load` the rows "
+            "from the list.",
             _DELETE_CUSTOMERS,
         ),
     },
@@ -62,21 +62,21 @@ _DELETE_CUSTOMERS = "".join(
         "abc",
         "b",
         "A transaction can change at most 3,000 rows [10.11], so it takes four for 10,000.",
-        tempting="**a**. 400 KB is nothing.",
+        tempting="**a**. 400 KB is tiny.",
         ask="What would you do if the third of the four transactions fails?",
         question="You have 10,000 rows, 400 KB in all. How many transactions does it take to load them into "
         "DSQL?",
     ),
 )
 def check_customers_loaded(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that all customers of the old shop were loaded."""
+    """Check that all existing customers were loaded."""
     ((total, original_count, max_id),) = query_dsql(region, CUSTOMER_COUNTS_QUERY)
     seen = f"`customer` has {total:,} rows."
-    expected = f"All {CUSTOMERS:,} customers from the old shop."
+    expected = f"All {CUSTOMERS:,} rows of `customers`."
     if not total:
         raise Mistake("nothing-came", seen, expected)
     if total < CUSTOMERS:
         raise Mistake("some-missing" if max_id == total else "gaps", seen, expected)
     if original_count != CUSTOMERS or total != CUSTOMERS:
-        raise Mistake("other-people", f"{seen} {original_count:,} of them are from the old shop.", expected)
-    return Passed(f"{seen} They all made it.")
+        raise Mistake("other-people", f"{seen} {original_count:,} of them are from the list.", expected)
+    return Passed(f"{seen} Every customer was loaded once.")

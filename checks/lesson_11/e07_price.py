@@ -18,7 +18,7 @@ BREAK_EVEN_SALES = INSTANCE_HOUR_PRICE * MONTH_HOURS / DPU_PRICE / DPUS_PER_SALE
 
 @exercise(
     "11.7",
-    "Find the break-even",
+    "Find the break-even point",
     hints=[
         "A sale reads and writes less than the billing minimum.",
         "`dpus`: 0.005 for the time, 2,048 bytes read, 1,024 bytes written. `sales`: what the instance costs a month, "
@@ -49,7 +49,7 @@ BREAK_EVEN_SALES = INSTANCE_HOUR_PRICE * MONTH_HOURS / DPU_PRICE / DPUS_PER_SALE
         "abc",
         "a",
         "A sale takes about 0.06 DPUs, so 50,000 sales take about 3,000 DPUs a month, and 100,000 are free [8.21].",
-        tempting="**c**. You're used to paying for a machine, busy or not.",
+        tempting="**c**. You're used to paying for an instance, whether it's busy or not.",
         ask="Which of your systems would be free, and would you move it for that?",
         question="DSQL charges for work, in DPUs. A million of them cost 8 dollars, and 100,000 a month are free "
         "(us-east-1, 2026-09). A shop sells 50,000 tickets a month, and each sale is a small transaction. What do "
@@ -73,7 +73,7 @@ def check_dsql_break_even(_region: RegionView, evidence: Evidence) -> Passed:
             "other-dpus",
             seen,
             expected,
-            "There are three parts: seconds, bytes read, bytes written. Is the time in seconds? Watch the minimums.",
+            "Add three parts: compute in seconds, bytes read, and bytes written. Apply both minimums.",
         )
     if _is_close(sales, BREAK_EVEN_SALES / MONTH_HOURS):
         raise Mistake("one-hour", seen, expected)

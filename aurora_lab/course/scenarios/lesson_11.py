@@ -1,13 +1,18 @@
-"""Lesson 11's scenario: tests a learner's `sell` against a rival who buys the same seat first, up to five times.
+"""Lesson 11's scenario: clients that sell tickets on a DSQL cluster, and conflict with each other.
 
-The conflicts are real database conflicts. Under concurrent load their number is random; here, a seed selects it.
+The conflicts are real database conflicts. Under concurrent load their number is random; in a trial, a seed selects it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import closing
+import hashlib
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
 from functools import cached_property
+from itertools import pairwise
 from typing import Any
 
 from aurora_lab.course.output import overwrite_line, print_line
@@ -17,6 +22,9 @@ from aurora_lab.emulator.runtime.timeouts import StallTimeout
 Sale = Callable[[Any, str], object]
 Sell = Callable[[Any, Sale, str], object]
 
+CUSTOMERS, CLIENTS, EXISTING_CUSTOMERS = 24, 8, 10_000
+COMPARED_CLIENTS = (1, 4, CLIENTS)
+GUARDS = ("Ann", "Ben")
 SEEDS = range(1, 21)
 MAX_CONFLICTS = 5
 MAX_TRIALS_SECONDS = 15.0
@@ -31,14 +39,12 @@ SAVE_RESULTS_SQL = """insert into trial (customer, seat, buyer)
   where customer like 'trial %'"""
 """Saves the seats that each trial customer paid for, and who owns them.
 
-The lesson's next step is a rush of concurrent buyers, which resets the tables `payment` and `seat`."""
+The lesson's next step is a run of concurrent clients, which resets the tables `payment` and `seat`."""
 UNDO_SALES_SQL = (
     "delete from payment where customer like 'trial %'",
     "update seat set buyer = null where buyer like 'trial %'",
 )
 RIVAL = "a rival"
-
-
 MAX_EXTRA_ATTEMPTS = 2
 """How many more attempts `sell` may start after the attempt that had no conflict, before it counts as retrying
 endlessly.
@@ -88,7 +94,7 @@ class ConflictTrials:
                 if conflicts_left and seat:
                     conflicts_left -= 1
                     rival.execute("update seat set buyer = %s where number = %s", [RIVAL, *seat])
-                    self.steps.append("A rival bought the same seat, and committed first.")
+                    self.steps.append("Another client sold the same seat, and committed first.")
                 else:
                     self.steps.append("Nobody else wanted the seat.")
 
@@ -105,9 +111,7 @@ class ConflictTrials:
         return f"the customer has paid {len(paid_seats)} times, and has {len(owned_seats)} seats"
 
     def undo_trial(self, seed: int) -> None:
-        """Undo the sale to this seed's customer, so that the tables are again as the lesson's last rush of buyers left
-        them.
-        """
+        """Undo the sale to this seed's customer, so that a replay leaves the tables unchanged."""
         self._rival.execute("delete from payment where customer = %s", [f"trial {seed}"])
         self._rival.execute("update seat set buyer = null where buyer = %s", [f"trial {seed}"])
 
@@ -141,7 +145,7 @@ def run_conflict_trials(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> 
     if _cached_result and _cached_result[0][0] is sell:
         return _cached_result[0][1]
     register_replay(lambda seed: _replay_trial(ConflictTrials(sell, sale, connect), seed))
-    print_line("First, a rival buys the seat at the last moment, up to five times:")
+    print_line("Another client takes each customer's seat first, up to five times in a row:")
     first_failure: tuple[int, str] | None = None
     passed = total = 0
     timeout = StallTimeout(MAX_TRIALS_SECONDS)
@@ -154,7 +158,7 @@ def run_conflict_trials(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> 
             total, passed = total + 1, passed + (not problem)
             if problem:
                 first_failure = first_failure or (seed, problem)
-            overwrite_line(f"{passed} of {total} held.")
+            overwrite_line(f"{passed} of {total} trials passed.")
             if timeout.expired():
                 break
         hides_errors = trials.retries_permanent_errors()
@@ -177,3 +181,190 @@ def _replay_trial(trials: ConflictTrials, seed: int) -> None:
     print_line(
         f"{format_steps(trials.steps)}\nIn the end, {problem or 'the customer has paid once, and has that seat'}."
     )
+
+
+@dataclass(frozen=True, slots=True)
+class SaleAttempt:
+    """One transaction of one client. The times are those of `time.monotonic`."""
+
+    client: int
+    started_at: float
+    ended_at: float
+    is_confirmed: bool
+    """Whether `sell` returned after this attempt, without an error."""
+
+
+class TicketSalesScenario:
+    """Lesson 11's clients, which sell tickets on a DSQL cluster. `connect(autocommit=False)` opens a session."""
+
+    def __init__(self, connect: Callable[..., Any]) -> None:
+        self._connect = connect
+        self._attempts: list[SaleAttempt] = []
+
+    def __repr__(self) -> str:
+        return "TicketSalesScenario on a DSQL cluster. help(...) lists its methods."
+
+    @cached_property
+    def customers(self) -> list[tuple[int, str]]:
+        """The id and the name of each of the shop's 10,000 existing customers."""
+        return [
+            (number, f"customer {hashlib.md5(str(number).encode(), usedforsecurity=False).hexdigest()}")
+            for number in range(1, EXISTING_CUSTOMERS + 1)
+        ]
+
+    def sell_tickets(self, sell: Sell, sale: Sale, clients: int = CLIENTS) -> None:
+        """Cancel all earlier sales, and call `sell` for 24 customers from concurrent clients. Print the result."""
+        self._run_clients(sell, sale, clients)
+        print_line(
+            f"sell() returned without an error for {self._confirmed} of {CUSTOMERS} customers. "
+            f"Attempts: {len(self._attempts)}."
+        )
+
+    def test_retries(self, sell: Sell, sale: Sale) -> dict[str, Any]:
+        """Test `sell` with provoked conflicts, and then with concurrent clients. Return the results for the check."""
+        self._cancel_sales()
+        _cached_result.clear()  # the tables may have been created again since
+        trials = run_conflict_trials(sell, sale, self._connect)
+        self.sell_tickets(sell, sale)
+        self.plot_attempts("With your retry loop")
+        return {**trials, "confirmed": self._confirmed}
+
+    def compare(self, sell: Sell, sales: Mapping[str, Sale]) -> None:
+        """Run each of the labeled sales with 1, 4 and 8 clients, and plot the attempts per customer."""
+        from aurora_lab.course.views import plot_style  # noqa: PLC0415 - matplotlib is slow to import
+
+        results: dict[str, list[float]] = {label: [] for label in sales}
+        runs = [(label, clients) for label in sales for clients in COMPARED_CLIENTS]
+        for number, (label, clients) in enumerate(runs, start=1):
+            overwrite_line(f"Run {number} of {len(runs)}")
+            self._run_clients(sell, sales[label], clients)
+            results[label].append(len(self._attempts) / CUSTOMERS)
+        print_line("")
+        figure, axes = plot_style.subplots()
+        for label, attempts in results.items():
+            axes.plot(COMPARED_CLIENTS, attempts, marker="o", label=label)
+        worst = max(attempts[-1] for attempts in results.values())
+        axes.set(title="Attempts per customer, as clients are added", xlabel="clients", ylabel="attempts")
+        axes.set(xticks=COMPARED_CLIENTS, ylim=(0, worst * 1.4))
+        plot_style.annotate(axes, f"{worst:.1f} attempts per customer", CLIENTS, worst)
+        plot_style.show(figure)
+
+    def plot_attempts(self, title: str) -> None:
+        """Plot each attempt of the latest run as a bar, with one row per client."""
+        from aurora_lab.course.views import plot_style  # noqa: PLC0415 - matplotlib is slow to import
+
+        if not self._attempts:
+            print_line("There are no attempts to plot: no sale has run.")
+            return
+        figure, axes = plot_style.subplots(height=2.8)
+        began = min(attempt.started_at for attempt in self._attempts)
+        for is_confirmed, label, color, hatch in (
+            (True, "committed", plot_style.GOOD, ""),
+            (False, "failed with OC000", plot_style.BAD, "////"),
+        ):
+            if attempts := [attempt for attempt in self._attempts if attempt.is_confirmed == is_confirmed]:
+                axes.barh(
+                    [attempt.client + 1 for attempt in attempts],
+                    [attempt.ended_at - attempt.started_at for attempt in attempts],
+                    left=[attempt.started_at - began for attempt in attempts],
+                    label=label,
+                    color=color,
+                    hatch=hatch,
+                    edgecolor="white",
+                )
+        failed = len(self._attempts) - self._confirmed
+        axes.set(title=f"{title}: {failed} of {len(self._attempts)} attempts failed", xlabel="seconds")
+        axes.set(ylabel="client", yticks=sorted({attempt.client + 1 for attempt in self._attempts}))
+        plot_style.show(figure)
+
+    def let_guards_leave(self, may_leave: Callable[[Any, str], object]) -> None:
+        """Put Ann and Ben on duty. In overlapping transactions, each signs off if `may_leave(session, name)` is true.
+
+        If one of them is left, that guard asks again afterwards.
+        """
+        with self._connect(autocommit=True) as session:
+            session.execute(
+                "insert into guard values (%s, true), (%s, true) on conflict (name) do update set on_duty = true",
+                GUARDS,
+            )
+        self._request_leave(may_leave, list(GUARDS))
+        if len(on_duty := self._print_guards()) == 1:
+            print_line(f"\nAn hour later, {on_duty[0]} asks again.")
+            self._request_leave(may_leave, on_duty)
+            self._print_guards()
+
+    def _request_leave(self, may_leave: Callable[[Any, str], object], names: list[str]) -> None:
+        from psycopg.errors import SerializationFailure  # noqa: PLC0415 - keeps importing `lab` fast
+
+        with ExitStack() as stack:
+            sessions = {name: stack.enter_context(closing(self._connect())) for name in names}
+            for name, session in sessions.items():
+                is_leaving = may_leave(session, name)
+                if is_leaving:
+                    session.execute("update guard set on_duty = false where name = %s", [name])
+                print_line(f"{name} {'signs off' if is_leaving else 'stays'}.")
+            for name, session in sessions.items():
+                try:
+                    session.commit()
+                    print_line(f"{name}: committed")
+                except SerializationFailure as error:
+                    print_line(f"{name}: {error}")
+
+    def _print_guards(self) -> list[str]:
+        """Print the guards on duty, and return their names."""
+        with self._connect(autocommit=True) as session:
+            names = [
+                name for (name,) in session.execute("select name from guard where on_duty order by name")
+            ]
+        print_line(f"On duty: {', '.join(names) or 'nobody'}")
+        return names
+
+    @property
+    def _confirmed(self) -> int:
+        return sum(attempt.is_confirmed for attempt in self._attempts)
+
+    def _cancel_sales(self) -> None:
+        with self._connect(autocommit=True) as session:
+            session.execute("delete from payment")
+            session.execute("update seat set buyer = null")
+            if session.execute("select to_regclass('counter')::text").fetchone() != (None,):
+                session.execute("update counter set sold = 0")
+
+    def _run_clients(self, sell: Sell, sale: Sale, clients: int) -> None:
+        if not 1 <= clients <= CUSTOMERS:
+            raise ValueError(f"clients must be between 1 and {CUSTOMERS}, not {clients}.")
+        self._cancel_sales()
+        self._attempts = []
+        # Connecting takes longer than a sale, so connect first. Otherwise the clients might not overlap.
+        with ExitStack() as stack:
+            sessions = [stack.enter_context(closing(self._connect())) for _ in range(clients)]
+
+            def run_client(client: int) -> None:
+                for number in range(client, CUSTOMERS, clients):
+                    self._serve_customer(sell, sale, sessions[client], client, f"customer {number}")
+
+            with ThreadPoolExecutor(clients) as pool:
+                list(pool.map(run_client, range(clients)))
+
+    def _serve_customer(self, sell: Sell, sale: Sale, session: Any, client: int, customer: str) -> None:
+        from psycopg.errors import SerializationFailure  # noqa: PLC0415 - keeps importing `lab` fast
+
+        times: list[float] = []
+
+        def timed_sale(session: Any, customer: str) -> None:
+            times.append(time.monotonic())
+            sale(session, customer)
+
+        is_confirmed = True
+        try:
+            sell(session, timed_sale, customer)
+        except SerializationFailure:
+            session.rollback()
+            is_confirmed = False
+        times.append(time.monotonic())
+        self._attempts.extend(
+            [
+                SaleAttempt(client, start, end, is_confirmed and end == times[-1])
+                for start, end in pairwise(times)
+            ]
+        )

@@ -169,7 +169,7 @@ def test_rush_check_fails_if_one_trial_sale_is_missing() -> None:
     original_query = region.query_dsql
     trials = [(f"trial {number}", number, f"trial {number}") for number in range(1, 21) if number != 7]
     region.query_dsql = lambda shop, query: trials if "from trial" in query else original_query(shop, query)
-    with pytest.raises(Mistake, match="trial 7 paid 0 times") as raised:
+    with pytest.raises(Mistake, match="`trial 7` paid 0 times") as raised:
         RUSH.check(region, {"happy": 24, "trial": {"sales": 20, "hidden": False}})
     assert raised.value.name == "not-each-time"
     trials.append(("trial 7", 7, "trial 7"))

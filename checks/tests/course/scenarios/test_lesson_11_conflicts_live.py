@@ -6,13 +6,17 @@ import random
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from types import SimpleNamespace
 from typing import Any
 
 import psycopg
 import pytest
 
+from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lesson_source import find_solution
-from aurora_lab.course.scenarios.lesson_11 import ConflictTrials, EndlessRetryError, Sale
+from aurora_lab.course.places import find_places
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.lesson_11 import ConflictTrials, EndlessRetryError, Sale, TicketSalesScenario
 from support.course.lesson_sources import load_source
 from support.live.region import LocalRegion, start_local_region
 
@@ -22,7 +26,7 @@ def sell(session, sale, customer):
     while True:
         try:
             return session.commit()
-        except OC000:
+        except SerializationFailure:
             session.rollback()
 """
 RETRY_LOOP_TEMPLATE = """
@@ -31,7 +35,7 @@ def sell(session, sale, customer):
         try:
             sale(session, customer)
             {then}
-        except OC000:
+        except SerializationFailure:
             session.rollback()
 """
 
@@ -41,28 +45,29 @@ class TicketShop:
 
     def __init__(self, region: LocalRegion) -> None:
         self._region, self._api = region, region.boto_client("dsql")
-        cluster_id = self._api.create_cluster(deletionProtectionEnabled=False)["identifier"]
+        self.view = RegionView(region.info, region.home.ca_file)
+        cluster_id = self._api.create_cluster(tags={"Name": "tickets"})["identifier"]
         self._api.get_waiter("cluster_active").wait(identifier=cluster_id)
         self._host = str(self._api.get_cluster(identifier=cluster_id)["endpoint"])
         with self.connect(autocommit=True) as session:
             for statement in (
                 "create table seat (number int primary key, buyer text)",
                 "insert into seat select generate_series(1, 50)",
-                "create table payment (id uuid primary key default gen_random_uuid(), customer text, seat int)",
+                "create table payment (id uuid primary key default gen_random_uuid(), customer text, seat int, "
+                "at timestamptz default now())",
+                "create table counter (id int primary key, sold bigint)",
+                "insert into counter select generate_series(0, 23), 0",
+                "create view sold_seat as select * from seat where buyer is not null",
             ):
                 session.execute(statement)
         self.namespace: dict[str, Any] = {
-            "OC000": psycopg.errors.SerializationFailure,
-            "draw": str,
+            "SerializationFailure": psycopg.errors.SerializationFailure,
             "random": random,
-            "rush": lambda _: (24, 1),
+            "tickets": SimpleNamespace(test_retries=lambda *_: {}),
             "time": time,
         }
-        (take_cell,) = [cell.source for cell in load_source("11").cells if "def take(" in cell.source]
-        (sale_cell,) = [
-            cell.source for cell in load_source("11").cells if cell.source.startswith("def sale(")
-        ]
-        exec(take_cell[take_cell.index("def take(") :] + "\n" + sale_cell, self.namespace)
+        (cell,) = [cell.source for cell in load_source("11").cells if "def book(" in cell.source]
+        exec(cell[cell.index("def book(") :], self.namespace)
 
     def connect(self, autocommit: bool = False) -> psycopg.Connection[Any]:
         token = self._api.generate_db_connect_admin_auth_token(self._host, self._region.info.region)
@@ -75,7 +80,7 @@ class TicketShop:
             session.execute("delete from payment")
             session.execute("update seat set buyer = null")
         exec(answer, self.namespace)
-        sale: Sale = self.namespace["sale"]
+        sale: Sale = self.namespace["first_free_seat"]
         with closing(ConflictTrials(self.namespace["sell"], sale, self.connect)) as trials:
             yield trials
 
@@ -112,10 +117,43 @@ def test_incomplete_retry_fails_at_expected_seed(shop: TicketShop, answer: str, 
     with shop.trials(answer) as trials:
         assert [trials.run_trial(earlier) for earlier in range(1, seed)] == [""] * (seed - 1)
         assert "has paid 0 times, and has 0 seats" in trials.run_trial(seed)
-        assert trials.steps.count("A rival bought the same seat, and committed first.") == seed
+        assert trials.steps.count("Another client sold the same seat, and committed first.") == seed
 
 
 def test_endless_retry_loop_raises_error(shop: TicketShop) -> None:
     answer = RETRY_LOOP_TEMPLATE.format(loop="while True", then="session.commit()")
     with shop.trials(answer) as trials, pytest.raises(EndlessRetryError, match="Is a `return` missing"):
         trials.run_trial(1)
+
+
+@pytest.mark.ci("views of the lobby", unless=("checks/lesson_11/e04_screen.py",))
+@pytest.mark.parametrize("keeps_count", [False, True])
+def test_lobby_check_accepts_only_views_that_follow_the_sales(shop: TicketShop, keeps_count: bool) -> None:
+    def sale(session: Any, customer: str) -> None:
+        number = int(customer.split()[1])
+        shop.namespace["book"](session, customer, number + 1)
+        if keeps_count:
+            session.execute("update counter set sold = sold + 1 where id = %s", [number])
+
+    exec(find_solution(load_source("11"), "11.3"), shop.namespace)
+    TicketSalesScenario(shop.connect).sell_tickets(shop.namespace["sell"], sale)
+    expected = {
+        "count(*) as total from payment": "",
+        "count(buyer) as total from seat": "",
+        "50 - count(*) as total from seat where buyer is null": "",
+        "count(*) as total from sold_seat": "",
+        "sum(sold)::bigint as total from counter": "" if keeps_count else "constant",
+        "24::bigint as total": "constant",
+        "max(24::bigint) as total from payment": "constant",
+        "count(*) - 26 as total from seat": "constant",
+    }
+    check, mistakes = load_lesson(find_places().checks_path("11"))["11.4"].check, dict.fromkeys(expected, "")
+    with shop.connect(autocommit=True) as session:
+        session.execute("update counter set sold = 1")  # the right sum, whether or not the sales keep it
+        for view in expected:
+            session.execute(f"create or replace view lobby as select {view}".encode())
+            try:
+                check(shop.view, {})
+            except Mistake as mistake:
+                mistakes[view] = mistake.name
+    assert mistakes == expected
