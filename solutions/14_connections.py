@@ -7,11 +7,11 @@
 #     title: Connections
 #     minutes: 60
 #     objectives:
-#       - find the connections in a pool that look healthy but can't write, and keep them out
-#       - put a proxy in front of a cluster, and find the statement that makes it useless
-#       - replace passwords with tokens that expire, or that change on their own, without anyone noticing
-#       - put a program of your own to the test
-#     when_late: Skip 14.5. Nothing else depends on it. (14.3 and 14.8 come at the end, for anyone with 10 more minutes.)
+#       - find pooled connections that look healthy but can't write, and prevent them
+#       - put RDS Proxy in front of a cluster, and find the statement that stops it from sharing connections
+#       - log in with IAM tokens and rotating passwords, without failed connections
+#       - test a program against a failover
+#     when_late: Skip 14.5. Nothing else depends on it. (14.3 and 14.8 are extras, and take 6 minutes each.)
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -19,16 +19,22 @@
 # ---
 
 # %% [markdown] picture="14_since_this_morning.png"
-# ## The last few feet
+# ## Between the client and the cluster
 #
 # ![Your program, its pool, a proxy, the login, the writer. The writer is fine. Can the pool still write,
 # does the proxy help, is the login still valid?](attachment:14_since_this_morning.png)
 #
-# The cluster is healthy, and the program still can't use it. That usually comes down to the connection in between. A
-# flower shop has had four bad days, and each one has to do with how its programs connect. You'll recreate them,
-# and then make sure they never come back.
+# A cluster can be healthy while its clients can't use it. The cause is usually the connection between them. A flower
+# shop has had four such problems. You'll reproduce each one, and then fix it.
 #
-# The first cell creates the cluster and the shop's tables.
+# The first cell sets the database login for this notebook, and creates the cluster and the shop's tables.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 14.1 | 14.2 | 14.3 | 14.4 | 14.5 | 14.6 | 14.7 | 14.8 | 14.9 |
+# |---|---|---|---|---|---|---|---|---|---|
+# | minutes | 12 | 5 | 6 | 12 | 7 | 8 | 8 | 6 | 8 |
+#
+# 14.3 and 14.8 are extras, and don't count toward the 60 minutes.
 
 # %%
 import json
@@ -40,54 +46,57 @@ import psycopg
 from psycopg_pool import ConnectionPool
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_14 import FlowerShopScenario
 
 os.environ.update(PGUSER="florist", PGPASSWORD="fresh-tulips-14", PGDATABASE="flowers")
 rds = boto3.client("rds")
-florist = lab.cluster("florist")  # the lab's tools for this cluster
+secrets = boto3.client("secretsmanager")
+florist = lab.cluster("florist")
+clients = FlowerShopScenario(florist)  # the shop's workload
 
 florist.create()
-florist.add("florist-1", "us-west-2a")
-florist.add("florist-2", "us-west-2b")
-florist.open_shop()
-WRITER = florist.about()["Endpoint"]
+florist.add_instance("florist-1", "us-west-2a")
+florist.add_instance("florist-2", "us-west-2b")
+clients.set_up()
+WRITER = florist.describe()["Endpoint"]  # the cluster endpoint
 lab.map()
 
 # %% [markdown]
-# ## 1 · It answers, but it can't write
+# ## 1 · Connections that can't write
 #
-# Opening a connection takes time and memory [7.40], so programs keep a few of them open, in a **pool**, and lend them
-# out. This is the shop's pool, the way most people write one:
+# Opening a connection takes time and memory [7.40], so programs keep a few open in a **connection pool**, and reuse
+# them. This is the shop's pool. `run_rush` calls `sell` for 42 customers, seven at a time. If a call fails, that order is
+# lost.
 
 
 # %%
-def shop(**more):
-    """The shop's pool: 4 connections, and up to 7 when it's busy."""
-    login = {"host": WRITER, "autocommit": True, **more}
+def open_pool(**settings):
+    """Open a pool of 4 connections, which grows to 7 when it's busy."""
+    login = {"host": WRITER, "autocommit": True, **settings}
     return ConnectionPool(kwargs=login, min_size=4, max_size=7, timeout=5, open=True)
 
 
 def sell(number):
     with pool.connection() as session:
-        time.sleep(0.05)  # while the customer pays
+        time.sleep(0.05)  # the customer pays
         session.execute("insert into orders (number) values (%s)", [number])
 
 
-pool = shop()
-florist.rush(sell, "Monday")
+pool = open_pool()
+clients.run_rush(sell, "Monday")
 
 # %% [markdown]
-# `rush` sends 42 customers, seven at a time. Each one calls `sell` with the next order number. If there's an error, the
-# customer leaves, and the order is lost.
+# On Tuesday, the cluster fails over. The shop's server has a common flaw: it caches DNS answers for longer than Aurora's
+# 5 seconds [3.16]. So for a while, the cluster endpoint still resolves to the old writer.
 #
-# On Tuesday, the writer fails over. The shop's computer has a common flaw: its DNS cache keeps answers longer than
-# Aurora's 5 seconds [3.16]. After a while, the cache is right again, too. The cluster is healthy, and every connection
-# that the pool has opened since the failover answers `select 1`. Now the next rush begins.
+# Then the cache expires. The cluster is healthy, and every connection that the pool has opened since the failover
+# answers `select 1`.
 #
-# **Predict.** How many of its 42 orders are lost?
+# **Predict.** How many of the next 42 orders are lost?
 #
-# - **a** none: everything has recovered
+# - **a** none, because everything has recovered
 # - **b** all of them
-# - **c** some of them, and some in later rushes, too
+# - **c** some of them, and more later on
 
 # %% predict="14.1"
 choice = "?"
@@ -97,81 +106,155 @@ choice = "c"
 lab.predict("14.1", choice)
 
 # %%
-florist.bad_day(sell, "Tuesday")  # takes about 15 seconds
+clients.fail_over_with_stale_dns(sell, "Tuesday")  # takes about 15 seconds
+lab.reveal("14.1")
 
 # %% [markdown]
-# ### 14.1 Find them
+# ### 14.1 Find the read-only connections
 #
-# `florist.each(pool, query)` borrows every connection in the pool, and runs the same query on each. Use it to find out
-# how many of them can't write, and which instance they lead to. Store the number in `stuck`, and the instance's name in
-# `where`.
+# `clients.query_each_connection(pool, query)` runs a query on every connection in the pool, and returns one row for
+# each. Store the number of connections that can't write in `stuck`, and the name of their instance in `where`.
 #
-# Two useful queries: `show transaction_read_only` says `on` if a session can't write [7.12], and
-# `select aurora_db_instance_identifier()` names the instance.
+# You can select these two values:
+#
+# - `current_setting('transaction_read_only')` is `on` if the session can't write [7.12].
+# - `aurora_db_instance_identifier()` is the name of the instance.
 
 # %% exercise="14.1"
 stuck, where = ..., ...
 ### BEGIN SOLUTION
 query = "select aurora_db_instance_identifier(), current_setting('transaction_read_only')"
-found = [name for name, read_only in florist.each(pool, query) if read_only == "on"]
-stuck, where = len(found), found[0]
+rows = clients.query_each_connection(pool, query)
+names = [name for name, read_only in rows if read_only == "on"]
+stuck, where = len(names), names[0]
 ### END SOLUTION
-print(stuck, "connections lead to", where)
+print(stuck, "connections go to", where)
 
 # %% check="14.1"
 lab.check("14.1")
 
 # %% [markdown]
-# Here's what happened. The failover cut every connection [3.19], so the pool opened new ones. At that moment, the
-# endpoint's name still pointed to the old writer, which had come back as a reader [3.13]. A pool replaces connections
-# that are **broken**, and these aren't: they answer. They just can't write. (psycopg's pool does replace them after an
-# hour.)
+# The failover dropped every connection [3.19], so the pool opened new ones. DNS still pointed to the old writer, which
+# had come back as a reader [3.13]. A pool only replaces connections that are broken or old, and these look fine.
 
 # %% [markdown] tags=["instructor"]
-# **14.1, 8 minutes.** In production, nobody sees this one right away: the cluster's graphs are fine, and so are the
-# health checks. Ask what theirs would have said.
+# **14.1.** In production, this is hard to spot: the cluster's graphs look fine, and so do the health checks. Ask what
+# their own health check would have reported.
 
 # %% [markdown]
-# ### 14.2 Keep them out
+# ### 14.2 Accept only writable connections
 #
-# Whatever you pass to `shop` goes to `psycopg.connect`. Its setting `target_session_attrs` says which kind of session
-# you want: `any` (the default), `read-only`, `read-write` and a few more.
+# `open_pool` passes its arguments on to `psycopg.connect`. The setting `target_session_attrs` says which sessions to
+# accept: `any` (the default), `read-only`, `read-write`, and a few more.
 #
-# Change the second line, and have the same bad day again. Right after the failover, orders will still be lost: nothing
-# can write while the name points to a reader. But the rush after that should lose none.
+# Add it to the second line. The cell then repeats the failover. Orders will still be lost while DNS points to a reader,
+# but none should be lost after that.
 
 # %% exercise="14.2"
 pool.close()
-pool = shop()
+pool = open_pool()
 ### BEGIN SOLUTION
 pool.close()
-pool = shop(target_session_attrs="read-write")
+pool = open_pool(target_session_attrs="read-write")
 ### END SOLUTION
-florist.bad_day(sell, "fixed")
+clients.fail_over_with_stale_dns(sell, "fixed")
 
 # %% check="14.2"
 lab.check("14.2")
 
 # %% [markdown]
-# Now a connection that can't write is refused right away, and the pool keeps trying until the name points to an
-# instance that can.
+# Now the client rejects a read-only connection immediately, and the pool retries until it reaches the writer.
 
 # %%
 pool.close()
 
 # %% [markdown]
+# ## If you have time: the same with SQLAlchemy
+#
+# (Otherwise, skip to part 2.) The shop's billing program uses SQLAlchemy, whose **engine** has a built-in pool. With
+# `pool_pre_ping`, the engine tests each connection before using it, and replaces it if there is no answer.
+#
+# **Predict.** After the same failover, how many of 42 orders does this engine lose?
+#
+# - **a** none
+# - **b** some
+# - **c** all of them
+
+# %% predict="14.3"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("14.3", choice)
+
+# %%
+from sqlalchemy import create_engine, text
+
+URL = f"postgresql+psycopg://{WRITER}"
+options = {"pool_pre_ping": True, "pool_size": 4, "max_overflow": 3}
+engine = create_engine(URL, **options)
+
+
+def bill(number):
+    with engine.begin() as session:
+        time.sleep(0.05)  # the bill is printed
+        session.execute(text("insert into orders (number) values (:n)"), {"n": number})
+
+
+clients.fail_over_with_stale_dns(bill, "accounting")
+lab.reveal("14.3")
+
+# %% [markdown]
+# ### 14.3 Fix the engine
+#
+# Create a new `engine` that loses no orders once DNS is correct again. `create_engine` passes the dictionary
+# `connect_args` on to `psycopg.connect`.
+
+# %% exercise="14.3"
+engine.dispose()
+### BEGIN SOLUTION
+engine = create_engine(URL, **options, connect_args={"target_session_attrs": "read-write"})
+### END SOLUTION
+clients.fail_over_with_stale_dns(bill, "accounting, fixed")
+engine.dispose()
+
+# %% check="14.3"
+lab.check("14.3")
+
+# %% [markdown]
 # ## 2 · A proxy that doesn't help
 #
-# The shop has 20 branches, each with a program that's connected all day and does next to nothing. For that, there's
-# **RDS Proxy**: clients connect to it, and it lends each of them a database connection for **one transaction at a
-# time** [7.40].
+# The shop has 20 branches. Each has a client that stays connected all day, and is mostly idle. **RDS Proxy** is made for
+# this: clients connect to the proxy, and borrow a database connection for **one transaction at a time** [7.40].
 #
-# When a branch's program starts, it first sets its time zone. Then it writes ten rows, with pauses in between.
+# A proxy reads its database login from a secret in **Secrets Manager**, AWS's store for passwords. It also needs an IAM
+# role that lets it read the secret, and subnets in the cluster's network.
+
+# %%
+proxy_login = {"username": "florist", "password": "fresh-tulips-14"}
+secret = secrets.create_secret(Name="florist-proxy", SecretString=json.dumps(proxy_login))
+subnet_group = rds.describe_db_subnet_groups(
+    DBSubnetGroupName=florist.describe()["DBSubnetGroup"]
+)["DBSubnetGroups"][0]
+
+rds.create_db_proxy(
+    DBProxyName="florist",
+    EngineFamily="POSTGRESQL",
+    Auth=[{"SecretArn": secret["ARN"], "IAMAuth": "DISABLED"}],
+    RoleArn="arn:aws:iam::123456789012:role/reads-the-secret",  # the lab accepts any role
+    VpcSubnetIds=[subnet["SubnetIdentifier"] for subnet in subnet_group["Subnets"]],
+)
+PROXY = clients.wait_for_proxy()  # polls describe_db_proxies, and returns the endpoint
+rds.register_db_proxy_targets(DBProxyName="florist", DBClusterIdentifiers=["florist"])
+print(PROXY)
+
+# %% [markdown]
+# Each client first runs `START`, which sets its time zone. Then it writes ten rows, with pauses in between.
 #
-# **Predict.** Through the proxy, how many database connections do the 20 programs need?
+# **Predict.** How many database connections do the 20 clients use through the proxy?
 #
 # - **a** one
-# - **b** a handful
+# - **b** a few
 # - **c** 20
 
 # %% predict="14.4"
@@ -182,28 +265,28 @@ choice = "c"
 lab.predict("14.4", choice)
 
 # %%
-PROXY = florist.proxy()  # creates it, with the login in a secret
 START = "set timezone to 'Europe/Dublin'"
-print(PROXY)
-florist.visit(WRITER, START, "without a proxy")
-florist.visit(PROXY, START, "through the proxy")
+clients.run_clients(WRITER, START, "without a proxy")
+clients.run_clients(PROXY, START, "through the proxy")
+lab.reveal("14.4")
 
 # %% [markdown]
-# ### 14.4 Make it worth the money
-#
-# The proxy writes to CloudWatch Logs whenever it has to tie a client to one connection. That's called **pinning**. Read
-# the reason, and do something about it: the 20 programs should share 10 connections or fewer, and each still needs
-# Dublin's time zone.
-#
-# A setting doesn't have to come from the program. A proxy can have an **initialization query**, which it runs on every
-# database connection it opens [7.43]. boto3's `modify_db_proxy_target_group` takes it, as
-# `ConnectionPoolConfig={"InitQuery": "..."}`. The `DBProxyName` is `florist`, and the `TargetGroupName` is `default`. A
-# program with nothing left to set can have an empty `START`.
+# When a client changes the state of its session, the proxy reserves a database connection for that client. This is
+# called **pinning** [7.42]. The proxy writes the reason to CloudWatch Logs:
 
 # %%
-log = boto3.client("logs")
-lines = log.filter_log_events(logGroupName="/aws/rds/proxy/florist")["events"]
-print(lines[-1]["message"])
+logs = boto3.client("logs")
+events = logs.filter_log_events(logGroupName="/aws/rds/proxy/florist")["events"]
+print(events[-1]["message"])
+
+# %% [markdown]
+# ### 14.4 Stop the pinning
+#
+# Make the 20 clients share at most 10 connections. Each client still needs Dublin's time zone.
+#
+# A proxy can run an **initialization query** on every database connection that it opens [7.43]. Set one with
+# `rds.modify_db_proxy_target_group`, which takes `DBProxyName="florist"`, `TargetGroupName="default"` and
+# `ConnectionPoolConfig={"InitQuery": "..."}`. If the clients have nothing left to set, use `START = ""`.
 
 # %% exercise="14.4"
 START = "set timezone to 'Europe/Dublin'"
@@ -215,26 +298,24 @@ rds.modify_db_proxy_target_group(
 )
 START = ""
 ### END SOLUTION
-florist.visit(PROXY, START, "shared")
+clients.run_clients(PROXY, START, "shared")
 
 # %% check="14.4"
 lab.check("14.4")
 
 # %% [markdown]
-# `set` isn't the only statement that pins a client. These do, too: `create temp table`, `declare`, `listen`, SQL's own
-# `prepare`, `nextval`, `pg_advisory_lock`, and any statement over 16 KB. `set local` doesn't: it ends with its
-# transaction [7.42]. Many frameworks run a `set` on every new connection, without telling you. PostgreSQL can also keep
-# a setting for a user, with or without a proxy: `alter role florist set ...`.
+# Other statements cause pinning, too: `create temp table`, `declare`, `listen`, `prepare`, `nextval`,
+# `pg_advisory_lock`, and any statement over 16 KB. `set local` doesn't, because it ends with its transaction [7.42].
+#
+# Check your framework: many of them run `set` on every new connection.
 
 # %% [markdown] tags=["instructor"]
-# **14.4, 10 minutes.** Ask who knows what their own framework sends first on a new connection. `log_statement = 'all'`
-# on a test database answers that within a minute.
+# **14.4.** `alter role florist set timezone ...` is also a correct answer. Ask who knows what their framework sends on
+# a new connection. `log_statement = 'all'` on a test database shows it within a minute.
 
 # %% [markdown]
-# ### 14.5 Through a failover
-#
-# **Predict.** Five programs are connected to the writer endpoint, five to the proxy. All are idle. The writer fails
-# over. How many of each still have a working connection afterward?
+# **Predict.** Five idle clients are connected to the cluster endpoint, and five to the proxy. The cluster fails over.
+# Which of them still have a working connection?
 #
 # - **a** none of the ten
 # - **b** only the five on the proxy
@@ -248,39 +329,44 @@ choice = "b"
 lab.predict("14.5", choice)
 
 # %% [markdown]
-# Try it. Open five connections to `WRITER` and five to `PROXY`, and put them in the lists `direct` and `through`. Then
-# fail over: `florist.fail_over(...)` takes the name of the new writer, and waits. The cell counts how many connections
-# still answer.
+# ### 14.5 Fail over behind a proxy
+#
+# Put five connections to `WRITER` in the list `direct`, and five to `PROXY` in the list `through`. Open each with
+# `psycopg.connect(host=..., autocommit=True)`. Then call `florist.fail_over(reader)`. The last lines count the
+# connections that still work.
 
 # %% exercise="14.5"
 direct, through = [], []
-reader = next(name for name in florist.instances() if name != florist.writer())
+reader = list(florist.readers())[0]
 ### BEGIN SOLUTION
 direct = [psycopg.connect(host=WRITER, autocommit=True) for _ in range(5)]
 through = [psycopg.connect(host=PROXY, autocommit=True) for _ in range(5)]
 florist.fail_over(reader)
 ### END SOLUTION
-alive = {"direct": florist.alive(direct), "through": florist.alive(through)}
+alive = {
+    "direct": clients.count_live_connections(direct),
+    "through": clients.count_live_connections(through),
+}
 print(alive)
 
 # %% check="14.5"
 lab.check("14.5")
 
 # %% [markdown]
-# The proxy looked up the new writer by itself. Its clients don't depend on DNS or on anyone's cache, so Tuesday
-# couldn't have happened here. It only cuts off clients that are in the middle of a transaction [7.41].
+# The proxy finds the new writer without DNS, so the problem from part 1 can't happen here. It only disconnects clients
+# that are in the middle of a transaction [7.41].
 #
-# It isn't free, though: $0.015 an hour for each vCPU behind it (us-east-1, 2026-07 price) [8.10], and a serverless
-# cluster with a proxy never pauses [5.18].
+# A proxy costs $0.015 an hour for each vCPU behind it (us-east-1, 2026-07 price) [8.10]. It also keeps a serverless
+# cluster from pausing [5.18].
 
 # %% [markdown]
-# ## 3 · A token that worked this morning
+# ## 3 · A token that expires
 #
-# Passwords end up in files. With **IAM database authentication**, a program signs a **token** with its AWS keys
-# instead, and uses it as the password. Nobody has to store anything, and a token is only good for 15 minutes [7.44].
+# Stored passwords can leak. With **IAM database authentication**, a client signs a **token** with its AWS credentials,
+# and uses that as its password. A token is valid for 15 minutes [7.44].
 #
-# The user `reporter` signs in that way. (Until the end of this part, the lab clock runs a hundred times as fast as a
-# real one.)
+# The next cell sets this up for the user `reporter`, and connects. It also speeds up the lab's clock, so that 20 minutes
+# take 12 seconds.
 
 # %%
 lab.clock(100)
@@ -289,22 +375,22 @@ rds.modify_db_cluster(
     EnableIAMDatabaseAuthentication=True,
     ApplyImmediately=True,
 )
-florist.settle()
-florist.ask("create user reporter")
-florist.ask("grant rds_iam to reporter")
-florist.ask("grant insert on logins to reporter")
+florist.wait_until_available()
+florist.query("create user reporter")
+florist.query("grant rds_iam to reporter")
+florist.query("grant insert on logins to reporter")
 
-PORT = int(os.environ["PGPORT"])
-TOKEN = rds.generate_db_auth_token(WRITER, PORT, "reporter")  # at eight in the morning
+PORT = florist.describe()["Port"]
+TOKEN = rds.generate_db_auth_token(WRITER, PORT, "reporter")
 morning = psycopg.connect(host=WRITER, user="reporter", password=TOKEN, autocommit=True)
 print(TOKEN[:100], "...")
 
 # %% [markdown]
-# **Predict.** It's 8:20. The connection from this morning runs a query, and the program opens a second one with the
-# same token. What happens?
+# **Predict.** 20 minutes later, the client runs a query on its open connection. It also opens a second connection, with
+# the same token. What happens?
 #
-# - **a** both work: the program has signed in
-# - **b** the open one works, the new one is refused
+# - **a** both work, because the client has already logged in
+# - **b** the open connection works, but the new one is refused
 # - **c** both fail
 
 # %% predict="14.6"
@@ -320,22 +406,19 @@ def twenty_minutes():
     time.sleep(20 * lab.minute())
 
 
-def login():
-    return {"host": WRITER, "user": "reporter", "password": TOKEN}
-
-
 twenty_minutes()
 print("The open connection:", morning.execute("select session_user").fetchone())
 try:
-    psycopg.connect(**login())
+    psycopg.connect(host=WRITER, user="reporter", password=TOKEN)
 except psycopg.OperationalError as error:
-    print("A new one:", str(error).split("failed: ")[-1])
+    print("A new connection:", str(error).split("failed: ")[-1])
+lab.reveal("14.6")
 
 # %% [markdown]
-# ### 14.6 All day long
+# ### 14.6 Connect at any time
 #
-# Reports have to work at any time of day. Change `login()` accordingly. `florist.again` calls it, connects with what it
-# returns, waits 20 minutes, and does the same again. Both connections have to work.
+# `login()` returns the arguments for `psycopg.connect`. Change it so that it works at any time of day. `log_in_twice`
+# tests it: it connects, waits 20 minutes, and connects again.
 
 
 # %% exercise="14.6"
@@ -350,21 +433,20 @@ def login():
 
 
 ### END SOLUTION
-reports = florist.again(login, "reports", meanwhile=twenty_minutes)
+reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
 
 # %% check="14.6"
 lab.check("14.6")
 
 # %% [markdown]
-# Signing a token doesn't contact AWS; it's just arithmetic. So do it for **every** connection. A pool needs a function
-# for that, too: since psycopg_pool 3.3, `ConnectionPool(kwargs=login)`, without the parentheses, calls `login` for each
-# connection it opens.
+# Tokens are signed locally, without a call to AWS, so create one for **every** connection. A pool can do that, too: since
+# psycopg_pool 3.3, `ConnectionPool(kwargs=login)` calls `login` for each connection that it opens.
 
 # %% [markdown]
-# ## 4 · A new password at noon
+# ## 4 · A password that rotates
 #
-# The master user needs a password, but nobody has to know it. RDS can create it, keep it in **Secrets Manager**, and
-# replace it every seven days [7.45]:
+# RDS can generate the master user's password and keep it in Secrets Manager. It then **rotates** the password: it
+# replaces it every seven days [7.45].
 
 # %%
 morning.close()
@@ -375,31 +457,30 @@ rds.modify_db_cluster(
     ApplyImmediately=True,
 )
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="florist")
-SECRET = florist.about()["MasterUserSecret"]["SecretArn"]
-secrets = boto3.client("secretsmanager")
+SECRET = florist.describe()["MasterUserSecret"]["SecretArn"]
 
 
 def read_secret():
     return json.loads(secrets.get_secret_value(SecretId=SECRET)["SecretString"])
 
 
-def new_password():
-    """Do now what happens every seven days."""
-    rotate = {"RotateMasterUserPassword": True, "ApplyImmediately": True}
-    rds.modify_db_cluster(DBClusterIdentifier="florist", **rotate)
+def rotate_password():
+    """Rotate the password now, instead of waiting for seven days."""
+    rds.modify_db_cluster(
+        DBClusterIdentifier="florist", RotateMasterUserPassword=True, ApplyImmediately=True
+    )
     rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="florist")
 
 
 print(read_secret())
 
 # %% [markdown]
-# The till reads the secret when it starts, in the morning. At noon, RDS changes the password.
+# **Predict.** The checkout program reads the secret once, when it starts. Later, RDS rotates the password. When does the
+# program notice?
 #
-# **Predict.** When does the till notice?
-#
-# - **a** at noon: its connections are closed
-# - **b** the next time it opens a connection, maybe days later
-# - **c** never: the old password stays valid
+# - **a** immediately, because its connections are closed
+# - **b** the next time it opens a connection, which may be days later
+# - **c** never, because the old password stays valid
 
 # %% predict="14.7"
 choice = "?"
@@ -409,63 +490,89 @@ choice = "b"
 lab.predict("14.7", choice)
 
 # %%
-MORNING = read_secret()
-
-
-def till():
-    return {"host": WRITER, "user": MORNING["username"], "password": MORNING["password"]}
-
-
-with psycopg.connect(**till()) as session:
-    new_password()
+password = read_secret()["password"]
+with psycopg.connect(host=WRITER, password=password) as session:
+    rotate_password()
     print("The open connection:", session.execute("select session_user").fetchone())
-worked = florist.again(till, "till", meanwhile=new_password)
+try:
+    psycopg.connect(host=WRITER, password=password)
+except psycopg.OperationalError as error:
+    print("A new connection:", str(error).split("failed: ")[-1])
+lab.reveal("14.7")
 
 # %% [markdown]
-# ### 14.7 Nobody notices
+# ### 14.7 Survive a rotation
 #
-# Change `till()` so that nobody notices a new password, no matter when it comes. `florist.again` connects, has RDS
-# change the password, and connects again.
+# Change `checkout_login()` so that it still works after a rotation. This time, `log_in_twice` rotates the password
+# between the two connections.
 
 # %% exercise="14.7"
-MORNING = read_secret()
+cached = read_secret()
 
 
-def till():
-    return {"host": WRITER, "user": MORNING["username"], "password": MORNING["password"]}
+def checkout_login():
+    return {"host": WRITER, "user": cached["username"], "password": cached["password"]}
 
 
 ### BEGIN SOLUTION
-def till():
-    now = read_secret()
-    return {"host": WRITER, "user": now["username"], "password": now["password"]}
+def checkout_login():
+    current = read_secret()
+    return {"host": WRITER, "user": current["username"], "password": current["password"]}
 
 
 ### END SOLUTION
-sales = florist.again(till, "till", meanwhile=new_password)
+sales = clients.log_in_twice(checkout_login, "checkout", meanwhile=rotate_password)
 
 # %% check="14.7"
 lab.check("14.7")
 
 # %% [markdown]
-# Two things to know before you turn this on at work. The proxy from 14.4 signs in with a secret of its own, which is
-# now out of date: give it the one that RDS manages. And AWS doesn't allow blue/green deployments with a managed
-# password [7.45], so you'd have to turn it off for an upgrade like the one in lesson 15.
+# Before you turn this on at work, note two things. The proxy's own secret is now out of date, so point the proxy at the
+# secret that RDS manages. And blue/green deployments (lesson 15) don't support a managed password [7.45].
 
 # %% [markdown]
-# ## 5 · Now yours
+# ## If you have time: SQL without a connection
 #
-# The shop's accounting program was written with failovers in mind. After an error, it tries the same bill again.
-# SQLAlchemy's `pool_pre_ping` tests each connection before it's lent out, and replaces it if there's no answer.
+# (Otherwise, skip to part 5.) The **Data API** accepts SQL over HTTPS, and logs in with a secret [7.46]. It suits
+# short-lived programs that run outside the cluster's network.
 #
-# The program is in the answer cell below. The cell's first line sends it through a **drill**: it runs outside the
-# notebook, with an empty database in `florist`. While it's writing, Tuesday comes back: a failover, and stale DNS.
+# ### 14.8 Use the Data API
 #
-# **Predict.** Read the program, but don't run it. What happens to it?
+# 1. Turn it on with `rds.enable_http_endpoint(ResourceArn=arn)`.
+# 2. Insert order number 2000 into `orders`, with
+#    `data_api.execute_statement(resourceArn=arn, secretArn=SECRET, database="flowers", sql=...)`.
+
+# %% exercise="14.8"
+arn = florist.describe()["DBClusterArn"]
+data_api = boto3.client("rds-data")
+### BEGIN SOLUTION
+rds.enable_http_endpoint(ResourceArn=arn)
+response = data_api.execute_statement(
+    resourceArn=arn,
+    secretArn=SECRET,
+    database="flowers",
+    sql="insert into orders (number) values (2000)",
+)
+print(response["numberOfRecordsUpdated"])
+### END SOLUTION
+
+# %% check="14.8"
+lab.check("14.8")
+
+# %% [markdown]
+# ## 5 · Test a whole program
 #
-# - **a** it picks up again once DNS is right
-# - **b** it never stores another bill
-# - **c** it ends with an error
+# The accounting program in the answer cell below was written with failovers in mind. It retries after every error. It
+# also uses SQLAlchemy's `pool_pre_ping`, which replaces a pooled connection that doesn't answer.
+#
+# The cell's first line runs the program in a **drill**: a test that breaks the cluster while the program is writing.
+# This drill repeats the failover with stale DNS from part 1. Read the program, but don't run it yet.
+#
+# **Predict.** What will the accounting program do after the failover?
+#
+# - **a** continue as soon as DNS is correct
+# - **b** never store another bill
+# - **c** exit with an error
 
 # %% predict="14.9"
 choice = "?"
@@ -475,10 +582,10 @@ choice = "b"
 lab.predict("14.9", choice)
 
 # %% [markdown]
-# ### 14.9 Get it through
+# ### 14.9 Pass the drill
 #
-# Run it as it is, and read what the drill says. Then change the program so that it keeps going, and stores every bill
-# once. (`create_engine` hands the dictionary `connect_args` to `psycopg.connect`.)
+# Run the cell unchanged, and read the drill's report. Then fix the program so that it keeps going, and stores every bill
+# exactly once. `create_engine` passes the dictionary `connect_args` on to `psycopg.connect`.
 
 # %% exercise="14.9"
 # %%drill florist old-names
@@ -514,117 +621,24 @@ for number in itertools.count(1):
 lab.check("14.9")
 
 # %% [markdown]
-# **Your own program** can go through the drill, too, whatever language it's in. In a terminal, put its command after
-# `--`:
+# You can test **your own program** the same way, in any language. In a terminal, add its command after `--`:
 #
 #     aurora-lab drill -- node worker.js
 #
-# It gets a new cluster, and finds the address in `DATABASE_URL`. With `--sign-in token`, its token expires, too.
+# The drill creates a new cluster, and passes its address in `DATABASE_URL`. Add `--sign-in token` to test expiring
+# tokens, too.
 
 # %% [markdown] tags=["instructor"]
-# **14.9, 8 minutes.** The program looks careful: it tests, it tries again, and it stores nothing twice. Ask what its health
-# check would say while it's standing still. Then have somebody send a program of their own through the drill.
-
-# %% [markdown]
-# ## What to take away
-#
-# | you see | it's probably | what helps |
-# |---|---|---|
-# | some writes fail as read-only, long after a failover | a pool with connections to the old writer | `target_session_attrs=read-write`, or a proxy |
-# | as many database connections as clients, despite a proxy | pinning | the proxy's log; move the setting out of the session |
-# | it works all morning, and then new connections are refused | a token, made once | a new token for each connection |
-# | it fails at the first restart in days | a password that has changed since | read the secret for each connection |
-#
-# All four have the same root: something that was true when the program started isn't true anymore. So ask again
-# whenever you connect.
-
-# %% [markdown]
-# ## If you have time: a rush of bills
-#
-# (If you don't, skip to "Clean up".) In 14.9, a single connection was enough to stop the program. Here, the same kind of
-# engine serves seven customers at a time, and opens more connections when it's busy.
-#
-# **Predict.** It has another bad day. How many of the 42 bills in the rush are lost?
-#
-# - **a** none
-# - **b** some
-# - **c** all of them
-
-# %% predict="14.3"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("14.3", choice)
-
-# %%
-from sqlalchemy import create_engine, text
-
-os.environ["PGPASSWORD"] = read_secret()["password"]
-URL = f"postgresql+psycopg://{WRITER}"
-options = {"pool_pre_ping": True, "pool_size": 4, "max_overflow": 3}
-engine = create_engine(URL, **options)
-
-
-def bill(number):
-    with engine.begin() as session:
-        time.sleep(0.05)  # while the bill is printed
-        session.execute(text("insert into orders (number) values (:n)"), {"n": number})
-
-
-florist.bad_day(bill, "accounting")
-
-# %% [markdown]
-# ### 14.3 The same cure
-#
-# Create a new `engine` that doesn't lose any bills in the rush.
-
-# %% exercise="14.3"
-engine.dispose()
-### BEGIN SOLUTION
-engine = create_engine(URL, **options, connect_args={"target_session_attrs": "read-write"})
-### END SOLUTION
-florist.bad_day(bill, "accounting, fixed")
-
-# %% check="14.3"
-lab.check("14.3")
-
-# %%
-engine.dispose()
-
-# %% [markdown]
-# ## If you have time: no connection at all
-#
-# A function that runs for a moment, somewhere outside the cluster's network, can do
-# without a connection. The **Data API** takes SQL over HTTPS, and signs in with a secret [7.46].
-#
-# ### 14.8 Order by HTTPS
-#
-# 1. Turn it on: `rds.enable_http_endpoint(ResourceArn=...)`. The ARN is `florist.about()["DBClusterArn"]`.
-# 2. With `boto3.client("rds-data")`, call `execute_statement(resourceArn=..., secretArn=SECRET, database="flowers",
-#    sql=...)`, and insert order number 2000 into `orders`.
-
-# %% exercise="14.8"
-### BEGIN SOLUTION
-arn = florist.about()["DBClusterArn"]
-rds.enable_http_endpoint(ResourceArn=arn)
-answer = boto3.client("rds-data").execute_statement(
-    resourceArn=arn,
-    secretArn=SECRET,
-    database="flowers",
-    sql="insert into orders (number) values (2000)",
-)
-print(answer["numberOfRecordsUpdated"])
-### END SOLUTION
-
-# %% check="14.8"
-lab.check("14.8")
+# **14.9.** The program looks careful: it tests its connections, retries, and stores nothing twice. Ask what its health
+# check would report while it's stuck. Then have somebody run the drill on a program of their own.
 
 # %% [markdown]
 # ## Clean up
+#
+# This deletes the proxy, its secret and the cluster. It skips the final snapshot: never do that in production.
 
 # %%
-florist.close_shop()
+clients.tear_down()
 lab.progress()
 
 # %% [markdown]
@@ -634,12 +648,12 @@ lab.progress()
 # first one, and name a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
 # `aurora-lab aws plan 14 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists what's yours; run it again to delete it.
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists those resources; run it again to delete them.
 # Without this notebook, run `aurora-lab aws teardown 14 --profile my-profile --region us-east-1`, with your profile
 # and Region.
 #
-# From home, you can't connect to a cluster that's inside a private network. But you can ask it something over HTTPS.
-# That takes more permissions than `AmazonRDSFullAccess` has [8.48].
+# From home, you can't connect to a cluster in a private network, but you can query it through the Data API.
+# That requires more permissions than `AmazonRDSFullAccess` grants [8.48].
 
 # %% tags=["real-aws"]
 # lab.use_real_aws("my-profile")
@@ -667,9 +681,9 @@ real.create_db_instance(
 real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"{mine}-1")
 
 # %% [markdown]
-# Ask who you are, change the password, and ask again. (Secrets Manager charges for the secret, too: a few cents.)
+# The next cell runs a query, rotates the password, and runs the query again. (Secrets Manager charges for the secret, too: a few cents.)
 #
-# A rotation shows in `MasterUserSecret.SecretStatus` [7.45], and no waiter looks there. So the cell waits until the
+# A rotation shows in `MasterUserSecret.SecretStatus` [7.45], which no waiter checks. So the cell waits until the
 # secret has a new version and is `active` again.
 
 
@@ -698,21 +712,73 @@ print(who())
 lab.aws.remove_everything()
 
 # %% [markdown]
+# ## Summary
+#
+# - After a failover, a pool can keep connections to the old writer. Use `target_session_attrs=read-write`, or a proxy.
+# - RDS Proxy can't share a pinned connection. Read its log, and move `set` statements to the initialization query.
+# - An IAM token expires after 15 minutes [7.44], so create one for each connection.
+# - A rotated password only breaks new connections, so read the secret whenever you connect.
+
+# %% [markdown]
+# ## Commands for work
+#
+# These commands need an existing cluster, and an IAM role that lets the proxy read its secret. On AWS, a user also needs
+# an IAM policy that allows `rds-db:connect` to log in with a token.
+#
+# ```sh
+# cluster=florist
+# role=arn:aws:iam::123456789012:role/reads-the-secret
+# describe() {
+#   aws rds describe-db-clusters --db-cluster-identifier "$cluster" --query "DBClusters[0].${1}" --output text
+# }
+# host=$(describe Endpoint)
+#
+# # Let RDS manage the master password, and allow IAM tokens.
+# aws rds modify-db-cluster --db-cluster-identifier "$cluster" --apply-immediately \
+#   --manage-master-user-password --enable-iam-database-authentication
+# aws rds wait db-cluster-available --db-cluster-identifier "$cluster"
+# until [ "$(describe MasterUserSecret.SecretStatus)" = active ]; do sleep 5; done
+# secret=$(describe MasterUserSecret.SecretArn)
+#
+# # Log in with the current password, and accept only the writer.
+# export PGUSER="$(describe MasterUsername)" PGPORT="$(describe Port)" PGDATABASE=postgres
+# export PGPASSWORD="$(aws secretsmanager get-secret-value --secret-id "$secret" --query SecretString \
+#   --output text | python3 -c 'import json, sys; print(json.load(sys.stdin)["password"])')"
+# psql "host=$host target_session_attrs=read-write" -c "create user reporter; grant rds_iam to reporter"
+#
+# # Log in with a token.
+# PGPASSWORD=$(aws rds generate-db-auth-token --hostname "$host" --port "$PGPORT" --username reporter) \
+#   psql "host=$host user=reporter sslmode=require" -c "select session_user"
+#
+# # Create a proxy with an initialization query.
+# subnets=$(aws rds describe-db-subnet-groups --db-subnet-group-name "$(describe DBSubnetGroup)" \
+#   --query 'DBSubnetGroups[0].Subnets[].SubnetIdentifier' --output json)
+# aws rds create-db-proxy --db-proxy-name "$cluster" --engine-family POSTGRESQL --role-arn "$role" \
+#   --auth "SecretArn=$secret,IAMAuth=DISABLED" --vpc-subnet-ids "$subnets"
+# while [ "$(aws rds describe-db-proxies --db-proxy-name "$cluster" --query 'DBProxies[0].Status' \
+#   --output text)" = creating ]; do sleep 5; done
+# aws rds register-db-proxy-targets --db-proxy-name "$cluster" --db-cluster-identifiers "$cluster"
+# aws rds modify-db-proxy-target-group --db-proxy-name "$cluster" --target-group-name default \
+#   --connection-pool-config "{\"InitQuery\": \"set timezone to 'Europe/Dublin'\"}"
+# aws rds describe-db-proxy-targets --db-proxy-name "$cluster" --query 'Targets[].TargetHealth'
+# ```
+
+# %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
 # | psycopg's and SQLAlchemy's pools, and their errors | a DNS cache that ignores the TTL | networks that are slow, or drop packets |
 # <!-- held by test_pool_loses_orders_after_failover_without_target_session_attrs | test_pinned_answer_ignores_ttl_until_unpinned -->
-# | a proxy that shares connections, pins clients, and survives a failover | it runs on this machine | it scales with your load [7.40] |
+# | a proxy that shares connections, pins clients, and survives a failover | the proxy runs on this machine | it scales with your load [7.40] |
 # <!-- held by test_proxy_rejects_bad_logins_and_shares_connections_until_pinned, test_idle_client_connection_survives_failover | test_proxy_shares_unpinned_connections_and_keeps_them_across_failover -->
-# | tokens that AWS's SDK signs, and that expire | any dummy key may sign | IAM policies that say who may connect |
+# | tokens that AWS's SDK signs, and that expire | any credentials can sign a token | IAM policies that say who may connect |
 # <!-- held by test_token_login_has_only_its_users_identity, test_sigv4_token_expires_after_15_minutes_on_lab_clock | test_token_login_has_only_its_users_identity -->
-# | a password that RDS changes, and its secret | Secrets Manager | the secret is encrypted, and costs money [7.45] |
+# | a password that RDS rotates, and its secret | Secrets Manager | the secret is encrypted, and costs money [7.45] |
 # <!-- held by test_managed_password_rotates_on_request_and_cannot_be_changed_directly | test_managed_password_rotates_on_request_and_cannot_be_changed_directly -->
 
 # %% [markdown]
 # ## One more question
 #
-# Pick one program that you run at work. What does it know about its database from the moment it started: an address, a
-# password, a setting? And what happens to it on the day that changes?
+# Pick one program that you run at work. What does it read only once, at startup: an address, a password, a setting?
+# What happens when that value changes?

@@ -7,9 +7,9 @@
 #     title: Upgrades
 #     minutes: 60
 #     objectives:
-#       - measure how long an upgrade stops the clients, and decide when that's acceptable
-#       - rehearse a major upgrade on a clone, and find what stops it and what it slows down
-#       - upgrade a cluster that's in use with a blue/green deployment, and recover from someone's ALTER TABLE
+#       - measure the downtime of an upgrade, and schedule it for a quiet hour
+#       - rehearse a major upgrade on a clone, and fix what blocks it or slows queries down
+#       - upgrade a busy cluster with a blue/green deployment, and know your options for a rollback
 #     when_late: Skip 15.6. Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
@@ -18,17 +18,24 @@
 # ---
 
 # %% [markdown] picture="15_three_ways.png"
-# ## The belts can't wait
+# ## Three ways to upgrade
 #
-# ![Three upgrades on a timeline: a minor one, a major one in place, and a major one with a blue/green deployment, where
-# a copy is upgraded meanwhile. In each, there's a gap between the old version and the new one: how long do the belts
-# stand still?](attachment:15_three_ways.png)
+# ![Three upgrades on a timeline: a minor upgrade, a major upgrade in place, and a major upgrade with a blue/green
+# deployment, which upgrades a copy in the background. Each has some downtime between the old version and the new
+# one](attachment:15_three_ways.png)
 #
-# A parcel depot in Portland, Oregon, works at night. Every parcel on a belt is scanned, and every scan is a row in
-# Aurora. Without the database, the belts stand still.
+# A parcel depot in Portland, Oregon, works at night. Its scanners write a row to Aurora for every parcel, so any
+# downtime stops the work.
 #
-# Now its cluster needs a newer version of PostgreSQL. There are three ways to get there, and you'll measure them all.
-# The first cell creates the cluster, with two weeks' worth of parcels.
+# The cluster needs a newer version of PostgreSQL. You'll upgrade it in three ways, and measure the downtime of each. The
+# first cell sets the database login for this notebook, and creates the cluster with two weeks of data.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 15.1 | 15.2 | 15.3 | 15.4 | 15.5 | 15.6 |
+# |---|---|---|---|---|---|---|
+# | minutes | 11 | 10 | 8 | 14 | 10 | 7 |
+#
+# The lab downloads two more versions of PostgreSQL during this lesson, so it needs a network connection the first time.
 
 # %%
 import os
@@ -38,48 +45,44 @@ import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_15 import ParcelDepotScenario
 
 os.environ.update(PGUSER="sorter", PGPASSWORD="all-night-15", PGDATABASE="depot")
 rds = boto3.client("rds")
-depot = lab.cluster("depot")  # the lab's tools for this cluster
+depot = lab.cluster("depot")
+scanners = ParcelDepotScenario(depot)  # the depot's data and its clients
 
-found = rds.describe_db_engine_versions(Engine="aurora-postgresql")
-for version in found["DBEngineVersions"]:
+versions = rds.describe_db_engine_versions(Engine="aurora-postgresql")["DBEngineVersions"]
+for version in versions:
     targets = [target["EngineVersion"] for target in version["ValidUpgradeTarget"]]
-    print(version["EngineVersion"], "can be upgraded to:", *targets or ["nothing yet"])
-OLD, MINOR, *_, MAJOR = [version["EngineVersion"] for version in found["DBEngineVersions"]]
+    print(version["EngineVersion"], "can be upgraded to:", targets)
+OLD, MINOR, *_, MAJOR = [version["EngineVersion"] for version in versions]
 
 depot.create(EngineVersion=OLD)
-depot.add("depot-1")
-depot.open_depot()
+depot.add_instance("depot-1")
+scanners.set_up()
 lab.map()
 
 # %% [markdown]
-# ## 1 · A minor one, by accident
+# ## 1 · A minor upgrade
 #
-# In `17.10`, 17 is the **major** version, and 10 the **minor** one. A minor upgrade fixes bugs, and leaves the data
-# files as they are [16.1].
+# In `17.10`, 17 is the **major version** and 10 is the **minor version**. A minor upgrade fixes bugs, and doesn't change
+# the data files [16.1].
 #
-# Last week, a colleague asked for one: "Some night will do." Without `ApplyImmediately`, Aurora waits for the cluster's
-# weekly **maintenance window**. Nobody has ever set that, so AWS picked half an hour at random, while Oregon sleeps
-# [16.17].
-#
-# (The next cell makes the lab download that version of PostgreSQL, and you'll need one more later. Each takes a few
-# seconds and a network connection, just once.)
+# A colleague requests one. Without `ApplyImmediately`, Aurora waits for the cluster's weekly **maintenance window**.
+# Nobody has set that window, so AWS picked 30 minutes at random during the night in Oregon [16.17].
 
 # %%
 rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MINOR)
-cluster = depot.about()
-print("Waiting:", cluster["PendingModifiedValues"])
-print("The window:", cluster["PreferredMaintenanceWindow"], "UTC")
+print("Pending:", depot.describe()["PendingModifiedValues"])
+print("Window:", depot.describe()["PreferredMaintenanceWindow"], "UTC")
 
 # %% [markdown]
-# **Predict.** It's the middle of the night in Portland. The belts are running, and the window opens. What do the
-# scanners notice?
+# **Predict.** The maintenance window opens while the scanners are writing. What do they notice?
 #
-# - **a** nothing: the data files don't change
-# - **b** every connection breaks, and for a moment nobody answers
-# - **c** until the window closes, they can read but not write
+# - **a** nothing, because the data files don't change
+# - **b** every connection drops, and there is a short outage
+# - **c** they can read but not write until the window closes
 
 # %% predict="15.1"
 choice = "?"
@@ -89,19 +92,16 @@ choice = "b"
 lab.predict("15.1", choice)
 
 # %%
-# `scan` keeps a belt running while something happens.
-# You don't have to stay up: `open_window` opens the window now.
-tonight = depot.scan("tonight", depot.open_window)
-depot.show(minor=tonight)
-print(f"The belt stopped for {tonight.gap} s.\n{tonight}")
-print("Version:", depot.about()["EngineVersion"])
+with scanners.measure("minor upgrade"):  # a client keeps writing during this block
+    scanners.run_maintenance_window()  # moves the window to now, so you don't have to wait
+print("Version:", depot.describe()["EngineVersion"])
+lab.reveal("15.1")
 
 # %% [markdown]
-# In the plot, dots are scans, and crosses are errors. The writer restarted with the new version. On AWS, that
-# typically means 20 to 30 seconds of downtime [16.18]. Aurora tries to keep connections open through a minor upgrade,
-# but can't always [16.2]. The lab doesn't try.
+# The writer restarted with the new version. On AWS, that typically takes 20 to 30 seconds [16.18]. Aurora tries to keep
+# connections open during a minor upgrade, but it can't always do so [16.2]. The lab never does.
 #
-# Your colleague is pleased, and has already asked for the next version. This time, it's a major one:
+# Your colleague has already requested the next upgrade, and this time it's a major one:
 
 # %%
 rds.modify_db_cluster(
@@ -109,22 +109,22 @@ rds.modify_db_cluster(
     EngineVersion=MAJOR,
     AllowMajorVersionUpgrade=True,
 )
-print(depot.about()["PendingModifiedValues"])
+print("Pending:", depot.describe()["PendingModifiedValues"])
 
 parcels_by_hour = """
   select to_char(at at time zone 'America/Los_Angeles', 'HH24:00'), count(*)
   from parcels group by 1 order by 1"""
-print("Parcels by hour, on Portland's clocks:")
-for hour, parcels in depot.ask(parcels_by_hour):
+print("Parcels per hour, Portland time:")
+for hour, parcels in depot.query(parcels_by_hour):
     print(hour, "#" * (parcels // 150))
 
 # %% [markdown]
-# ### 15.1 Not at night
+# ### 15.1 Move the maintenance window
 #
-# 1. Call off the major upgrade. There's no "cancel": ask for the version that the cluster **has**, with
-#    `ApplyImmediately=True` [16.20].
-# 2. Then move the window to an hour when the depot is quiet. `modify_db_cluster` takes it as
-#    `PreferredMaintenanceWindow="tue:08:00-tue:08:30"`, in UTC.
+# 1. Cancel the major upgrade. There is no cancel command: call `rds.modify_db_cluster` with the cluster's **current**
+#    version and `ApplyImmediately=True` [16.20].
+# 2. In a second call, move the window to an hour when the depot is quiet. The format is
+#    `PreferredMaintenanceWindow="tue:08:00-tue:08:30"`, in UTC. Portland is 8 hours behind UTC, or 7 in summer.
 
 # %% exercise="15.1"
 ### BEGIN SOLUTION
@@ -138,28 +138,30 @@ rds.modify_db_cluster(
     PreferredMaintenanceWindow="tue:21:00-tue:21:30",
 )
 ### END SOLUTION
-cluster = depot.about()
+cluster = depot.describe()
 print(cluster.get("PendingModifiedValues"), cluster["PreferredMaintenanceWindow"])
 
 # %% check="15.1"
 lab.check("15.1")
 
 # %% [markdown]
-# The window matters even if nobody plans anything: by default, Aurora installs minor versions on its own, in that
-# window [16.1].
+# The window matters even if you plan no upgrades: by default, Aurora uses it to install minor versions automatically
+# [16.1].
 #
-# And be careful with `ApplyImmediately` on a DB **instance**: it also applies whatever else has been waiting [16.21].
+# Be careful with `ApplyImmediately` on a DB **instance**: it also applies every other pending change [16.21].
 
 # %% [markdown] tags=["instructor"]
-# **15.1, 12 minutes.** Let everyone look up the maintenance window of a cluster at work, and convert it to local time.
-# In most rooms, somebody's is in the middle of the working day.
+# **15.1.** Have everyone look up the maintenance window of a cluster at work, and convert it to local time. Does any of
+# them fall in business hours?
 
 # %% [markdown]
-# ## 2 · A major one, rehearsed
+# ## 2 · Rehearse a major upgrade
 #
-# With a major version, PostgreSQL's own tables change. Aurora stops the writer, and runs `pg_upgrade` [16.5]. There's
-# no way back, other than to restore a snapshot as a new cluster [16.6]. So AWS recommends a rehearsal on a **clone**
-# [16.22]: a copy that shares the original's storage, as in lesson 12. The depot doesn't notice any of it.
+# A major version changes PostgreSQL's system tables. For an **in-place** upgrade, Aurora stops the writer and runs
+# `pg_upgrade` [16.5]. The only way to roll back is to restore a snapshot as a new cluster [16.6].
+#
+# So AWS recommends a rehearsal on a **clone** [16.22]: a copy that shares the original's storage, as in lesson 12.
+# Production isn't affected.
 
 # %%
 rds.restore_db_cluster_to_point_in_time(
@@ -169,7 +171,7 @@ rds.restore_db_cluster_to_point_in_time(
     UseLatestRestorableTime=True,
 )
 rehearsal = lab.cluster("rehearsal")
-rehearsal.add("rehearsal-1")
+rehearsal.add_instance("rehearsal-1")
 
 
 def upgrade():
@@ -182,11 +184,11 @@ def upgrade():
 
 
 # %% [markdown]
-# **Predict.** The clone gets a belt of its own. How long will it stand still, compared with the minor upgrade?
+# **Predict.** How much downtime does a major upgrade cause, compared with the minor upgrade?
 #
-# - **a** about as long: it's a restart, too
-# - **b** much longer
-# - **c** not at all: the old version answers until the new one is ready
+# - **a** about the same, because it's also a restart
+# - **b** much more
+# - **c** none, because the old version keeps running until the new one is ready
 
 # %% predict="15.2"
 choice = "?"
@@ -196,57 +198,52 @@ choice = "b"
 lab.predict("15.2", choice)
 
 # %%
-first_try = rehearsal.scan("first try", upgrade)
-print(f"The belt stopped for {first_try.gap} s.")
-print("Version:", rehearsal.about()["EngineVersion"])
+with scanners.measure("first attempt", rehearsal):
+    upgrade()
+print("Version:", rehearsal.describe()["EngineVersion"])
 
 # %% [markdown]
-# That was quick. Too quick: it's still the old version. Before Aurora stops anything, it checks whether the upgrade can
-# work. What it finds is in the writer's log files:
+# There was no downtime, but there was no upgrade either. Aurora runs **prechecks** before it stops the writer, and one
+# of them failed. The details are in a log file:
 
 # %%
 WRITER = "rehearsal-1"
-logs = rds.describe_db_log_files(DBInstanceIdentifier=WRITER, FilenameContains="upgrade")
-for file in logs["DescribeDBLogFiles"]:
-    print(file["LogFileName"])
-
-# %% [markdown]
-# ### 15.2 Why not?
-#
-# 1. Read the log: `rds.download_db_log_file_portion(DBInstanceIdentifier=WRITER, LogFileName=..., Marker="0")`
-#    returns it as `["LogFileData"]`.
-# 2. Fix the cause in the clone, with `rehearsal.ask("...")`. The log names a table. The depot's nightly jobs use it to
-#    look up what to call, and that still has to work after your fix.
-# 3. Keep the cell's last lines: they run the upgrade again.
-
-# %% exercise="15.2"
-### BEGIN SOLUTION
+logs = rds.describe_db_log_files(DBInstanceIdentifier=WRITER, FilenameContains="precheck")
 log = rds.download_db_log_file_portion(
     DBInstanceIdentifier=WRITER,
     LogFileName=logs["DescribeDBLogFiles"][-1]["LogFileName"],
-    Marker="0",
+    Marker="0",  # from the beginning
 )
 print(log["LogFileData"])
-rehearsal.ask("alter table nightly alter call type text")
+
+# %% [markdown]
+# ### 15.2 Fix the failed precheck
+#
+# Fix the problem in the clone, with `rehearsal.query("...")`. Don't lose any data: the depot's nightly jobs use that
+# table to look up which function to call.
+#
+# The last lines of the cell run the upgrade again.
+
+# %% exercise="15.2"
+### BEGIN SOLUTION
+rehearsal.query("alter table nightly alter call type text")
 ### END SOLUTION
-rehearsed = rehearsal.scan("rehearsal", upgrade)
-rehearsal.show(minor=tonight, major=rehearsed)
-print("Version:", rehearsal.about()["EngineVersion"])
+with scanners.measure("rehearsal", rehearsal):
+    upgrade()
+print("Version:", rehearsal.describe()["EngineVersion"])
+scanners.plot_downtime()
 
 # %% check="15.2"
 lab.check("15.2")
 
 # %% [markdown]
-# How long a major upgrade takes depends on your own database, so only a rehearsal can tell you. Now you have an answer
-# when somebody asks how long the belts will stand still.
+# The downtime of a major upgrade depends on your database, so only a rehearsal can tell you what to expect.
 #
-# Next, the morning report: a query that reads the same rows as ever, now on the upgraded clone.
+# **Predict.** The morning report is a query that joins two tables. How long does it take on the upgraded clone?
 #
-# **Predict.** How long does it take there?
-#
-# - **a** about as long as in `depot`
-# - **b** a little less: newer versions are faster
-# - **c** many times as long
+# - **a** about as long as on `depot`
+# - **b** a little less, because newer versions are faster
+# - **c** many times longer
 
 # %% predict="15.3"
 choice = "?"
@@ -262,32 +259,35 @@ REPORT = """select r.city, count(*) from parcels p join routes r on r.code = p.r
 
 
 def report(cluster):
-    """Each step of the plan: how many rows were expected, and how many came."""
+    """Print each step of the query plan, with its estimated and actual rows."""
     print(f"{cluster.name}:")
-    for (line,) in cluster.ask("explain (analyze, timing off, buffers off) " + REPORT):
+    for (line,) in cluster.query("explain (analyze, timing off, buffers off) " + REPORT):
         if "actual" in line or "Execution" in line:
             print("  ", re.sub(r"cost=\S+ | width=\d+", "", line))
 
 
 report(depot)
 report(rehearsal)
+lab.reveal("15.3")
 
 # %% [markdown]
-# Compare the execution times first, and then look at `Seq Scan on parcels`: the optimizer expected one row, and
-# thousands came. For a single row, a nested loop is a good plan. For thousands, it's a disaster.
+# Look at `Seq Scan on parcels` in the clone: the query planner expected one row, but got thousands. So it chose a nested
+# loop, which is very slow for that many rows. The planner relies on **statistics** about each column, and a major
+# upgrade doesn't keep them [16.9].
 #
-# The optimizer relies on **statistics** about each column, and a major upgrade leaves them behind [16.9].
+# ### 15.3 Rebuild the statistics
 #
-# ### 15.3 Fast again
+# Rebuild the statistics of every table, in every database of the clone. The cell lists the databases.
 #
-# Give the clone its statistics back: for every table, in every database. `select datname from pg_database` lists the
-# databases. `rehearsal.ask` is always connected to `depot`. For another one, use
-# `psycopg.connect(host=..., dbname=..., autocommit=True)`; the host is `rehearsal.about()["Endpoint"]`.
+# `rehearsal.query` always connects to the database `depot`. For another database, open a session:
+# `psycopg.connect(host=host, dbname=..., autocommit=True)`. Its `execute` method runs SQL.
 
 # %% exercise="15.3"
+host = rehearsal.describe()["Endpoint"]
+print(rehearsal.query("""select datname from pg_database
+  where not datistemplate and datname <> 'rdsadmin'"""))  # rdsadmin belongs to AWS
 ### BEGIN SOLUTION
 for database in ("depot", "customs"):
-    host = rehearsal.about()["Endpoint"]
     with psycopg.connect(host=host, dbname=database, autocommit=True) as session:
         session.execute("analyze")
 ### END SOLUTION
@@ -297,70 +297,111 @@ report(rehearsal)
 lab.check("15.3")
 
 # %% [markdown]
-# Autovacuum would do it too, but only for tables that change a lot, and the report won't wait. (PostgreSQL 18 itself
-# could keep most statistics, but AWS's guide still tells you to create them anew [16.24].)
+# Don't wait for autovacuum: it only analyzes tables that change a lot. (PostgreSQL 18 can keep most statistics, but
+# AWS's guide still tells you to rebuild them [16.24].)
+#
+# A major upgrade doesn't update **extensions** either [16.9]. Find the outdated ones in each database, and update them:
+
+# %%
+OUTDATED = """select name, installed_version, default_version from pg_available_extensions
+  where installed_version <> default_version"""
+print(rehearsal.query(OUTDATED))
+rehearsal.query("alter extension citext update")
 
 # %% [markdown] tags=["instructor"]
-# **15.3, 8 minutes.** This is how most "the new version is slow" stories end. Ask who'd have looked at the plan, and
-# who would've bought a larger instance.
+# **15.3.** Missing statistics are a common reason for "the new version is slow". Ask who would have looked at the plan,
+# and who would have bought a larger instance.
 
 # %% [markdown]
-# ## 3 · While the belts run
+# ## 3 · Upgrade with a blue/green deployment
 #
-# The rehearsal has told you what to fix, and that the belts would stand still for too long. A **blue/green deployment**
-# does the slow part on the side [16.10]:
+# The depot can't afford the downtime that you measured. A **blue/green deployment** does the slow part in the
+# background [16.10]:
 #
-# 1. Aurora copies `depot`, the **blue** cluster, and upgrades the copy, the **green** one.
-# 2. Logical replication keeps the green cluster up to date.
-# 3. When you say so, the two swap names.
-
-# %% [markdown]
-# Can every cluster be blue? At work, check these first:
+# 1. Aurora copies your cluster (**blue**), and upgrades the copy (**green**).
+# 2. **Logical replication** sends every changed row from blue to green.
+# 3. When you request the **switchover**, green takes over blue's name and endpoints.
 #
-# | does yours have | then |
-# |---|---|
-# | a master password that RDS manages, as in 14.7 | set one yourself: with a managed one, the deployment is refused [16.25] |
-# | tables without a primary key | add one: until the switchover, such a table refuses every `update` and `delete` [16.11] |
-# | large objects | find another way: they aren't copied [16.12] |
-#
-# In `depot`, only `routes` has no primary key, and nobody changes that table. So all you need is logical replication. It's
-# turned on in a parameter group, and that takes a reboot [16.11]:
+# Logical replication is off by default. Set `rds.logical_replication` to 1 in a custom cluster parameter group [16.11].
+# A parameter group belongs to one major version [16.4], so create one for blue and one for green.
 
 # %%
-depot.ask("alter table nightly alter call type text")  # the rehearsal's lesson
-reboot = depot.scan("reboot", depot.allow_logical_replication)
-print(f"The belt stopped for {reboot.gap} s.")
-
-
-# %%
-def deploy():
-    """Create the green cluster. Wait until it's upgraded and follows."""
-    rds.create_blue_green_deployment(
-        BlueGreenDeploymentName="next-version",
-        Source=depot.about()["DBClusterArn"],
-        TargetEngineVersion=MAJOR,
-        TargetDBClusterParameterGroupName=f"default.aurora-postgresql{MAJOR.split('.')[0]}",
+for major in ("17", "18"):
+    rds.create_db_cluster_parameter_group(
+        DBClusterParameterGroupName=f"depot-logical-{major}",
+        DBParameterGroupFamily=f"aurora-postgresql{major}",
+        Description="Logical replication for blue/green deployments",
     )
-    return depot.deployment("AVAILABLE")
-
-
-def clusters():
-    for cluster in rds.describe_db_clusters()["DBClusters"]:
-        print(cluster["DBClusterIdentifier"], cluster["EngineVersion"], cluster["Status"])
-
-
-deployment = deploy()
-clusters()
+    rds.modify_db_cluster_parameter_group(
+        DBClusterParameterGroupName=f"depot-logical-{major}",
+        Parameters=[
+            {
+                "ParameterName": "rds.logical_replication",
+                "ParameterValue": "1",
+                "ApplyMethod": "pending-reboot",
+            }
+        ],
+    )
 
 # %% [markdown]
-# The belts are still running, and you could switch over now. But then your colleague releases a new feature, which
-# needs a column in `depot`: a photo of each parcel.
+# Attach the first group to `depot`. The parameter is **static**: it only takes effect after a reboot, so plan for that
+# downtime, too.
+
+# %%
+rds.modify_db_cluster(
+    DBClusterIdentifier="depot",
+    DBClusterParameterGroupName="depot-logical-17",
+    ApplyImmediately=True,
+)
+depot.wait_until_available()
+with scanners.measure("reboot"):
+    rds.reboot_db_instance(DBInstanceIdentifier="depot-1")
+depot.query("show rds.logical_replication")
+
+# %% [markdown]
+# Before you create a deployment, check the cluster for these:
 #
-# **Predict.** What does `alter table` do now?
+# | if it has | then |
+# |---|---|
+# | a master password in Secrets Manager, as in lesson 14 | set a password yourself [16.25] |
+# | tables without a primary key | add one, or they reject `update` and `delete` [16.11] |
+# | a **replication slot**, which keeps changes for a consumer such as a data warehouse | drop it, and set up that consumer again after the switchover [16.27] |
+# | the extensions `pg_partman`, `pglogical` or `pgactive` | disable them; also keep `pg_cron` disabled on green [16.27] |
+# | large objects | upgrade another way, because they aren't replicated [16.12] |
+
+# %%
+depot.query("""
+  select 'no primary key' as finding, relname::text as name from pg_stat_user_tables
+    where relid not in (select conrelid from pg_constraint where contype = 'p')
+  union all select 'replication slot', slot_name from pg_replication_slots
+  union all select 'extension', extname from pg_extension
+  union all select 'large object', oid::text from pg_largeobject_metadata""")
+
+# %% [markdown]
+# Nobody updates `routes`, and these extensions are harmless, so you can go ahead. boto3 has no waiter for deployments:
+# `wait_for_deployment` polls `rds.describe_blue_green_deployments`, and returns the deployment.
+
+# %%
+scanners.modify_nightly_table()  # your fix from 15.2 goes into production first
+rds.create_blue_green_deployment(
+    BlueGreenDeploymentName="next-version",
+    Source=depot.describe()["DBClusterArn"],
+    TargetEngineVersion=MAJOR,
+    TargetDBClusterParameterGroupName="depot-logical-18",
+)
+deployment = scanners.wait_for_deployment("AVAILABLE")
+print("Green:", deployment["Target"])
+depot.query("select slot_name, database, active from pg_replication_slots")
+
+# %% [markdown]
+# Aurora created one replication slot for each database [16.27]. You could switch over now. But first, your colleague
+# releases a feature that needs a new column.
+#
+# **Predict.** What happens when `alter table` runs on the blue cluster?
 #
 # - **a** it changes both clusters
-# - **b** it's refused
-# - **c** it works, and makes the deployment useless
+# - **b** it is rejected
+# - **c** it succeeds, and breaks the deployment
 
 # %% predict="15.4"
 choice = "?"
@@ -370,18 +411,23 @@ choice = "c"
 lab.predict("15.4", choice)
 
 # %%
-depot.ask("alter table parcels add photo text")
-deployment = depot.deployment("INVALID_CONFIGURATION")
+depot.query("alter table parcels add photo text")
+deployment = scanners.wait_for_deployment("INVALID_CONFIGURATION")
 print(deployment["StatusDetails"])
+lab.reveal("15.4")
 
 # %% [markdown]
-# ### 15.4 Start over
+# AWS calls this state **Replication degraded**, or `REPLICATION_DEGRADED`, and you can't repair it [16.12]. The lab
+# reports it as `INVALID_CONFIGURATION`, with the reason in `StatusDetails`.
 #
-# The feature stays, so the column has to stay. Get a deployment that's `AVAILABLE` again:
+# ### 15.4 Recreate the deployment
 #
-# - `rds.delete_blue_green_deployment` takes a `BlueGreenDeploymentIdentifier`, which is in `deployment`. With
-#   `DeleteTarget=True`, the green cluster goes, too. Otherwise, you'd keep paying for it.
-# - `depot.deployment("gone")` waits until that's done.
+# Keep the new column, and get a deployment that is `AVAILABLE` again:
+#
+# 1. Call `rds.delete_blue_green_deployment` with the `BlueGreenDeploymentIdentifier` from `deployment`. Add
+#    `DeleteTarget=True`, or you'll keep paying for the green cluster.
+# 2. Wait with `scanners.wait_for_deployment("deleted")`.
+# 3. Create the deployment again, and wait until it is `AVAILABLE`.
 
 # %% exercise="15.4"
 ### BEGIN SOLUTION
@@ -389,22 +435,28 @@ rds.delete_blue_green_deployment(
     BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"],
     DeleteTarget=True,
 )
-depot.deployment("gone")
-deployment = deploy()
+scanners.wait_for_deployment("deleted")
+rds.create_blue_green_deployment(
+    BlueGreenDeploymentName="next-version",
+    Source=depot.describe()["DBClusterArn"],
+    TargetEngineVersion=MAJOR,
+    TargetDBClusterParameterGroupName="depot-logical-18",
+)
+deployment = scanners.wait_for_deployment("AVAILABLE")
 ### END SOLUTION
 
 # %% check="15.4"
 lab.check("15.4")
 
 # %% [markdown]
-# So: no releases until the switchover, or at least no schema changes. Look at your nightly jobs, too. A `refresh
-# materialized view` also breaks the deployment, and so does a new partition [16.26].
+# So freeze the schema until the switchover. Check your nightly jobs, too: `refresh materialized view` also breaks the
+# deployment, and so does a new partition [16.26].
 #
-# **Predict.** Everything's ready, and the belts are running. You switch over. What do the scanners notice?
+# **Predict.** You switch over while the scanners are writing. What do they notice?
 #
 # - **a** nothing
-# - **b** every connection breaks, but they soon get new ones
-# - **c** the same long wait as in the rehearsal
+# - **b** every connection drops, but they can soon reconnect
+# - **c** as much downtime as in the rehearsal
 
 # %% predict="15.5"
 choice = "?"
@@ -414,79 +466,85 @@ choice = "b"
 lab.predict("15.5", choice)
 
 # %%
-green = lab.cluster(deployment["Target"].split(":")[-1])
-print(green.name, green.about()["EngineVersion"])
-
-
-def switch():
-    rds.switchover_blue_green_deployment(
-        BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"]
-    )
-
+deployment = rds.describe_blue_green_deployments()["BlueGreenDeployments"][0]
+green = lab.cluster(deployment["Target"].split(":")[-1])  # an ARN ends with the name
+print(deployment["Status"], green.name, green.describe()["EngineVersion"])
 
 # %% [markdown]
 # ### 15.5 Switch over
 #
-# 1. The green cluster has been through a major upgrade. Do for `green` what you did for `rehearsal` in 15.3. It's
-#    read-only for now, but it allows that.
-# 2. Then switch over while a belt is running: `switched = depot.scan("switchover", ...)`. The function that does it is
-#    in the cell above.
+# 1. The green cluster has been through a major upgrade, so repeat 15.3 for `green` [16.23]. It is read-only, but it
+#    allows that command.
+# 2. Call `rds.switchover_blue_green_deployment` with the `BlueGreenDeploymentIdentifier`. Put the call inside
+#    `with scanners.measure("switchover"):`, which also waits for the switchover to finish.
 
 # %% exercise="15.5"
-switched = []
 ### BEGIN SOLUTION
+host = green.describe()["Endpoint"]
 for database in ("depot", "customs"):
-    host = green.about()["Endpoint"]
     with psycopg.connect(host=host, dbname=database, autocommit=True) as session:
         session.execute("analyze")
-switched = depot.scan("switchover", switch)
+with scanners.measure("switchover"):
+    rds.switchover_blue_green_deployment(
+        BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"]
+    )
 ### END SOLUTION
-depot.show(minor=tonight, major=rehearsed, reboot=reboot, switchover=switched)
+scanners.plot_downtime()
 
 # %% check="15.5"
 lab.check("15.5")
 
 # %% [markdown]
-# On AWS, a switchover typically takes under a minute [16.19]. No scan was lost: Aurora waits for the last row before it
-# swaps the names [16.14]. The scanners didn't need a new address, either.
+# On AWS, a switchover typically takes under a minute [16.19]. No rows were lost, because Aurora waits for green to catch
+# up [16.14]. The clients didn't need a new host name, either.
 #
-# So where's the old cluster?
+# Could you roll back now? The blue cluster is still running, as `depot-old1`, and still costs money [16.15]. Compare
+# the two:
 
 # %%
-clusters()
+for cluster in rds.describe_db_clusters()["DBClusters"]:
+    name = cluster["DBClusterIdentifier"]
+    if name.startswith("depot"):
+        scans = lab.cluster(name).query("select count(*) from scans")[0][0]
+        print(f"{name}: version {cluster['EngineVersion']}, {scans} scans")
 
 # %% [markdown]
-# `depot-old1` is still running, with everything up to the switchover, and still costs money [16.15]. Keep it until you
-# trust the new one. But it's no way back: it doesn't have anything that's been scanned since. (Is there a
-# `depot-green-` cluster, too? Then `DeleteTarget` was missing in 15.4. Nobody else would've told you.)
+# The old cluster is already missing rows. Nothing replicates to it, and **there is no command to switch back** [16.28].
+# Choose a rollback plan before you switch over:
+#
+# | plan | what it costs |
+# |---|---|
+# | stay on the new version, and fix problems there | thorough testing on green |
+# | delete the deployment, which makes the old cluster writable [16.15], and point your clients at it | every write since the switchover |
+# | set up logical replication from the new cluster to a clone of the old one, before writes resume [16.28] | extra downtime, and another cluster |
+#
+# (If you also see a `depot-green-` cluster, it is left over from 15.4, without `DeleteTarget`.)
 
 # %% [markdown] tags=["instructor"]
-# **15.5, 12 minutes.** Compare the rows of the plot, not the seconds. A slow laptop stretches them all. Ask what a
-# blue/green deployment costs that isn't in the plot: a second cluster, a reboot, and a week without schema changes.
+# **15.5.** Compare the rows of the plot with each other, because a slow laptop stretches all of them. Ask for the costs
+# that the plot doesn't show: a second cluster, and a schema freeze. Which rollback plan would they choose?
 
 # %% [markdown]
-# ## 4 · Which way?
+# ## 4 · Choose a method
 #
-# Your last plot has the times. This is the rest of the bill:
-#
-# | | the belts stand still | what else it takes |
+# | method | downtime | what else you need |
 # |---|---|---|
 # | in place | as long as `pg_upgrade` runs | a rehearsal |
-# | blue/green | for a moment, twice: reboot and switchover | a rehearsal, a second cluster, no schema changes |
+# | blue/green | two short outages: the reboot and the switchover | a rehearsal, a second cluster, a schema freeze |
 #
-# Now the depot in Tacoma wants the same upgrade. It's closed from Saturday, 6 p.m. to Monday, 6 a.m., and its owner
-# reads every bill. Its maintenance window is on a Wednesday.
+# The depot in Tacoma, in the same time zone, needs the same upgrade. It is closed from 6 p.m. on Saturday to 6 a.m. on
+# Monday, and its budget is tight. Its maintenance window is on Wednesday.
 
 # %%
 tacoma = lab.cluster("tacoma")
 tacoma.create(EngineVersion=OLD, PreferredMaintenanceWindow="wed:10:00-wed:10:30")
-tacoma.add("tacoma-1")
+tacoma.add_instance("tacoma-1")
 
 # %% [markdown]
-# ### 15.6 Your choice
+# ### 15.6 Plan an upgrade
 #
-# Arrange the upgrade to `MAJOR` for Tacoma: as cheaply as possible, and without anyone having to wait, or to come in on
-# a weekend. (You don't have to wait for it, either. The check looks at the plan.)
+# Schedule Tacoma's upgrade to `MAJOR`. It should cost as little as possible, interrupt nobody's work, and start without
+# anyone being there. The check only looks at what you scheduled.
 
 # %% exercise="15.6"
 ### BEGIN SOLUTION
@@ -497,49 +555,136 @@ rds.modify_db_cluster(
     PreferredMaintenanceWindow="sun:20:00-sun:20:30",
 )
 ### END SOLUTION
-cluster = tacoma.about()
+cluster = tacoma.describe()
 print(cluster.get("PendingModifiedValues"), cluster["PreferredMaintenanceWindow"])
 
 # %% check="15.6"
 lab.check("15.6")
 
 # %% [markdown]
-# It's the same request that caused all the trouble in part 1. Now it's the right one, because somebody has thought
-# about the window. (And somebody should run `analyze` before Monday, 6 a.m.)
-#
-# ## What to take away
-#
-# | before | during | after |
-# |---|---|---|
-# | look at `PendingModifiedValues` and the window, in your own time zone | measure what clients see | `analyze`, in every database |
-# | rehearse on a clone, and read its log | don't change any tables | delete what's left over |
+# This is the request that you canceled in 15.1. With the right window, it's the best choice. Somebody still has to run
+# `analyze` before Monday morning.
 #
 # ## Clean up
 #
-# This also deletes the old cluster, and the snapshot that the rehearsal left behind.
+# This deletes all of the lesson's clusters, snapshots and parameter groups. It skips the final snapshots: never do that
+# in production.
 
 # %%
 tacoma.delete()
-rehearsal.close_depot()
-depot.close_depot()
+ParcelDepotScenario(rehearsal).tear_down()
+scanners.tear_down()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - Pending upgrades run in the maintenance window, which is in UTC. Set it to a quiet hour.
+# - Rehearse a major upgrade on a clone, to find failed prechecks and measure the downtime.
+# - After a major upgrade, run `analyze` and update the extensions, in every database.
+# - A blue/green deployment shortens the downtime. It needs `rds.logical_replication`, a reboot, no other replication
+#   slots, and a schema freeze.
+# - You can't undo a switchover, so plan your rollback first.
+
+# %% [markdown]
+# ## Commands for work
+#
+# A blue/green upgrade, from start to finish. Step 0 creates a cluster to practice on; skip it if you have one. If your
+# cluster already has a custom parameter group, set the parameter there, and repeat your other settings in the new group.
+#
+# ```sh
+# cluster=depot
+# export PGUSER=sorter PGPASSWORD=all-night-15 PGDATABASE=postgres   # your own login
+#
+# # 0. Create a cluster to practice on.
+# aws rds create-db-cluster --db-cluster-identifier "$cluster" --engine aurora-postgresql \
+#   --engine-version 17 --master-username "$PGUSER" --master-user-password "$PGPASSWORD"
+# aws rds create-db-instance --db-instance-identifier "$cluster-1" --engine aurora-postgresql \
+#   --db-cluster-identifier "$cluster" --db-instance-class db.t4g.medium
+# aws rds wait db-instance-available --db-instance-identifier "$cluster-1"
+#
+# # 1. Choose the target version.
+# describe() {
+#   aws rds describe-db-clusters --db-cluster-identifier "${1}" --query "DBClusters[0].${2}" --output text
+# }
+# old=$(describe "$cluster" EngineVersion)
+# new=$(aws rds describe-db-engine-versions --engine aurora-postgresql --engine-version "$old" \
+#   --query 'DBEngineVersions[0].ValidUpgradeTarget[?IsMajorVersionUpgrade] | [-1].EngineVersion' \
+#   --output text)
+#
+# # 2. Turn on logical replication. The reboot causes downtime.
+# for major in "${old%%.*}" "${new%%.*}"; do
+#   aws rds create-db-cluster-parameter-group --db-cluster-parameter-group-name "$cluster-logical-$major" \
+#     --db-parameter-group-family "aurora-postgresql$major" --description "Logical replication"
+#   aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name "$cluster-logical-$major" \
+#     --parameters ParameterName=rds.logical_replication,ParameterValue=1,ApplyMethod=pending-reboot
+# done
+# aws rds modify-db-cluster --db-cluster-identifier "$cluster" --apply-immediately \
+#   --db-cluster-parameter-group-name "$cluster-logical-${old%%.*}"
+# aws rds wait db-cluster-available --db-cluster-identifier "$cluster"
+# for instance in $(describe "$cluster" 'DBClusterMembers[].DBInstanceIdentifier'); do
+#   aws rds wait db-instance-available --db-instance-identifier "$instance"
+#   aws rds reboot-db-instance --db-instance-identifier "$instance"
+#   aws rds wait db-instance-available --db-instance-identifier "$instance"
+# done
+#
+# # 3. Freeze the schema, and create the deployment. Continue only if it ends up AVAILABLE.
+# id=$(aws rds create-blue-green-deployment --blue-green-deployment-name "$cluster-upgrade" \
+#   --source "$(describe "$cluster" DBClusterArn)" --target-engine-version "$new" \
+#   --target-db-cluster-parameter-group-name "$cluster-logical-${new%%.*}" \
+#   --query BlueGreenDeployment.BlueGreenDeploymentIdentifier --output text)
+# deployment() {
+#   aws rds describe-blue-green-deployments --blue-green-deployment-identifier "$id" \
+#     --query "BlueGreenDeployments[0].${1}" --output text
+# }
+# while [ "$(deployment Status)" = PROVISIONING ]; do sleep 10; done
+# deployment '[Status, StatusDetails]'
+#
+# # 4. Rebuild the statistics in every database of the green cluster. Then test it.
+# green=$(describe "$(deployment Target)" Endpoint)
+# databases="select datname from pg_database where not datistemplate and datname <> 'rdsadmin'"
+# for database in $(psql -h "$green" -Atc "$databases"); do
+#   psql -h "$green" -d "$database" -c analyze
+# done
+#
+# # 5. Switch over. Continue only if it ends up SWITCHOVER_COMPLETED.
+# aws rds switchover-blue-green-deployment --blue-green-deployment-identifier "$id" --switchover-timeout 300
+# while [ "$(deployment Status)" = SWITCHOVER_IN_PROGRESS ]; do sleep 10; done
+# deployment '[Status, StatusDetails]'
+#
+# # 6. Once you trust the new version, delete the deployment and the old cluster.
+# aws rds delete-blue-green-deployment --blue-green-deployment-identifier "$id"
+# while deployment Status 2> /dev/null; do sleep 10; done
+# for instance in $(describe "$cluster-old1" 'DBClusterMembers[].DBInstanceIdentifier'); do
+#   aws rds delete-db-instance --db-instance-identifier "$instance"
+#   aws rds wait db-instance-deleted --db-instance-identifier "$instance"
+# done
+# aws rds delete-db-cluster --db-cluster-identifier "$cluster-old1" \
+#   --final-db-snapshot-identifier "$cluster-before-upgrade"
+# ```
+#
+# After the switchover, run `alter extension NAME update` for each extension that this query finds:
+#
+# ```sql
+# select name from pg_available_extensions where installed_version <> default_version;
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | two versions of PostgreSQL, and `pg_upgrade` between them | the depot is tiny, and so are the gaps | 20 to 30 seconds for a minor upgrade [16.18] |
+# | two versions of PostgreSQL, and `pg_upgrade` between them | the database is tiny, so the downtime is short | 20 to 30 seconds for a minor upgrade [16.18] |
 # <!-- held by test_major_upgrade_keeps_data_and_takes_restorable_snapshot | test_scans_record_downtime_of_minor_and_major_upgrades -->
-# | what stops an upgrade, and its log | a maintenance window that opens when you like | minor upgrades that nobody asked for [16.1] |
+# | the prechecks, and their log | a maintenance window that opens on demand | automatic minor upgrades [16.1] |
 # <!-- held by test_failed_precheck_keeps_version_and_reports_reasons_until_fixed | test_scans_record_downtime_of_minor_and_major_upgrades -->
-# | a plan without statistics | statistics are left behind on purpose | zero-downtime patching [16.2] |
+# | a query plan without statistics | the lab drops the statistics on purpose | zero-downtime patching [16.2] |
 # <!-- held by test_scans_record_downtime_of_minor_and_major_upgrades | test_scans_record_downtime_of_minor_and_major_upgrades -->
-# | logical replication, and DDL that it doesn't copy | a green cluster that's there in seconds | under a minute for a switchover [16.19] |
+# | logical replication, which doesn't copy schema changes | a green cluster that is ready in seconds | under a minute for a switchover [16.19] |
 # <!-- held by test_switchover_to_next_major_version_under_load_keeps_writes_and_names, test_ddl_on_blue_cluster_invalidates_deployment_and_blocks_switchover | test_deployment_is_awaited_switched_over_and_removed_by_tear_down -->
 
 # %% [markdown]
 # ## One more question
 #
-# The report was slow, and you found out why by reading its plan. But what if everything is slow, and nobody has
-# upgraded anything? What is the database waiting for?
+# The report was slow, and its query plan told you why. But what if everything is slow, and nobody has upgraded
+# anything? What is the database waiting for?

@@ -25,7 +25,7 @@ class Rush:
 
 @dataclass(frozen=True, slots=True)
 class LoginRecord:
-    """One of the two connections that `florist.again` opens: `number` is 1 for the first, and 2 for the second."""
+    """One of the two connections that `clients.log_in_twice` opens. `number` is 1 or 2."""
 
     number: int
     user: str
@@ -54,25 +54,28 @@ def latest_rush(region: RegionView, name: str) -> Rush:
     if not rows:
         raise Mistake(
             "no-rush",
-            f"There has been no rush named `{name}`.",
-            f'One more bad day: `florist.bad_day(..., "{name}")`.',
+            f"No orders were sent under the name `{name}`.",
+            f'A run of `clients.fail_over_with_stale_dns(..., "{name}")`.',
             "Run your answer cell. If it ends with an error, fix that first.",
         )
     first, last, new_writer, stored = rows[0]
     if new_writer is None:
         raise Mistake(
-            "no-failover", f"The rush `{name}` came without a failover.", "A failover, and then the rush."
+            "no-failover",
+            f"The orders of `{name}` were sent without a failover.",
+            "A failover, and then the orders.",
         )
     customers = int(last) - int(first) + 1
     return Rush(customers, customers - int(stored), new_writer)
 
 
-def latest_logins(region: RegionView, name: str) -> list[LoginRecord]:
-    """Return the one or two logins of the latest run of this name, oldest first."""
+def latest_logins(region: RegionView, *names: str) -> list[LoginRecord]:
+    """Return the one or two logins of the latest run with one of these names, oldest first."""
     rows = query_writer(
         region,
-        "select part, by, extract(epoch from opened)::float8 from logins where name = %s order by at desc limit 2",
-        name,
+        "select part, by, extract(epoch from opened)::float8 from logins where name = any(%s) "
+        "order by at desc limit 2",
+        list(names),
     )
     newest = [LoginRecord(int(number), str(user), from_epoch(opened_at)) for number, user, opened_at in rows]
     return [newest[1], newest[0]] if newest and newest[0].number == 2 else newest[:1]
@@ -82,15 +85,13 @@ def verify_no_orders_lost(region: RegionView, name: str) -> Passed:
     """Pass if the latest rush of this name followed a failover and lost no order. Otherwise raise Mistake."""
     rush = latest_rush(region, name)
     if rush.missing == rush.customers:
-        raise Mistake(
-            "all-lost", f"All {rush.customers} orders from the rush `{name}` were lost.", "None are lost."
-        )
+        raise Mistake("all-lost", f"All {rush.customers} orders of `{name}` were lost.", "No lost orders.")
     if rush.missing:
         raise Mistake(
             "some-lost",
-            f"{rush.missing} of {rush.customers} orders from the rush `{name}` were lost.",
-            "None are lost.",
+            f"{rush.missing} of {rush.customers} orders of `{name}` were lost.",
+            "No lost orders.",
         )
     return Passed(
-        f"{rush.new_writer} became the writer, and all {rush.customers} orders from the next rush are in."
+        f"{rush.new_writer} became the writer, and all {rush.customers} orders after that were stored."
     )

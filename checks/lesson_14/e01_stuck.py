@@ -10,57 +10,53 @@ SESSION_COUNT_QUERY = (
 
 _QUERY_EACH_CONNECTION = """
 query = "select aurora_db_instance_identifier(), current_setting('transaction_read_only')"
-found = florist.each(pool, query)
+rows = clients.query_each_connection(pool, query)
 """
 
 
 @exercise(
     "14.1",
-    "Find them",
+    "Find the read-only connections",
     hints=[
-        "Ask each connection two things in one query: where it is, and whether it can write.",
-        (
-            "`current_setting('transaction_read_only')` returns the same value as `show`, but works inside a "
-            "`select`. Count the rows with `on`."
-        ),
-        "Nearly all of it:\n"
+        "Select both values in one query, and print the rows.",
+        "Each row is a tuple with the instance's name and either `on` or `off`. Count the rows with `on`.",
+        "Fill in the blank:\n"
         "query = \"select aurora_db_instance_identifier(), current_setting('transaction_read_only')\"\n"
-        'found = [name for name, read_only in florist.each(pool, query) if read_only == "on"]\n'
-        "stuck, where = len(found), ...",
+        'names = [name for name, read_only in clients.query_each_connection(pool, query) if read_only == "on"]\n'
+        "stuck, where = len(names), ...",
     ],
     wrong={
         "other-number": Wrong(
             _QUERY_EACH_CONNECTION
-            + 'stuck, where = len(found), [name for name, read_only in found if read_only == "on"][0]\n',
-            "Some of the pool's connections are fine: the ones it opened when DNS was right again. Only count those "
-            "where `transaction_read_only` is `on`.",
+            + 'stuck, where = len(rows), [name for name, read_only in rows if read_only == "on"][0]\n',
+            "Count only the connections whose `transaction_read_only` is `on`. The pool opened the others after DNS "
+            "was correct again.",
         ),
         "the-writer": Wrong(
             _QUERY_EACH_CONNECTION
-            + 'stuck, where = len([1 for _, read_only in found if read_only == "on"]), florist.writer()\n',
-            "That's the new writer, and it takes orders. Which instance do the connections that can't write lead to?",
+            + 'stuck, where = len([1 for _, read_only in rows if read_only == "on"]), florist.writer()\n',
+            "That's the new writer, which accepts orders. Which instance are the read-only connections on?",
         ),
         "none-now": Wrong(
-            "pool.close()\npool = shop()\n" + _QUERY_EACH_CONNECTION + "stuck, where = 0, florist.writer()\n",
-            (
-                "Restarting the pool fixed it, but also closed the connections that you needed to count. Run the cell "
-                "with `florist.bad_day` again, and look before you close the pool."
-            ),
-            'florist.bad_day(sell, "Tuesday")',
+            "pool.close()\npool = open_pool()\n"
+            + _QUERY_EACH_CONNECTION
+            + "stuck, where = 0, florist.writer()\n",
+            "There is nothing to count. Run the cell that opens the pool and the cell that fails over, and then "
+            "count before you close the pool.",
+            'clients.fail_over_with_stale_dns(sell, "Tuesday")',
         ),
     },
     variables=("stuck", "where"),
     prediction=Prediction(
         "abc",
         "c",
-        "A pool replaces connections that are broken. These still answer; they just lead to an instance that's a "
-        "reader now, and refuses to write [7.12].",
-        tempting="**a**. Everything has recovered. That's what the graphs say, too.",
+        "A pool replaces broken connections. These still answer, but their instance is now a reader, which rejects "
+        "writes [7.12].",
+        tempting="**a**. Everything has recovered, and the graphs agree.",
         ask="How would you find out that one connection in seven can't write?",
-        question="After a failover, the DNS cache on a shop's computer kept the old writer's address for a "
-        "while, and the shop's connection pool opened new connections in that time. Now the cache is right "
-        "again, and every connection answers `select 1`. Then comes a rush of 42 customers. How many of their "
-        "orders are lost?",
+        question="After a failover, a client's DNS cache kept the old writer's address for a while, and its pool "
+        "opened new connections during that time. Now DNS is correct again, and every connection answers "
+        "`select 1`. How many of the next 42 orders are lost?",
     ),
 )
 def check_connections_on_reader(region: RegionView, evidence: Evidence) -> Passed:
@@ -71,8 +67,8 @@ def check_connections_on_reader(region: RegionView, evidence: Evidence) -> Passe
     if not total:
         raise Mistake(
             "none-now",
-            "At the moment, none of the shop's connections lead to a reader.",
-            "The pool as the bad day left it.",
+            "At the moment, none of the shop's connections are on a reader.",
+            "The pool as it was after the failover.",
         )
     if where in region.instances(CLUSTER) and where not in sessions_by_reader:
         raise Mistake("the-writer", f"`where` is {where}.", f"A reader: {format_names(sessions_by_reader)}.")
@@ -87,14 +83,14 @@ def check_connections_on_reader(region: RegionView, evidence: Evidence) -> Passe
         raise Mistake(
             "none-counted",
             "`stuck` is 0.",
-            f"The number of the shop's connections that lead to {where}.",
-            "`florist.each` returns a row for each connection, and a row is a tuple: compare `row[0]`, not the row.",
+            f"The number of the shop's connections on {where}.",
+            "`clients.query_each_connection` returns one tuple for each connection. Count those that contain `on`.",
         )
     if stuck != total:
         raise Mistake(
             "other-number",
             f"`stuck` is {stuck:g}.",
-            f"The number of the shop's connections that lead to {where}.",
+            f"The number of the shop's connections on {where}.",
         )
     return Passed(f"{where} has {total} of the shop's connections, and it's a reader.")
 

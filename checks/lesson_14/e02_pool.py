@@ -7,36 +7,37 @@ from .common import verify_no_orders_lost
 def _recreate_pool_code(arguments: str) -> str:
     return f"""
 pool.close()
-pool = shop({arguments})
-florist.bad_day(sell, "fixed")
+pool = open_pool({arguments})
+clients.fail_over_with_stale_dns(sell, "fixed")
 """
 
 
 @exercise(
     "14.2",
-    "Keep them out",
+    "Accept only writable connections",
     hints=[
-        "The pool should refuse a connection that can't write as soon as it's opened, not find out during a sale.",
-        "`shop(...)` takes any libpq setting by name.",
-        'Nearly all of it: `pool = shop(target_session_attrs="...")`, with the value for sessions that can write.',
+        "The pool should reject a read-only connection when it opens it, and not during a sale.",
+        "`open_pool(...)` takes connection settings as keyword arguments.",
+        'Fill in the blank: `pool = open_pool(target_session_attrs="...")`. The pool has to be able to write.',
     ],
     wrong={
         "some-lost": Wrong(
             _recreate_pool_code(""),
-            "The pool still keeps connections to the old writer. Tell `shop` which kind of session it should accept.",
+            "The answer cell prints the errors. If they say `read-only`, the pool still keeps connections to the "
+            "old writer: tell `open_pool` which sessions to accept.",
         ),
         "all-lost": Wrong(
             _recreate_pool_code('target_session_attrs="read-only"'),
-            "The pool accepted no session that can write. The answer cell prints why it couldn't connect. It only "
-            "needs `target_session_attrs`, set to `read-write`.",
+            "No connection in the pool could write, and the answer cell prints why. Set `target_session_attrs` "
+            "to `read-write`, with a hyphen.",
         ),
         "no-failover": Wrong(
             """
 pool.close()
-pool = shop(target_session_attrs="read-write")
-florist.rush(sell, "fixed")
+pool = open_pool(target_session_attrs="read-write")
+clients.run_rush(sell, "fixed")
 """,
-            "On a good day, any pool works. Use `florist.bad_day`, which fails over before the rush.",
+            "Without a failover, any pool works. Keep the cell's last line, which fails over first.",
         ),
     },
 )

@@ -8,51 +8,50 @@ def _recreate_engine_code(extra_arguments: str) -> str:
     return f"""
 engine.dispose()
 engine = create_engine(URL, **options{extra_arguments})
-florist.bad_day(bill, "accounting, fixed")
+clients.fail_over_with_stale_dns(bill, "accounting, fixed")
+engine.dispose()
 """
 
 
 @exercise(
     "14.3",
-    "The same cure",
+    "Fix the engine",
+    leaves="",
     hints=[
-        "It's the setting from 14.2. The only question is where SQLAlchemy wants it.",
-        "`connect_args` is a dictionary: the setting's name and its value.",
-        'Nearly all of it: `engine = create_engine(URL, **options, connect_args={"target_session_attrs": "..."})`',
+        "Use the setting from 14.2. The only question is where SQLAlchemy expects it.",
+        "`connect_args` is a dictionary with the setting's name and its value.",
+        'Fill in the blank: `engine = create_engine(URL, **options, connect_args={"target_session_attrs": "..."})`',
     ],
     wrong={
         "some-lost": Wrong(
             _recreate_engine_code(""),
-            (
-                "The engine pings its connections, but connections to a reader pass the ping, too. It should "
-                "never have kept them: pass the setting from 14.2 in `connect_args`. (`pool_recycle` also "
-                "replaces them, but orders are lost until it does. And keep the name `engine`: `bill` uses it.)"
-            ),
+            "A ping doesn't help, because connections to a reader answer it, too. Pass the setting from 14.2 in "
+            "`connect_args`, and keep the name `engine`, which `bill` uses.",
         ),
         "all-lost": Wrong(
             _recreate_engine_code(', connect_args={"target_session_attrs": "standby"}'),
-            "The engine refuses every session that can write. It needs the same value as the pool in 14.2.",
+            "None of the engine's connections could write, and the answer cell prints why. Use the same value as in "
+            "14.2.",
         ),
         "no-failover": Wrong(
             """
 engine.dispose()
 engine = create_engine(URL, **options, connect_args={"target_session_attrs": "read-write"})
-florist.rush(bill, "accounting, fixed")
+clients.run_rush(bill, "accounting, fixed")
 """,
-            "That was a rush on a quiet day. Only a failover shows whether the engine recovers: call "
-            "`florist.bad_day`.",
+            "Only a failover shows whether the engine recovers. Call `clients.fail_over_with_stale_dns`.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "The connections that the engine opened while DNS was wrong lead to a reader, and still pass the ping. Those "
-        "that it opens later, because it's busy, are fine.",
-        tempting="**c**. In 14.9, nothing was stored anymore. But there was only one connection.",
+        "The connections that the engine opened while DNS was stale go to a reader, and still answer the ping. The "
+        "ones that it opens later are fine.",
+        tempting="**a**. `pool_pre_ping` sounds as if it would catch a bad connection.",
         ask="Which is easier to notice: a program that hangs, or one that loses some of its orders?",
-        question="An SQLAlchemy engine with `pool_pre_ping` serves seven customers at a time, and opens more "
-        "connections when it's busy. There was a failover, and for a while, DNS led to the old writer. It's "
-        "right again now, and 42 bills come in. How many of them are lost?",
+        question="An SQLAlchemy engine with `pool_pre_ping` opens more connections when it's busy. After a failover, "
+        "DNS pointed to the old writer for a while. Now it's correct again, and 42 orders come in, seven at a time. "
+        "How many are lost?",
     ),
 )
 def check_engine_survives_failover(region: RegionView, _evidence: Evidence) -> Passed:

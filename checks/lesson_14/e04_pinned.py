@@ -5,27 +5,28 @@ from ..common import format_names
 from .common import DATABASE, MASTER_USER, query_writer
 
 TIME_ZONE = "Europe/Dublin"
-MAX_BACKENDS = 10
+CLIENTS, MAX_BACKENDS = 20, 10
 OLD_CONNECTIONS_ADVICE = (
-    "A new setting only applies to new connections, and the proxy still had old ones. It closes those it hasn't used "
-    "for a while: wait half a minute, and run your answer cell again."
+    "A role's or a database's setting only applies to new connections. The proxy closes its old ones when they have "
+    "been idle for a while, so wait half a minute, and run your answer cell again."
 )
 
 _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
-_DELETE_VISITS = "florist.ask(\"delete from visits where name = 'shared'\")"
+_DELETE_VISITS = "florist.query(\"delete from visits where name = 'shared'\")"
 
 
 @exercise(
     "14.4",
-    "Make it worth the money",
+    "Stop the pinning",
     leaves="""
-florist.ask("insert into visits (name) values ('shared')")
+from aurora_lab.course.scenarios.lesson_14 import FlowerShopScenario
+PROXY = FlowerShopScenario(florist).create_proxy()
+florist.query("insert into visits (name) values ('shared')")
 """,
     hints=[
-        "The log names the reason and the statement. Who else could run that statement, once for each database "
-        "connection?",
-        "`InitQuery` takes the statement as it is. Then `START` can be empty.",
-        "Nearly all of it:\n"
+        "The log names the statement. Who else could run that statement, once for each database connection?",
+        "Pass the statement as the `InitQuery`. Then `START` can be empty.",
+        "Fill in the blank:\n"
         "rds.modify_db_proxy_target_group(\n"
         '    DBProxyName="florist", TargetGroupName="default",\n'
         '    ConnectionPoolConfig={"InitQuery": "set ..."})\n'
@@ -33,29 +34,39 @@ florist.ask("insert into visits (name) values ('shared')")
     ],
     wrong={
         "not-shared": Wrong(
-            f'START = {_SET_TIME_ZONE}\nflorist.visit(PROXY, START, "shared")\n',
-            "Each program still has a connection of its own. The newest line in the proxy's log names the statement. "
-            "Once the proxy sets the time zone itself, `START` can be empty.",
+            f'START = {_SET_TIME_ZONE}\nclients.run_clients(PROXY, START, "shared")\n',
+            "A `set` in `START` pins its client, even if the proxy has an initialization query. Let the proxy set the "
+            "time zone, and make `START` empty.",
             _DELETE_VISITS,
         ),
         "no-zone": Wrong(
-            'START = ""\nflorist.visit(PROXY, START, "shared")\n',
-            "The programs share connections, but they've lost their time zone. Have the proxy set it, in its "
-            "initialization query.",
+            'START = ""\nclients.run_clients(PROXY, START, "shared")\n',
+            "The clients share connections, but they have the wrong time zone. Set it in the proxy's initialization "
+            "query.",
             _DELETE_VISITS,
         ),
         "not-through-the-proxy": Wrong(
-            'START = ""\nflorist.visit(WRITER, START, "shared")\n',
-            "Without the proxy, nobody shares anything. The proxy's host name is in `PROXY`.",
+            'START = ""\nclients.run_clients(WRITER, START, "shared")\n',
+            "Only the proxy can share connections. Its host name is in `PROXY`.",
+            _DELETE_VISITS,
+        ),
+        "skipped-clients": Wrong(
+            """
+florist.query("insert into visits (name, client, host, zone) values ('shared', 1, %s, 'Europe/Dublin')", PROXY)
+""",
+            "All of the clients have to write their rows. Run the answer cell with its last line, and look for errors "
+            "in its output.",
             _DELETE_VISITS,
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "Each program runs a `set` first. From then on, the proxy can't give its connection to anyone else [7.42].",
-        tempting="**b**. That's what the proxy was bought for.",
-        ask="Which statement does your framework run on every new connection?",
+        "Each client starts with `set`. After that, the proxy can't give its connection to another client [7.42].",
+        tempting="**b**. Sharing connections is the reason to buy a proxy.",
+        ask="Which statements does your framework run on every new connection?",
+        question="20 mostly idle clients connect through RDS Proxy. Each one first runs `set timezone`. How many "
+        "database connections do they use?",
     ),
 )
 def check_proxy_shares_connections(region: RegionView, _evidence: Evidence) -> Passed:
@@ -69,47 +80,42 @@ def check_proxy_shares_connections(region: RegionView, _evidence: Evidence) -> P
     if not clients:
         raise Mistake(
             "no-visit",
-            "There are no rows from a visit named `shared`.",
-            '`florist.visit(PROXY, START, "shared")`.',
-            "Run your answer cell, and read what it prints. If every program ends with the same error, look for a typo "
+            "No client has written a row under the name `shared`.",
+            '`clients.run_clients(PROXY, START, "shared")`.',
+            "Run your answer cell, and read what it prints. If every client gets the same error, look for a typo "
             "in the proxy's initialization query.",
         )
     if ".proxy-" not in str(host):
+        raise Mistake("not-through-the-proxy", f"The clients connected to {host}.", "Connections to `PROXY`.")
+    if clients < CLIENTS:
         raise Mistake(
-            "not-through-the-proxy", f"The programs connected to {host}.", "They connect to `PROXY`."
+            "skipped-clients", f"Only {clients} of the clients wrote a row.", f"All {CLIENTS} clients."
         )
     if backends > MAX_BACKENDS:
         raise Mistake(
             "not-shared",
-            f"{clients} programs used {backends} database connections.",
+            f"{clients} clients used {backends} database connections.",
             f"{MAX_BACKENDS} or fewer.",
         )
-    if TIME_ZONE not in zones and _has_default_time_zone(region):
+    if zones != [TIME_ZONE] and _has_default_time_zone(region):
         raise Mistake(
             "old-sessions",
-            f"The programs' time zone was {format_names(map(str, zones))}.",
+            f"The clients' time zone was {format_names(map(str, zones))}.",
             f"{TIME_ZONE}.",
             OLD_CONNECTIONS_ADVICE,
         )
-    if TIME_ZONE not in zones:
+    if zones != [TIME_ZONE]:
         raise Mistake(
             "no-zone",
-            f"The programs' time zone was {format_names(map(str, zones))}.",
+            f"The clients' time zone was {format_names(map(str, zones))}.",
             f"{TIME_ZONE}, for each of them.",
         )
-    if len(zones) > 1:
-        raise Mistake(
-            "two-zones",
-            f"Some of the programs' sessions had another time zone: {format_names(map(str, zones))}.",
-            f"{TIME_ZONE}, for each of them.",
-            OLD_CONNECTIONS_ADVICE,
-        )
-    return Passed(f"{clients} programs shared {backends} database connections, all in {TIME_ZONE}.")
+    return Passed(f"{clients} clients shared {backends} database connections, all in {TIME_ZONE}.")
 
 
 def _has_default_time_zone(region: RegionView) -> bool:
-    """Return whether a time zone is configured for the shop's role or database."""
+    """Return whether Dublin's time zone is configured for the shop's role or database."""
     query = """select count(*) from pg_db_role_setting
-      where strpos(lower(setconfig::text), 'timezone') > 0 and (setrole = to_regrole(%s)
+      where strpos(lower(setconfig::text), lower(%s)) > 0 and (setrole = to_regrole(%s)
         or setdatabase = (select oid from pg_database where datname = %s) and setrole = 0)"""
-    return bool(query_writer(region, query, MASTER_USER, DATABASE)[0][0])
+    return bool(query_writer(region, query, f"timezone={TIME_ZONE}", MASTER_USER, DATABASE)[0][0])

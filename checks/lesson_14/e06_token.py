@@ -7,7 +7,7 @@ from .common import latest_logins
 TOKEN_LIFETIME_SECONDS = 9.0
 """15 minutes (FACTS 7.44) on a lab clock that runs 100 times faster than real time."""
 
-_DELETE_LOGINS = "florist.ask(\"delete from logins where name = 'reports'\")\n"
+_DELETE_LOGINS = "florist.query(\"delete from logins where name = 'reports'\")\n"
 
 
 def _login_code(setup: str, password: str, user: str = "reporter") -> str:
@@ -16,17 +16,17 @@ def _login_code(setup: str, password: str, user: str = "reporter") -> str:
 def login():
     return {{"host": WRITER, "user": "{user}", "password": {password}}}
 
-reports = florist.again(login, "reports", meanwhile=twenty_minutes)
+reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
 """
 
 
 @exercise(
     "14.6",
-    "All day long",
+    "Connect at any time",
     hints=[
-        "When is the token created, and when is it used? Only one of the two happens inside `login()`.",
-        '`rds.generate_db_auth_token(WRITER, PORT, "reporter")` creates a new one, in no time.',
-        "Nearly all of it:\n"
+        "When is the token created, and when is it used?",
+        '`rds.generate_db_auth_token(WRITER, PORT, "reporter")` creates a new token. Call it inside `login()`.',
+        "Fill in the blank:\n"
         "def login():\n"
         "    token = ...\n"
         '    return {"host": WRITER, "user": "reporter", "password": token}',
@@ -34,20 +34,18 @@ reports = florist.again(login, "reports", meanwhile=twenty_minutes)
     wrong={
         "refused": Wrong(
             _login_code("", "TOKEN"),
-            "The cell prints why. A token is good for 15 minutes, and for one user on one host: `reporter` on "
-            "`WRITER`. Create it inside `login()`.",
+            "The answer cell prints the error. A token is only valid for 15 minutes, and for one user on one host. "
+            "Create it inside `login()`, for `reporter` on `WRITER`.",
             _DELETE_LOGINS,
         ),
         "only-the-first": Wrong(
             _login_code('fresh = rds.generate_db_auth_token(WRITER, PORT, "reporter")', "fresh"),
-            "The new token worked for 15 minutes. After that, the program connected again with the same one. Create "
-            "it inside `login()`, so that every connection gets its own.",
+            "A token expires after 15 minutes. Create it inside `login()`, so that every connection gets a new one.",
             _DELETE_LOGINS,
         ),
         "other-user": Wrong(
             _login_code("", 'os.environ["PGPASSWORD"]', "florist"),
-            "A password doesn't expire, but then it's stored somewhere, and that's what the reports were supposed to "
-            "avoid. Sign in as `reporter`, with a token.",
+            "A password doesn't expire, but it has to be stored somewhere. Log in as `reporter`, with a token.",
             _DELETE_LOGINS,
         ),
     },
@@ -55,12 +53,12 @@ reports = florist.again(login, "reports", meanwhile=twenty_minutes)
     prediction=Prediction(
         "abc",
         "b",
-        "A token is only checked when you connect. After 15 minutes, it no longer opens a new session, but the ones "
-        "you have stay open [7.44].",
-        tempting='**c**. "It expires" sounds as if you\'d be thrown out.',
-        ask="When did your program last open a connection, and would it still be able to?",
-        question="At 8:00, a program signed in with an IAM token. At 8:20, that connection runs a query, and "
-        "the program opens a second one with the same token. What happens?",
+        "A token is only checked when you connect. After 15 minutes, it can't open a new session, but existing "
+        "sessions stay open [7.44].",
+        tempting='**c**. "It expires" sounds as if the session would end.',
+        ask="When did your program last open a connection, and could it open one now?",
+        question="A client logged in with an IAM token. 20 minutes later, it runs a query on that connection, and "
+        "opens a second connection with the same token. What happens?",
     ),
 )
 def check_fresh_auth_token(region: RegionView, evidence: Evidence) -> Passed:
@@ -68,11 +66,11 @@ def check_fresh_auth_token(region: RegionView, evidence: Evidence) -> Passed:
     expected = "Two connections by `reporter`, 20 minutes apart."
     logins = latest_logins(region, "reports")[: int(read_number(evidence, "reports"))]
     if not logins:
-        raise Mistake("refused", "The first connection was refused.", expected)
+        raise Mistake("refused", "No connection succeeded.", expected)
     if any(login.user != "reporter" for login in logins):
         raise Mistake(
             "other-user",
-            f"The program signed in as {format_names({login.user for login in logins})}.",
+            f"The client logged in as {format_names({login.user for login in logins})}.",
             expected,
         )
     if len(logins) < 2:
@@ -85,6 +83,6 @@ def check_fresh_auth_token(region: RegionView, evidence: Evidence) -> Passed:
             "too-soon",
             f"The two connections were only {seconds_apart:.1f} s apart.",
             expected,
-            "Within 15 minutes, any token works. Let `florist.again` wait in between: `meanwhile=twenty_minutes`.",
+            "Any token works for 15 minutes. Keep `meanwhile=twenty_minutes` in the last line.",
         )
     return Passed("`reporter` connected twice, 20 minutes apart, although a token lasts only 15.")

@@ -8,54 +8,54 @@ from .common import CLUSTER, MASTER_USER, latest_logins, require_shop_cluster
 
 _DELETE_LOGINS = """
 with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
-    session.execute("delete from logins where name = 'till'")
+    session.execute("delete from logins where name = 'checkout'")
 """
 _RETURN_CURRENT_LOGIN = 'return {"host": WRITER, "user": "florist", "password": read_secret()["password"]}'
 
 
-def _till_code(setup: str, body: str, meanwhile: str = "new_password") -> str:
+def _login_code(setup: str, body: str, meanwhile: str = "rotate_password") -> str:
     return f"""
 {setup}
-def till():
+def checkout_login():
     {body}
 
-sales = florist.again(till, "till", meanwhile={meanwhile})
+sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
 """
 
 
 @exercise(
     "14.7",
-    "Nobody notices",
+    "Survive a rotation",
     hints=[
-        "`MORNING` holds the secret's value from this morning.",
-        "`read_secret()` returns the current value. Call it where you need it.",
-        "Nearly all of it:\n"
-        "def till():\n"
-        "    now = ...\n"
-        '    return {"host": WRITER, "user": now["username"], "password": now["password"]}',
+        "`cached` keeps the value that the secret had when the cell started.",
+        "`read_secret()` returns the current value. Call it inside the function.",
+        "Fill in the blank:\n"
+        "def checkout_login():\n"
+        "    current = ...\n"
+        '    return {"host": WRITER, "user": current["username"], "password": current["password"]}',
     ],
     wrong={
-        "refused-at-noon": Wrong(
-            _till_code(
-                "MORNING = read_secret()",
-                'return {"host": WRITER, "user": MORNING["username"], "password": MORNING["password"]}',
+        "second-refused": Wrong(
+            _login_code(
+                "cached = read_secret()",
+                'return {"host": WRITER, "user": cached["username"], "password": cached["password"]}',
             ),
-            "The till reads the secret once, and remembers it for too long. Call `read_secret()` inside `till()`.",
+            "After a rotation, only the new password works. Call `read_secret()` inside your function, so that it "
+            "runs for every connection.",
             _DELETE_LOGINS,
         ),
         "same-password": Wrong(
-            _till_code("", _RETURN_CURRENT_LOGIN, "lambda: None"),
-            "As long as the password stays the same, any till works. Let `florist.again` change it in between: "
-            "`meanwhile=new_password`.",
+            _login_code("", _RETURN_CURRENT_LOGIN, "lambda: None"),
+            "Without a rotation, any client works. Keep `meanwhile=rotate_password` in the last line.",
             _DELETE_LOGINS,
         ),
         "not-the-master": Wrong(
-            _till_code(
+            _login_code(
                 "",
                 'token = rds.generate_db_auth_token(WRITER, PORT, "reporter")\n'
                 '    return {"host": WRITER, "user": "reporter", "password": token}',
             ),
-            "A token works, too, but this till signs in as the user whose password is in the secret.",
+            "This client has to log in as the master user, whose password is in the secret.",
             _DELETE_LOGINS,
         ),
     },
@@ -63,13 +63,12 @@ sales = florist.again(till, "till", meanwhile={meanwhile})
     prediction=Prediction(
         "abc",
         "b",
-        "A password is only checked when you connect. Open connections stay open, so it can be days before somebody "
-        "uses the old password again, and is refused.",
-        tempting="**a**. If the password changes, whoever uses the old one must notice. But nobody uses it until they "
-        "connect.",
-        ask="Where could an old password be lying around in your system, waiting for the next restart?",
-        question="A program reads its password from AWS Secrets Manager when it starts, in the morning, and "
-        "opens a few connections. At noon, RDS changes the password. When does the program notice?",
+        "A password is only checked when you connect. Open connections keep working, so it can take days until the "
+        "program uses the old password again.",
+        tempting="**a**. People expect a password change to end existing sessions.",
+        ask="Where in your system could an old password be cached right now?",
+        question="A program reads its password from Secrets Manager once, when it starts, and opens a few "
+        "connections. Later, RDS rotates the password. When does the program notice?",
     ),
 )
 def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
@@ -82,31 +81,30 @@ def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
             "RDS manages the password.",
             "Run the cells above the exercise, from the beginning of this part.",
         )
-    logins = latest_logins(region, "till")[: int(read_number(evidence, "sales"))]
+    # Notebooks of earlier releases call the client `till`.
+    logins = latest_logins(region, "checkout", "till")[: int(read_number(evidence, "sales"))]
     if not logins:
         raise Mistake(
             "none-worked",
-            "The till's first connection was refused.",
+            "No connection succeeded.",
             expected,
-            "The cell prints why. `read_secret()` returns the current login: a `username` and a `password`. psycopg "
-            "calls the first one `user`.",
+            "The answer cell prints the error. `read_secret()` returns the current login: a `username` and a "
+            "`password`. psycopg calls the first one `user`.",
         )
     if any(login.user != MASTER_USER for login in logins):
         raise Mistake(
             "not-the-master",
-            f"The till signed in as {format_names({login.user for login in logins})}.",
+            f"The client logged in as {format_names({login.user for login in logins})}.",
             expected,
         )
     if len(logins) < 2:
-        raise Mistake(
-            "refused-at-noon", "The till connected, but not after its password had changed.", expected
-        )
+        raise Mistake("second-refused", "The first connection worked, and the second one failed.", expected)
     if not any(
         logins[0].opened_at < changed_at < logins[1].opened_at
         for changed_at in _password_change_times(region)
     ):
         raise Mistake("same-password", "The password didn't change between the two connections.", expected)
-    return Passed("RDS changed the password, and the till connected before and after.")
+    return Passed("RDS rotated the password, and the client connected before and after.")
 
 
 def _password_change_times(region: RegionView) -> list[datetime]:

@@ -3,32 +3,32 @@ from aurora_lab.course.region_view import RegionView
 
 from .common import CLUSTER, query_writer, require_shop_cluster
 
-_ENABLE_DATA_API = 'arn = florist.about()["DBClusterArn"]\nrds.enable_http_endpoint(ResourceArn=arn)\n'
+_ENABLE_DATA_API = 'arn = florist.describe()["DBClusterArn"]\nrds.enable_http_endpoint(ResourceArn=arn)\n'
 _INSERT = "insert into orders (number) values (2000)"
 _DELETE_ORDER = """
 with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
     session.execute("delete from orders where number = 2000")
 """
-_DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.about()["DBClusterArn"])\n'
+_DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.describe()["DBClusterArn"])\n'
 
 
 @exercise(
     "14.8",
-    "Order by HTTPS",
+    "Use the Data API",
+    leaves="",
     hints=[
-        "Two calls to two services: `rds` turns it on, and `rds-data` takes the SQL.",
+        "Two calls to two services: `rds` turns it on, and `rds-data` runs the SQL.",
         "`resourceArn` is the cluster's ARN. `secretArn` is the secret that holds the login: `SECRET`.",
-        "Nearly all of it:\n"
-        'arn = florist.about()["DBClusterArn"]\n'
+        "Fill in the blanks:\n"
         "rds.enable_http_endpoint(ResourceArn=arn)\n"
-        'boto3.client("rds-data").execute_statement(\n'
+        "data_api.execute_statement(\n"
         '    resourceArn=arn, secretArn=SECRET, database="flowers", sql="insert into ...")',
     ],
     wrong={
         "no-order": Wrong(
             _ENABLE_DATA_API,
-            "The Data API is on, and it's waiting for SQL: call `execute_statement`. (If you've begun a transaction, "
-            "the order only counts after `commit_transaction`.)",
+            "The Data API is on. Now call `execute_statement`. If you started a transaction, also call "
+            "`commit_transaction`.",
             _DISABLE_DATA_API,
         ),
         "by-connection": Wrong(
@@ -46,9 +46,9 @@ with psycopg.connect(host=WRITER, user="florist", password=read_secret()["passwo
         "not-enabled": Wrong(
             f"""
 boto3.client("rds-data").execute_statement(
-    resourceArn=florist.about()["DBClusterArn"], secretArn=SECRET, database="flowers", sql="{_INSERT}")
+    resourceArn=florist.describe()["DBClusterArn"], secretArn=SECRET, database="flowers", sql="{_INSERT}")
 """,
-            "A cluster only takes SQL over HTTPS if you allow it: `rds.enable_http_endpoint(ResourceArn=...)`.",
+            "The Data API is off by default. Turn it on with `rds.enable_http_endpoint(ResourceArn=...)`.",
         ),
     },
 )
@@ -62,6 +62,8 @@ def check_data_api_order(region: RegionView, _evidence: Evidence) -> Passed:
     program, writer = rows[0]
     if program != "rds-data-api":
         raise Mistake(
-            "by-connection", "Order 2000 came through a database connection.", "It comes in over HTTPS."
+            "by-connection",
+            "Order 2000 came through a database connection.",
+            "An order sent through the Data API.",
         )
-    return Passed(f"Order 2000 came in over HTTPS, and {writer} took it.")
+    return Passed(f"Order 2000 arrived over HTTPS, and {writer} stored it.")

@@ -37,42 +37,39 @@ for number in itertools.count(1):
 
 @exercise(
     "14.9",
-    "Get it through",
+    "Pass the drill",
     leaves="",
     hints=[
-        "What did the pool in 14.2 need, to avoid keeping connections to a reader?",
-        "`target_session_attrs`, for sessions that can write. SQLAlchemy takes psycopg's settings in `connect_args`, a "
-        "dictionary.",
-        "Nearly all of it:\n"
+        "Which setting kept the pool in 14.2 from connecting to a reader?",
+        "It's `target_session_attrs`. SQLAlchemy takes psycopg's settings in the dictionary `connect_args`.",
+        "Fill in the blank:\n"
         'engine = create_engine(URL, pool_pre_ping=True, connect_args={"target_session_attrs": ...})',
     ],
     wrong={
         "stopped": Wrong(
             _drill_program_code("pool_pre_ping=True, pool_size=20"),
-            "The program's connection leads to the old writer, which is a reader now. It passes every test, so the "
-            "pool keeps it. Have the engine accept only sessions that can write, as in 14.2.",
+            "The drill's report shows the program's errors. A connection to the old writer still answers the ping, so "
+            "make the engine accept only writable sessions, as in 14.2.",
         ),
         "missing": Wrong(
             _drill_program_code(_READ_WRITE_SESSIONS, "True"),
-            "The engine is fine now. But a bill that can't be stored has to be tried again, not left out.",
+            "The program has to retry a bill until it is stored, and must not skip it.",
         ),
         "never-wrote": Wrong(
             _drill_program_code('connect_args={"target_session_attrs": "read-only"}'),
-            "The program never stored a bill. The drill shows its last lines, which say why. Is "
+            "The program never stored a bill. The drill's report shows its last lines of output. Is "
             "`target_session_attrs` set to `read-write`, as in 14.2?",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "A ping asks whether somebody answers, not whether they can write. The old writer answers, as a reader, so the "
-        "pool keeps the connection [7.12].",
-        tempting="**a**. `pool_pre_ping` is the first answer in every forum, and it does help when connections are "
-        "really broken.",
-        ask="What does your own health check prove, and what doesn't it?",
-        question="After an error, a program tries the same bill again. Its SQLAlchemy engine has "
-        "`pool_pre_ping`, which tests each connection before it's lent out. Then there's a failover, and for a "
-        "while, DNS still leads to the old writer. What happens to the program?",
+        "A ping only tests whether the server answers, and not whether it can write. The old writer answers as a "
+        "reader, so the pool keeps that connection [7.12].",
+        tempting="**a**. `pool_pre_ping` is the usual advice, and it does help with broken connections.",
+        ask="What does your own health check prove, and what does it miss?",
+        question="A program retries after every error, and its SQLAlchemy engine has `pool_pre_ping`. The cluster "
+        "fails over, and DNS points to the old writer for a while. What does the program do?",
     ),
 )
 def check_stale_dns_drill(region: RegionView, _evidence: Evidence) -> Passed:

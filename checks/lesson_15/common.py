@@ -22,9 +22,15 @@ _DATABASES_QUERY = "select datname from pg_database where datallowconn and not d
 CELL_SECONDS = 120
 """A generous time limit, because some cells wait for an upgrade."""
 
+SCENARIO_CODE = """
+from aurora_lab.course.scenarios.lesson_15 import ParcelDepotScenario
+scanners = ParcelDepotScenario(depot)
+"""
+"""Starts a `leaves` cell, which may also run in a notebook of an earlier release, where there is no `scanners`."""
+
 REHEARSAL_HOST_CODE, GREEN_HOST_CODE, BOTH_DATABASES_CODE = (
-    'rehearsal.about()["Endpoint"]',
-    'green.about()["Endpoint"]',
+    'rehearsal.describe()["Endpoint"]',
+    'green.describe()["Endpoint"]',
     '("depot", "customs")',
 )
 """Python expressions for `analyze_databases_code`."""
@@ -123,15 +129,16 @@ def green_cluster_name(deployment: Document) -> str:
 
 
 def upgrade_downtime_seconds(region: RegionView, cluster: str, belt: str) -> float | None:
-    """Return the longest gap between two scans of a conveyor belt, or None if its scans don't span an upgrade."""
-    versions, longest = query_writer(
+    """Return the gap in a client's scans during which the version changed, or None if it didn't change."""
+    (gap,) = query_writer(
         region,
         cluster,
-        "select count(distinct version), max(gap)::float8 from (select version, extract(epoch from at - lag(at) over "
-        "(order by at)) as gap from scans where belt = %s) as scanned",
+        "select max(gap)::float8 from (select version <> lag(version) over by_time as upgraded, "
+        "extract(epoch from at - lag(at) over by_time) as gap from scans where belt = %s "
+        "window by_time as (order by at)) as scanned where upgraded",
         belt,
     )[0]
-    return round(float(longest), 1) if versions > 1 and longest is not None else None
+    return None if gap is None else round(float(gap), 1)
 
 
 def analyze_databases_code(host: str, databases: str, statement: str = "analyze") -> str:

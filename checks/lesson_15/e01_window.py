@@ -4,7 +4,14 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import require_available, require_cluster
-from .common import CLUSTER, TIME_ZONE, parse_maintenance_window, pending_engine_version, query_writer
+from .common import (
+    CLUSTER,
+    SCENARIO_CODE,
+    TIME_ZONE,
+    parse_maintenance_window,
+    pending_engine_version,
+    query_writer,
+)
 
 MAX_QUIET_SHARE = 0.1
 """An hour is quiet if it has at most this fraction of the busiest hour's parcels."""
@@ -32,49 +39,49 @@ _SET_NIGHT_WINDOW = _set_window_code("08:00 08:30")
 
 @exercise(
     "15.1",
-    "Not at night",
-    leaves="""
+    "Move the maintenance window",
+    leaves=SCENARIO_CODE
+    + """
 rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MINOR)
-tonight = depot.scan("tonight", depot.open_window)
+scanners.run_maintenance_window()
+tonight = []  # notebooks of earlier releases plot it
 """,
     hints=[
-        "It's two requests to `modify_db_cluster`: first one about the version, and then one about the window.",
-        "The version that the cluster has is `MINOR`. And which hours of the day have no bars? Portland is 8 hours "
-        "behind UTC, or 7 in summer.",
-        "Nearly all of it:\n"
+        "Call `rds.modify_db_cluster` twice: first for the version, and then for the window.",
+        "The cluster's current version is `MINOR`. Pick an hour that has no bar in the chart, and add 8 hours to get "
+        "UTC.",
+        "Fill in the blanks:\n"
         'rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=..., ApplyImmediately=True)\n'
         'rds.modify_db_cluster(DBClusterIdentifier="depot", PreferredMaintenanceWindow="tue:...:00-tue:...:30")',
     ],
     wrong={
         "still-waiting": Wrong(
             _set_window_code("21:00 21:30"),
-            "The upgrade will start as soon as the window opens, whenever that is. Call it off: ask for the version "
-            "that the cluster has, with `ApplyImmediately=True`.",
+            "The upgrade will start as soon as the window opens. To cancel it, request the cluster's current version, "
+            "with `ApplyImmediately=True`.",
             _SET_NIGHT_WINDOW,
         ),
         "busy-window": Wrong(
             _CANCEL_UPGRADE,
-            (
-                "The next maintenance in that window will stop the belts again. Pick an hour without a bar, and "
-                "convert it to UTC."
-            ),
+            "Maintenance in that window would interrupt the depot's work again. Pick an hour that has no bar in the "
+            "chart, and convert it to UTC.",
             _SCHEDULE_UPGRADE,
         ),
         "local-time": Wrong(
             _CANCEL_UPGRADE + _set_window_code("13:00 13:30"),
-            "On the depot's own clocks, that would be a quiet hour. But Aurora reads the window as UTC, so it would "
-            "open early in the morning in Portland.",
+            "In Portland time, that would be a quiet hour. But the window is in UTC, which is 8 hours ahead of "
+            "Portland, or 7 in summer.",
             _SET_NIGHT_WINDOW + _SCHEDULE_UPGRADE,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "The data files stay as they are, but PostgreSQL itself is new, so the writer has to restart, and that breaks "
+        "The data files don't change, but the PostgreSQL software does. So the writer has to restart, which drops "
         "every connection.",
-        tempting='**a**. "Minor" sounds like something that nobody notices.',
+        tempting='**a**. "Minor" sounds as if nobody would notice.',
         ask="When is the maintenance window of your most important cluster, in your own time zone?",
-        question="Programs are writing to a cluster when its maintenance window opens, and it gets a new minor "
+        question="Clients are writing to a cluster when its maintenance window opens, and it gets a new minor "
         "version. What do they notice?",
     ),
 )
@@ -84,15 +91,15 @@ def check_maintenance_window(region: RegionView, _evidence: Evidence) -> Passed:
     if version := pending_engine_version(cluster):
         raise Mistake(
             "still-waiting",
-            f"The upgrade to {version} is still waiting for the window.",
-            "The upgrade is called off.",
+            f"The upgrade to {version} is still pending.",
+            "No pending upgrade.",
         )
     window_text, hours = (
         cluster["PreferredMaintenanceWindow"],
         parse_maintenance_window(cluster).hours_of_day(),
     )
     if _is_depot_quiet(region, hours, "UTC"):
-        return Passed(f"No upgrade is waiting, and at {window_text} (UTC), the depot is quiet.")
+        return Passed(f"No upgrade is pending, and the depot is quiet during the window {window_text} (UTC).")
     is_quiet_locally = _is_depot_quiet(region, hours, TIME_ZONE)
     raise Mistake(
         "local-time" if is_quiet_locally else "busy-window",

@@ -20,7 +20,7 @@ _TO_REGPROC = "alter table nightly alter call type regproc using call::regproc"
 
 @exercise(
     "15.2",
-    "Why not?",
+    "Fix the failed precheck",
     leaves="""
 rds.restore_db_cluster_to_point_in_time(
     SourceDBClusterIdentifier="depot",
@@ -29,48 +29,49 @@ rds.restore_db_cluster_to_point_in_time(
     UseLatestRestorableTime=True,
 )
 rehearsal = lab.cluster("rehearsal")
-rehearsal.add("rehearsal-1")
-rehearsal.ask("alter table nightly alter call type text")
+rehearsal.add_instance("rehearsal-1")
+rehearsal.query("alter table nightly alter call type text")
 upgrade()
-rehearsal.settle()
+rehearsal.wait_until_available()
 """,
     hints=[
-        "Print the log. It names a column, the reason, and what to do.",
-        "The column is in the table `nightly`, and holds the names of functions. As `text`, they're still the same "
-        "names.",
-        'Nearly all of it: `rehearsal.ask("alter table nightly alter call type ...")`, then run the upgrade again.',
+        "Read the log above. It names a column, and says what to do with it.",
+        "The column `call` of the table `nightly` holds function names. `alter table` can change a column's type "
+        "and keep its values.",
+        'Fill in the blank: `rehearsal.query("alter table nightly alter call type ...")`.',
     ],
     wrong={
         "jobs-lost": Wrong(
-            'rehearsal.ask("alter table nightly drop column call")\n',
-            "Nothing's in the way anymore, but now nobody knows which function to call. Start over with a new clone: "
-            "run `rehearsal.close_depot()`, and then the cell that creates it. This time, change the column's type: "
-            "`text` holds the same names.",
+            'rehearsal.query("alter table nightly drop column call")\n',
+            "The nightly jobs no longer know which function to call. To start over, run `rehearsal.delete()`, and "
+            "then the cell that creates the clone. This time, only change the column's type.",
             """
-rehearsal.ask("alter table nightly add call regproc")
-rehearsal.ask("update nightly set call = case job when 'count' then 'count_parcels' else 'forget_scans' end::regproc")
+rehearsal.query("alter table nightly add call regproc")
+rehearsal.query(
+    "update nightly set call = case job when 'count' then 'count_parcels' else 'forget_scans' end::regproc")
 """,
         ),
         "fixed-elsewhere": Wrong(
-            f'depot.ask("{_TO_TEXT}")\n',
-            "You changed the real depot. It will need the same change, but the clone comes first: "
-            "`rehearsal.ask(...)`.",
-            f'depot.ask("{_TO_REGPROC}")\n',
+            f'depot.query("{_TO_TEXT}")\n',
+            "The column was changed in production, but not in the clone. Use `rehearsal.query(...)`.",
+            f'depot.query("{_TO_REGPROC}")\n',
         ),
         "not-again": Wrong(
-            f'rehearsal.ask("{_TO_TEXT}")\n',
-            "Now the upgrade will work. Run the line with `rehearsal.scan` again.",
-            f'rehearsal.ask("{_TO_REGPROC}")\n',
+            f'rehearsal.query("{_TO_TEXT}")\n',
+            "The column's type has changed. Now run `upgrade()` again. If it still fails, run the cell that prints "
+            "the log again.",
+            f'rehearsal.query("{_TO_REGPROC}")\n',
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "`pg_upgrade` needs the writer to be stopped, and it creates all databases, tables and functions anew [16.5].",
-        tempting="**a**. The minor upgrade was just a restart, so why not this one?",
-        ask="Who has measured how long their own upgrade takes, and who is only guessing?",
-        question="You upgrade a clone to the next major version, in place. How long will it be down, compared "
-        "with a minor upgrade?",
+        "The writer is stopped while `pg_upgrade` recreates the definition of every database, table and function "
+        "[16.5].",
+        tempting="**a**. The minor upgrade was just a restart, so people expect the same here.",
+        ask="Who has measured how long their own upgrade takes, and who is guessing?",
+        question="You upgrade a clone in place to the next major version. How much downtime does that cause, "
+        "compared with a minor upgrade?",
     ),
 )
 def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
@@ -81,7 +82,7 @@ def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "jobs-lost",
             f"In the table `nightly`, the jobs call: {format_names(f'{job}: {call}' for job, call in jobs.items())}.",
-            "Both jobs still name their function.",
+            "Both jobs, each with its function.",
         )
     version = cluster["EngineVersion"]
     if major_version(version) < latest_major_version(region):
@@ -100,12 +101,12 @@ def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
             "fixed-elsewhere" if is_source_fixed else "not-upgraded",
             seen,
             expected,
-            "The upgrade was refused, and the log says why. Fix that in the clone, and run the upgrade again.",
+            "The problem that the precheck log names is still there. Fix it in the clone, and run the upgrade again.",
         )
     downtime = upgrade_downtime_seconds(region, REHEARSAL, "rehearsal")
     return Passed(
-        f"`{REHEARSAL}` has version {version}, and both jobs."
-        + (f" Its belt stopped for {downtime:g} s." if downtime else "")
+        f"`{REHEARSAL}` has version {version}, and both nightly jobs are intact."
+        + (f" The downtime was {downtime:g} s." if downtime else "")
     )
 
 

@@ -17,11 +17,11 @@ from .common import (
 
 @exercise(
     "15.3",
-    "Fast again",
+    "Rebuild the statistics",
     hints=[
-        "The optimizer has to look at the tables again. Which command makes it do that?",
-        "`analyze` without a table's name does a whole database, but only the one you're connected to.",
-        "Nearly all of it:\n"
+        "Which SQL command collects statistics about a table's contents?",
+        "Without a table name, `analyze` covers every table, but only in the database that you're connected to.",
+        "Fill in the blanks:\n"
         'for database in ("depot", ...):\n'
         "    with psycopg.connect(host=host, dbname=database, autocommit=True) as session:\n"
         '        session.execute("...")',
@@ -29,27 +29,28 @@ from .common import (
     wrong={
         "only-vacuumed": Wrong(
             analyze_databases_code(REHEARSAL_HOST_CODE, BOTH_DATABASES_CODE, "vacuum"),
-            "`vacuum` cleans up, but it doesn't look at what's in the columns. `analyze` does.",
+            "`vacuum` removes dead rows, but it doesn't collect statistics. Use `analyze`.",
         ),
         "some-tables": Wrong(
-            'rehearsal.ask("analyze parcels")\n',
-            "That's enough for `parcels`, but a report on other tables will still be slow. Without a name, `analyze` "
-            "does all tables.",
+            'rehearsal.query("analyze parcels")\n',
+            "`parcels` has statistics, but queries on the other tables may still be slow. Run `analyze` without a "
+            "table name.",
         ),
         "one-database": Wrong(
-            'rehearsal.ask("analyze")\n',
-            "`analyze` only does the database that you're connected to, and the cluster has two. Connect with "
-            "`dbname=...` for the other one.",
+            'rehearsal.query("analyze")\n',
+            "`analyze` only covers the database that you're connected to. Connect to the other one with "
+            "`dbname=...`, and run it there, too.",
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "The data came along, but not what the optimizer knew about it [16.9]. It has to guess, and it guesses badly.",
-        tempting="**b**. Every release note promises it.",
-        ask="Which of your tables hardly ever change, and so would wait longest for autovacuum?",
-        question="A clone of `depot` has just been upgraded to the next major version. A report reads the same "
-        "rows there as in `depot`. How long does it take?",
+        "The upgrade keeps the data, but not the statistics about it [16.9]. Without them, the query planner chooses "
+        "a bad plan.",
+        tempting="**b**. Release notes always promise better performance.",
+        ask="Which of your tables rarely change, and so would wait the longest for autovacuum?",
+        question="A clone of `depot` has just been upgraded to the next major version. How long does a report with "
+        "a join take there, compared with `depot`?",
     ),
 )
 def check_tables_analyzed(region: RegionView, _evidence: Evidence) -> Passed:
@@ -58,13 +59,13 @@ def check_tables_analyzed(region: RegionView, _evidence: Evidence) -> Passed:
     if major_version(version) < latest_major_version(region):
         raise Mistake(
             "not-upgraded",
-            f"`{REHEARSAL}` still has version {version}, and all of its statistics.",
+            f"`{REHEARSAL}` hasn't been upgraded: it still has version {version}.",
             "The next major version, with statistics.",
             "Solve 15.2 first.",
         )
     if missing := tables_without_statistics(region, REHEARSAL):
         _raise_missing_statistics(region, missing)
-    return Passed("The optimizer has statistics for every table again, in all databases.")
+    return Passed("Every table has statistics again, in all databases.")
 
 
 def _raise_missing_statistics(region: RegionView, missing: dict[str, list[str]]) -> None:
@@ -80,5 +81,5 @@ def _raise_missing_statistics(region: RegionView, missing: dict[str, list[str]])
         "only-vacuumed" if query_writer(region, REHEARSAL, vacuumed_query)[0][0] else "no-statistics",
         seen,
         expected,
-        "`analyze` creates the statistics. Did you run it on `rehearsal`?",
+        "Run `analyze` on the clone, `rehearsal`, to rebuild the statistics.",
     )

@@ -4,6 +4,7 @@ from aurora_lab.course.region_view import RegionView
 from ..common import require_cluster
 from .common import (
     CLUSTER,
+    SCENARIO_CODE,
     green_cluster_name,
     has_switched_over,
     latest_major_version,
@@ -14,71 +15,77 @@ from .common import (
 
 _DELETE_DEPLOYMENT = """
 rds.delete_blue_green_deployment(
-    BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"], DeleteTarget={})
-depot.deployment("gone")
+    BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"], DeleteTarget=True)
+scanners.wait_for_deployment("deleted")
 """
 _CREATE_INVALID_DEPLOYMENT = """
-rds.create_blue_green_deployment(BlueGreenDeploymentName="again", Source=depot.about()["DBClusterArn"])
-depot.deployment("AVAILABLE")
-depot.ask("alter table routes add note text")
-deployment = depot.deployment("INVALID_CONFIGURATION")
-depot.ask("alter table routes drop note")
+rds.create_blue_green_deployment(BlueGreenDeploymentName="again", Source=depot.describe()["DBClusterArn"])
+scanners.wait_for_deployment("AVAILABLE")
+depot.query("alter table routes add note text")
+deployment = scanners.wait_for_deployment("INVALID_CONFIGURATION")
+depot.query("alter table routes drop note")
 """
 
 
 @exercise(
     "15.4",
-    "Start over",
+    "Recreate the deployment",
     needs=("15.1",),
-    leaves="""
-depot.ask("alter table nightly alter call type text")
-depot.allow_logical_replication()
-depot.settle()
-deployment = deploy()
-tonight = rehearsed = reboot = []  # plotted beside the next one
+    leaves=SCENARIO_CODE
+    + """
+scanners.modify_nightly_table()
+scanners.enable_logical_replication()
+depot.wait_until_available()
+rds.create_blue_green_deployment(
+    BlueGreenDeploymentName="next-version",
+    Source=depot.describe()["DBClusterArn"],
+    TargetEngineVersion=MAJOR,
+    TargetDBClusterParameterGroupName=f"default.aurora-postgresql{MAJOR.split('.')[0]}",
+)
+deployment = scanners.wait_for_deployment("AVAILABLE")
+tonight = rehearsed = reboot = []  # notebooks of earlier releases plot them
 """,
     hints=[
-        '`deployment["StatusDetails"]` says what to do, in its last sentence.',
-        "`rds.delete_blue_green_deployment` takes the identifier, and `DeleteTarget=True` if the green cluster should "
-        'go, too. It takes a while: `depot.deployment("gone")` waits.',
-        "Nearly all of it:\n"
+        'The identifier is `deployment["BlueGreenDeploymentIdentifier"]`.',
+        "Deleting takes a while, so wait for it. Then copy the call of `rds.create_blue_green_deployment` from above.",
+        "Fill in the blanks:\n"
         "rds.delete_blue_green_deployment(\n"
-        '    BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"], DeleteTarget=...)\n'
-        'depot.deployment("gone")\n'
-        "deployment = ...",
+        '    BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"], DeleteTarget=True)\n'
+        'scanners.wait_for_deployment("deleted")\n'
+        "rds.create_blue_green_deployment(...)\n"
+        'deployment = scanners.wait_for_deployment("AVAILABLE")',
     ],
     wrong={
         "column-gone": Wrong(
-            'depot.ask("alter table parcels drop photo")\n',
-            "That doesn't repair the deployment, and it takes your colleague's column away. Add it again, and start "
-            "over with a new deployment, which copies it.",
-            'depot.ask("alter table parcels add photo text")\n',
+            'depot.query("alter table parcels drop photo")\n',
+            "Your colleague's feature needs that column, and a deployment can't be repaired by dropping it. Add it to "
+            "`depot`, and then recreate the deployment.",
+            'depot.query("alter table parcels add photo text")\n',
         ),
         "repaired-by-hand": Wrong(
             """
-host = depot.deployment()["Target"].split(":")[-1]
-host = lab.cluster(host).about()["Endpoint"]
+host = lab.cluster(deployment["Target"].split(":")[-1]).describe()["Endpoint"]
 with psycopg.connect(host=host, autocommit=True, options="-c default_transaction_read_only=off") as session:
     session.execute("alter table parcels add photo text")
 """,
-            "Both clusters have the column now, but Aurora no longer trusts this deployment, whatever you repair. "
-            "Delete it together with its green cluster, and create it again.",
+            "Both clusters have the column now, but a degraded deployment never recovers. Delete it with its green "
+            "cluster, and create it again.",
         ),
         "no-deployment": Wrong(
-            _DELETE_DEPLOYMENT.format("True"),
-            "The old one is gone. Now create a new one: `deployment = deploy()`.",
+            _DELETE_DEPLOYMENT,
+            "Create a new deployment with `rds.create_blue_green_deployment`, as in the cell above the prediction.",
             _CREATE_INVALID_DEPLOYMENT,
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "Logical replication copies rows, not DDL [16.12]. The two clusters have drifted apart, and Aurora won't "
-        "switch over to a copy that no longer matches.",
-        tempting="**a**. The green cluster follows the blue one, so why wouldn't it follow this?",
-        ask="Who at your company could run an `alter table` today without asking anyone?",
-        question="A blue/green deployment is ready: `depot`, and a copy with the next major version. Before "
-        "you switch over, somebody adds a column to a table in `depot`. What does `alter table` do?",
+        "Logical replication copies rows, but not schema changes [16.12]. The two clusters no longer match, so Aurora "
+        "won't switch over.",
+        tempting="**a**. People expect replication to copy everything, as it does for a reader.",
+        ask="Who at your company could run `alter table` today without asking anyone?",
+        question="A blue/green deployment is ready. Before you switch over, somebody adds a column to a table in the "
+        "blue cluster. What happens?",
     ),
 )
 def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Passed:
@@ -87,9 +94,7 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
         "select count(*) from pg_attribute where attrelid = 'parcels'::regclass and attname = 'photo'"
     )
     if not query_writer(region, CLUSTER, column_query)[0][0]:
-        raise Mistake(
-            "column-gone", "`parcels` has no column `photo` anymore.", "Your colleague's column is there."
-        )
+        raise Mistake("column-gone", "`parcels` has no column `photo`.", "The new column `photo`.")
     if has_switched_over(region):
         return Passed(f"The deployment has switched over: its green cluster is `{CLUSTER}` now.")
     deployment = require_deployment(region, CLUSTER)
@@ -100,14 +105,14 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
             green_name and region.cluster(green_name) and query_writer(region, green_name, column_query)[0][0]
         )
         raise Mistake(
-            "repaired-by-hand" if is_repaired_by_hand else "still-spoilt",
+            "repaired-by-hand" if is_repaired_by_hand else "still-degraded",
             seen,
             expected,
             f"The deployment can't be repaired. {deployment.get('StatusDetails', '')}",
         )
     if status in ("PROVISIONING", "DELETING", "SWITCHOVER_IN_PROGRESS"):
         raise Pending(
-            "not-ready", seen, expected, 'Wait for it: `depot.deployment("AVAILABLE")`. Then check again.'
+            "not-ready", seen, expected, "Wait until that step has finished, and then run the check again."
         )
     green_cluster = require_cluster(region, green_name)
     if major_version(green_cluster["EngineVersion"]) < latest_major_version(region):
@@ -115,8 +120,8 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
             "same-version",
             f"The green cluster has version {green_cluster['EngineVersion']}.",
             "The next major version.",
-            "Delete this deployment, and call `deploy()`: it asks for that version, with `TargetEngineVersion`.",
+            "Delete this deployment, and create it again with `TargetEngineVersion=MAJOR`.",
         )
     return Passed(
-        f"`{green_name}` has version {green_cluster['EngineVersion']} and the new column, and follows `{CLUSTER}`."
+        f"`{green_name}` has version {green_cluster['EngineVersion']} and the new column, and is in sync."
     )

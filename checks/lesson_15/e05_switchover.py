@@ -21,38 +21,39 @@ from .common import (
     "Switch over",
     needs=("15.1", "15.4"),
     hints=[
-        "The green cluster has been through a major upgrade. What did the rehearsal need after that?",
-        'It\'s the loop from 15.3, with another host: `green.about()["Endpoint"]`. Then scan while you switch.',
-        "Nearly all of it:\n"
+        "The green cluster has been through a major upgrade. What did the clone need after its upgrade?",
+        'Use the loop from 15.3 with another host, `green.describe()["Endpoint"]`. Then switch over.',
+        "Fill in the blanks:\n"
         'for database in ("depot", "customs"):\n'
-        '    with psycopg.connect(host=green.about()["Endpoint"], dbname=database, autocommit=True) as session:\n'
+        '    with psycopg.connect(host=green.describe()["Endpoint"], dbname=database, autocommit=True) as session:\n'
         '        session.execute("analyze")\n'
-        'switched = depot.scan("switchover", ...)',
+        'with scanners.measure("switchover"):\n'
+        "    rds.switchover_blue_green_deployment(BlueGreenDeploymentIdentifier=...)",
     ],
     wrong={
         "not-analyzed": Wrong(
-            analyze_databases_code('depot.about()["Endpoint"]', BOTH_DATABASES_CODE),
-            "Run `analyze` in the green cluster, before anybody uses it. That's `green`, not `depot`.",
+            analyze_databases_code('depot.describe()["Endpoint"]', BOTH_DATABASES_CODE),
+            'Run `analyze` on the green cluster before you switch over. Its host is `green.describe()["Endpoint"]`.',
         ),
         "one-database": Wrong(
-            'with psycopg.connect(host=green.about()["Endpoint"], autocommit=True) as session:\n'
-            '    session.execute("analyze")\n',
-            "One database is done. As in the rehearsal, there's a second one: `customs`.",
+            'green.query("analyze")\n',
+            "The database `depot` is done. As in the rehearsal, `customs` needs its statistics, too.",
         ),
         "not-switched": Wrong(
             analyze_databases_code(GREEN_HOST_CODE, BOTH_DATABASES_CODE),
-            "The green cluster is ready, and `depot` is still the old one. Now switch over, with `depot.scan`.",
+            "The green cluster has its statistics. Now call `rds.switchover_blue_green_deployment`, and wait for it "
+            "to finish.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "The upgrade is done already. Now Aurora stops the writes, waits for the last rows, and swaps the names, and "
-        "that ends all connections [16.14].",
-        tempting="**a**. It's sold as an upgrade without downtime.",
-        ask="What do your programs do when every connection breaks at once?",
-        question="A blue/green deployment is ready: the copy has the next major version. In a rehearsal, the "
-        "same upgrade in place took a long time. You switch over while scanners are writing. What do they "
+        "The slow part is already done. Aurora only stops writes, drops all connections, waits for green to catch up, "
+        "and swaps the names [16.14].",
+        tempting="**a**. Blue/green is often described as an upgrade without downtime.",
+        ask="What do your applications do when all of their connections drop at once?",
+        question="A blue/green deployment is ready, and the green cluster has the next major version. In a rehearsal, "
+        "the same upgrade in place caused a long outage. You switch over while clients are writing. What do they "
         "notice?",
     ),
 )
@@ -62,10 +63,10 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
     deployment = {} if switched else require_deployment(region, CLUSTER)
     if deployment.get("Status") == "INVALID_CONFIGURATION":
         raise Mistake(
-            "spoilt",
+            "degraded",
             "The deployment is INVALID_CONFIGURATION.",
             "A deployment that's AVAILABLE.",
-            "Has a table changed again? Start over, as in 15.4.",
+            f"Recreate it, as in 15.4. {deployment.get('StatusDetails', '')}".strip(),
         )
     green_name = CLUSTER if switched else green_cluster_name(deployment)
     if missing := tables_without_statistics(region, green_name):
@@ -75,26 +76,22 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
             f"`{green_name}` has no statistics for these tables: {seen}.",
             "Statistics for every table.",
             f"The green cluster has taken over without statistics. It's called `{CLUSTER}` now, and its queries "
-            "are slow "
-            f'until you run `analyze` there, in both databases. The host is `{CLUSTER}.about()["Endpoint"]`.',
+            "are slow until you run `analyze` in both of its databases. "
+            f'The host is `{CLUSTER}.describe()["Endpoint"]`.',
         )
     if not switched:
         raise (Pending if deployment["Status"] == "SWITCHOVER_IN_PROGRESS" else Mistake)(
             "not-switched",
             f"`{CLUSTER}` still has version {require_cluster(region, CLUSTER)['EngineVersion']}. "
             f"{deployment.get('StatusDetails', '')}".strip(),
-            "The green cluster has taken its place.",
+            "A completed switchover.",
         )
     downtime = upgrade_downtime_seconds(region, CLUSTER, "switchover")
     rehearsal_downtime = (
         upgrade_downtime_seconds(region, REHEARSAL, "rehearsal") if region.cluster(REHEARSAL) else None
     )
     version = require_cluster(region, CLUSTER)["EngineVersion"]
-    summary = (
-        f"The belts stopped for {downtime:g} s."
-        if downtime
-        else "No belt was running, so there's no downtime to compare."
-    )
+    summary = f"The downtime was {downtime:g} s." if downtime else "The downtime wasn't measured."
     if downtime and rehearsal_downtime:
         summary += f" In the rehearsal, it was {rehearsal_downtime:g} s."
     return Passed(f"`{CLUSTER}` has version {version}. {summary}")

@@ -30,13 +30,12 @@ _CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True"
 
 @exercise(
     "15.6",
-    "Your choice",
+    "Plan an upgrade",
     needs=(),
     hints=[
         "Who would notice if this cluster were down for ten minutes on a Sunday?",
-        "It's the colleague's request from part 1, with a window that you choose. Without `ApplyImmediately`, it "
-        "waits.",
-        "Nearly all of it:\n"
+        "Use your colleague's request from part 1, and add a maintenance window. Leave out `ApplyImmediately`.",
+        "Fill in the blanks:\n"
         "rds.modify_db_cluster(\n"
         '    DBClusterIdentifier="tacoma", EngineVersion=..., AllowMajorVersionUpgrade=True,\n'
         '    PreferredMaintenanceWindow="sun:...")',
@@ -45,20 +44,20 @@ _CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True"
         "not-planned": Wrong(
             _modify_tacoma_code('PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
             (
-                "A window alone doesn't upgrade anything to a new major version. Request the upgrade, without "
+                "Aurora never starts a major upgrade on its own. Request it without "
                 "`ApplyImmediately`, and Aurora waits for the window."
             ),
             _modify_tacoma_code('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "only-a-minor": Wrong(
             _modify_tacoma_code('EngineVersion=MINOR, PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
-            "That's only a minor upgrade. The owner wants `MAJOR`, and that needs `AllowMajorVersionUpgrade=True`.",
+            "That's only a minor upgrade. Request `MAJOR`, which also needs `AllowMajorVersionUpgrade=True`.",
             _CANCEL_UPGRADE + _modify_tacoma_code('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "working-day": Wrong(
             _modify_tacoma_code("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
-            "The upgrade is scheduled, but during Tacoma's working hours. Move the window to Sunday. (The "
-            "window is in UTC.)",
+            "The upgrade is scheduled, but during Tacoma's working hours. Move the window to Sunday, and "
+            "remember that it is in UTC.",
             _CANCEL_UPGRADE,
         ),
     },
@@ -81,19 +80,17 @@ def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
     if has_begun:
         raise Mistake(
             "right-now",
-            f"`{TACOMA}` is being upgraded, or has been.",
-            "The upgrade waits for the weekend.",
-            "`ApplyImmediately=True` doesn't wait. To try again, run "
+            f"`{TACOMA}` is being upgraded, or has already been upgraded.",
+            "An upgrade that waits for the weekend.",
+            "An upgrade starts at once with `ApplyImmediately=True`, or if the window is open. To try again, run "
             '`lab.cluster("tacoma").delete()`, and then the cell that creates it.',
         )
     if not pending:
         raise Mistake(
-            "not-planned", f"No upgrade of `{TACOMA}` is waiting.", "An upgrade that waits for the window."
+            "not-planned", f"`{TACOMA}` has no pending upgrade.", "An upgrade that waits for the window."
         )
     if major_version(pending) == major_version(version):
-        raise Mistake(
-            "only-a-minor", f"The upgrade that's waiting is to {pending}.", "The next major version."
-        )
+        raise Mistake("only-a-minor", f"The pending upgrade is to {pending}.", "The next major version.")
     if not is_on_weekend:
         raise Mistake(
             "working-day",
@@ -101,7 +98,7 @@ def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
             "A window while Tacoma is closed for the weekend.",
         )
     return Passed(
-        f"`{TACOMA}` will be upgraded to {pending} at {window_text} (UTC), and nobody will be there."
+        f"`{TACOMA}` will be upgraded to {pending} in the window {window_text} (UTC), while the depot is closed."
     )
 
 

@@ -13,13 +13,14 @@ import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from threading import Barrier, BoundedSemaphore, BrokenBarrierError
 from typing import Any
 
 from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.waiting import wait_while
+from aurora_lab.course.waiting import PERMANENT_CONNECT_ERROR, wait_while
 
 CUSTOMERS, CONCURRENT_CUSTOMERS = 42, 7
 """The number of customers in a rush, and how many of them order concurrently."""
@@ -48,6 +49,8 @@ CREATE_TABLES_SQL = (
     """create table if not exists logins (name text, part int, by text default session_user,
   opened timestamptz default opened(), at timestamptz default clock_timestamp())""",
 )
+CREATE_CONNECTION_COUNTS_SQL = """create table if not exists connection_counts (
+  direct int, proxied int, alive int, at timestamptz default clock_timestamp())"""
 
 
 class FlowerShopScenario(Scenario):
@@ -76,12 +79,12 @@ class FlowerShopScenario(Scenario):
             self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
             self.cluster.rds.get_waiter("db_instance_available").wait(Filters=self.cluster.filters)
             print_line(
-                f"The writer is {new_writer} now, but on this machine, DNS still resolves to {old_writer}."
+                f"{new_writer} is now the writer, but the client's DNS cache still points to {old_writer}."
             )
             self._send_customers(sell, f"{name}, right after the failover", CUSTOMERS_AFTER_FAILOVER)
         finally:
             self.cluster.inject_fault("dns", self.cluster.name, "undo")
-        print_line("DNS is up to date again. The next rush begins in a few seconds.")
+        print_line("DNS is correct again. The next customers arrive in a few seconds.")
         time.sleep(POOL_BACKOFF_SECONDS)
         self._send_customers(sell, name, CUSTOMERS, new_writer)
 
@@ -123,6 +126,10 @@ class FlowerShopScenario(Scenario):
             self.cluster.rds.register_db_proxy_targets(
                 DBProxyName=self.cluster.name, DBClusterIdentifiers=[self.cluster.name]
             )
+        return self.wait_for_proxy()
+
+    def wait_for_proxy(self) -> str:
+        """Poll DescribeDBProxies until the proxy that is named after the cluster is available. Return its endpoint."""
 
         def describe_proxy() -> dict[str, str]:
             return dict(self.cluster.rds.describe_db_proxies(DBProxyName=self.cluster.name)["DBProxies"][0])
@@ -131,7 +138,7 @@ class FlowerShopScenario(Scenario):
             status = describe_proxy()["Status"]
             return "" if status == "available" else f"The proxy is still {status}."
 
-        wait_while(pending_reason, PROXY_SECONDS, then="Run this cell again.")
+        wait_while(pending_reason, PROXY_SECONDS, then="To wait longer: PROXY = clients.wait_for_proxy()")
         return describe_proxy()["Endpoint"]
 
     def run_clients(self, host: str, start: str | None, name: str) -> None:
@@ -173,15 +180,16 @@ class FlowerShopScenario(Scenario):
         print_line(f"{name}: {CLIENTS} clients used {rows[0][0]} database connections.")
 
     def count_live_connections(self, sessions: Sequence[Any]) -> int:
-        """Return how many of these connections still work. Duplicates count once."""
+        """Return how many of these connections still work, and record it for the check. Duplicates count once."""
         import psycopg  # noqa: PLC0415
 
         errors: Counter[str] = Counter()
         distinct = {id(session): session for session in sessions}.values()
         if any(session.closed and not session.broken for session in distinct):
             print_line(
-                "Your program has closed some of these connections itself. A `with` block does that when it ends."
+                "Your code has already closed some of these connections. A `with` block does that when it ends."
             )
+        hosts = [session.info.host for session in distinct if session.broken or not session.closed]
         for session in distinct:
             try:
                 session.execute("select 1")
@@ -189,7 +197,12 @@ class FlowerShopScenario(Scenario):
                 errors[summarize_error(error)] += 1
         if errors:
             print_line(_format_error_counts(errors).strip())
-        return len(distinct) - errors.total()
+        alive, proxied = len(distinct) - errors.total(), sum(".proxy-" in host for host in hosts)
+        self.cluster.query(CREATE_CONNECTION_COUNTS_SQL)
+        self.cluster.query(
+            "insert into connection_counts values (%s, %s, %s)", len(hosts) - proxied, proxied, alive
+        )
+        return alive
 
     def log_in_twice(self, login: Callable[[], Any], name: str, meanwhile: Callable[[], object]) -> int:
         """Connect twice with the parameters from `login()`, and call `meanwhile()` in between.
@@ -223,10 +236,13 @@ class FlowerShopScenario(Scenario):
         return 2
 
     def tear_down(self) -> None:
-        """Delete the proxy, if it exists, and the cluster with its instances."""
+        """Delete the proxy and its secret, if they exist, and the cluster with its instances."""
         for item in self.cluster.rds.describe_db_proxies()["DBProxies"]:
             if item["DBProxyName"] == self.cluster.name:
                 self.cluster.rds.delete_db_proxy(DBProxyName=self.cluster.name)
+        secrets = self.cluster.client("secretsmanager")
+        with suppress(secrets.exceptions.ResourceNotFoundException):
+            secrets.delete_secret(SecretId=f"{self.cluster.name}-proxy", ForceDeleteWithoutRecovery=True)
         self.cluster.delete()
 
     def _send_customers(
@@ -244,11 +260,18 @@ class FlowerShopScenario(Scenario):
                 errors.update(
                     summarize_error(error) for sale in sales if (error := sale.exception()) is not None
                 )
+                if errors.total() == numbers.stop - first and _pool_errors.has_permanent_error():
+                    # Each of the remaining customers would only wait for the pool's timeout.
+                    errors["not sent, because retrying can't fix the pool's error"] = (
+                        first + customers - numbers.stop
+                    )
+                    errors = +errors
+                    break
                 time.sleep(PAUSE_SECONDS)
         summary = (
             f"{errors.total()} of {customers} orders were lost."
             if errors
-            else f"all {customers} orders are in."
+            else f"all {customers} orders were stored."
         )
         print_line(f"{name}: {summary}{_format_error_counts(errors)}")
         if _pool_errors.errors and any("get a connection" in error for error in errors):
@@ -279,6 +302,13 @@ class _PoolErrorHandler(logging.Handler):
         if self not in log.handlers:
             log.addHandler(self)
         self.errors.clear()
+
+    def has_permanent_error(self) -> bool:
+        """Return whether the pool fails to connect because of its settings."""
+        return any(
+            PERMANENT_CONNECT_ERROR.search(error) or "invalid connection option" in error
+            for error in self.errors
+        )
 
     def emit(self, record: logging.LogRecord) -> None:
         causes = [arg for arg in record.args or () if isinstance(arg, Exception)]

@@ -6,9 +6,12 @@ A parcel depot scans parcels all night, while its cluster is upgraded in place o
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from itertools import pairwise
+from threading import Event
 
 from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.attempts import (
@@ -21,7 +24,7 @@ from aurora_lab.course.scenarios.attempts import (
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.global_database import Document
-from aurora_lab.course.waiting import cluster_progress_probe, wait_while
+from aurora_lab.course.waiting import cluster_progress_probe, is_permanent_error, wait_while
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 CHANGE_SECONDS = 110.0
@@ -32,6 +35,13 @@ TRANSITIONAL_STATUSES = ("PROVISIONING", "SWITCHOVER_IN_PROGRESS", "DELETING")
 """The statuses of a blue/green deployment during a change."""
 FINAL_STATUSES = ("INVALID_CONFIGURATION", "SWITCHOVER_COMPLETED", GONE := "gone")
 """The statuses that a blue/green deployment never leaves."""
+KNOWN_STATUSES = (
+    "AVAILABLE",
+    "INVALID_CONFIGURATION",
+    "SWITCHOVER_COMPLETED",
+    "SWITCHOVER_FAILED",
+    *TRANSITIONAL_STATUSES,
+)
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 WINDOW_LENGTH = timedelta(minutes=30)
 MAINTENANCE_HOUR_UTC = 8
@@ -45,6 +55,7 @@ hours whose share is 0.
 DEPOT_SCHEMA_SQL = (
     """create table scans (id bigint generated always as identity primary key, belt text,
   at timestamptz default clock_timestamp(), version text default current_setting('server_version'))""",
+    "create extension citext",
     "create table routes (code text, city text)",
     "insert into routes select 'R' || n, 'city ' || mod(n, 30) from generate_series(1, 1500) n",
     "create table parcels (id int primary key, route text, size text, state text, at timestamptz)",
@@ -60,7 +71,9 @@ DEPOT_SCHEMA_SQL = (
     "insert into nightly values ('count', 'count_parcels'), ('tidy up', 'forget_scans')",
     "analyze",
 )
-"""The table `nightly` has a `regproc` column, which blocks a major upgrade (FACTS 16.7)."""
+"""The table `nightly` has a `regproc` column, which blocks a major upgrade (FACTS 16.7). The extension `citext` has a
+newer version in PostgreSQL 18, which the upgrade doesn't install (FACTS 16.9).
+"""
 CUSTOMS_SCHEMA_SQL = (
     "create table declarations (parcel int primary key, country text, cents int)",
     "insert into declarations select n, 'country ' || mod(n, 20), n from generate_series(1, 5000) n",
@@ -72,6 +85,10 @@ LOGICAL_REPLICATION = "rds.logical_replication"
 
 class ParcelDepotScenario(Scenario):
     """A parcel depot that keeps working while its cluster is upgraded."""
+
+    def __init__(self, cluster: LabCluster) -> None:
+        super().__init__(cluster)
+        self._measurements: dict[str, Attempts] = {}
 
     def set_up(self) -> None:
         """Create and fill the depot's two databases, unless they exist."""
@@ -87,41 +104,70 @@ class ParcelDepotScenario(Scenario):
         for statement in CUSTOMS_SCHEMA_SQL:
             self._execute("customs", statement)
 
-    def scan_parcels_during(self, belt: str, change: Callable[[], object] | object) -> Attempts:
-        """Scan parcels one by one while `change()` runs, and until everything is available again.
+    @contextmanager
+    def measure(self, label: str, cluster: LabCluster | None = None) -> Iterator[Attempts]:
+        """Keep a client writing during a `with` block, and until everything is available again. Print its downtime.
 
-        After an error, the scanner opens a new connection and continues with the next parcel. Return the attempts.
+        The client writes to `cluster`, by default the depot's, and reconnects after each error.
         """
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+        scenario = self if cluster is None else ParcelDepotScenario(cluster)
+        with scenario._scan_parcels(label) as attempts:
+            yield attempts
+        self._measurements[label] = attempts
+        failed = sum(bool(error) for _, error in attempts)
+        if failed:
+            print_line(
+                f"Downtime: {attempts.gap:.1f} s. {failed} of {len(attempts)} attempts to write failed."
+            )
+        else:
+            print_line(f"No downtime: all {len(attempts)} attempts to write succeeded.")
 
-        attempts = Attempts()
+    def plot_downtime(self) -> None:
+        """Plot a timeline for each result of `measure` that had downtime."""
+        from aurora_lab.course.views import plot_style  # noqa: PLC0415 - matplotlib is slow to import
+
+        outages = {
+            label: item for label, item in self._measurements.items() if any(error for _, error in item)
+        }
+        if not outages:
+            print_line("No downtime has been measured yet, so there is nothing to plot.")
+            return
+        figure, axes = plot_style.subplots(height=1.5 + 0.6 * len(outages))
+        for row, attempts in enumerate(outages.values()):
+            first, last = attempts[0][0], attempts[-1][0]
+            start, end = _longest_outage(attempts)
+            good, bad = ("writes succeed", "downtime") if row == 0 else (None, None)
+            axes.barh(row, last - first, left=first, height=0.45, color=plot_style.GOOD, label=good)
+            axes.barh(
+                row,
+                end - start,
+                left=start,
+                height=0.45,
+                color="white",
+                edgecolor=plot_style.BAD,
+                hatch="////",
+                label=bad,
+            )
+            axes.text(start, row - 0.27, f"downtime: {attempts.gap:.1f} s", va="bottom", fontweight="bold")
+        axes.set(
+            title="Downtime, as a client sees it",
+            xlabel="seconds since the request",
+            yticks=range(len(outages)),
+            yticklabels=list(outages),
+            ylim=(len(outages) - 0.5, -0.8),
+        )
+        axes.grid(False, axis="y")
+        plot_style.show(figure)
+
+    def scan_parcels_during(self, belt: str, change: Callable[[], object] | object) -> Attempts:
+        """Like `measure`, but for a function: scan parcels while `change()` runs, and return the attempts."""
         if not callable(change):
             print_line(
                 "The change must be a function. Leave out its parentheses, or write lambda: before the call."
             )
-            return attempts
-        self.cluster.wait_until_available()
-        host = self.cluster.describe()["Endpoint"]
-        client = ReconnectingClient(
-            lambda: psycopg.connect(host=host, autocommit=True, connect_timeout=5), INSERT_SCAN_SQL, belt
-        )
-        change_at, successes, timeout = (
-            time.monotonic() + INCIDENT_DELAY_SECONDS,
-            0,
-            StallTimeout(SHORT_STALL_SECONDS),
-        )
-        with ThreadPoolExecutor(1) as executor:
-            change_future = executor.submit(self._apply_change_and_wait, change)
-            while successes < RECOVERED_ATTEMPTS:
-                error = client.attempt_query()
-                attempts.append((time.monotonic() - change_at, error))
-                successes = successes + 1 if change_future.done() and not error else 0
-                # The change has its own timeout. This one limits how long the scanner may keep failing afterwards.
-                if timeout.expired((change_future.done(), error, successes)) and change_future.done():
-                    break
-                time.sleep(ATTEMPT_PAUSE_SECONDS)
-        client.close()
-        change_future.result()  # show the learner any error from the change
+            return Attempts()
+        with self._scan_parcels(belt) as attempts:
+            change()
         return attempts
 
     def run_maintenance_window(self) -> None:
@@ -140,7 +186,7 @@ class ParcelDepotScenario(Scenario):
     def enable_logical_replication(self) -> None:
         """Attach a custom parameter group with `rds.logical_replication` = 1, and reboot the writer."""
         major = self.cluster.describe()["EngineVersion"].partition(".")[0]
-        if not self._has_parameter_group():
+        if self._parameter_group_name not in self._list_parameter_groups():
             self.cluster.rds.create_db_cluster_parameter_group(
                 DBClusterParameterGroupName=self._parameter_group_name,
                 DBParameterGroupFamily=f"aurora-postgresql{major}",
@@ -160,6 +206,21 @@ class ParcelDepotScenario(Scenario):
         self._wait_until_stable()
         self.cluster.rds.reboot_db_instance(DBInstanceIdentifier=self.cluster.writer())
 
+    def modify_nightly_table(self) -> None:
+        """Apply the fix that the table `nightly` needs before a major upgrade, without showing it."""
+        self.cluster.query("alter table nightly alter call type text")
+
+    def wait_for_deployment(self, status: str) -> Document:
+        """Poll DescribeBlueGreenDeployments until the cluster's deployment has this status, and return the deployment.
+
+        The status "deleted" waits until there is no deployment. Raise ValueError for a status that doesn't exist.
+        """
+        if status not in (*KNOWN_STATUSES, "deleted", GONE):
+            raise ValueError(
+                f"A deployment has no status {status!r}. Use {', '.join(KNOWN_STATUSES)} or deleted."
+            )
+        return self.describe_deployment(GONE if status == "deleted" else status)
+
     def describe_deployment(self, until: str = "") -> Document:
         """Return the cluster's entry in DescribeBlueGreenDeployments, or `{}` if it has no deployment.
 
@@ -175,7 +236,7 @@ class ParcelDepotScenario(Scenario):
                 activity != "PROVISIONING" or not reported
             ):
                 reported = activity
-                print_line(f"The deployment: {activity}")
+                print_line(f"Deployment: {'deleted' if activity == GONE else activity}")
             if status == until:
                 return deployment
             timeout.seconds = (
@@ -184,7 +245,7 @@ class ParcelDepotScenario(Scenario):
                 else min(SHORT_STALL_SECONDS, CHANGE_SECONDS)
             )
             if timeout.expired(f"{status} {deployment.get('Tasks')}") or status in FINAL_STATUSES:
-                advice = f'To wait longer: deployment = {self.cluster.name}.deployment("{until}")'
+                advice = f'To wait longer: deployment = scanners.wait_for_deployment("{until}")'
                 print_line(f"The deployment isn't {until}. {deployment.get('StatusDetails') or advice}")
                 return deployment
             time.sleep(0.2)
@@ -211,23 +272,58 @@ class ParcelDepotScenario(Scenario):
                 self.cluster.rds.delete_db_cluster_snapshot(
                     DBClusterSnapshotIdentifier=item["DBClusterSnapshotIdentifier"]
                 )
-        if self._has_parameter_group():
-            self.cluster.rds.delete_db_cluster_parameter_group(
-                DBClusterParameterGroupName=self._parameter_group_name
-            )
+        for name in self._list_parameter_groups():
+            self.cluster.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=name)
 
     @property
     def _parameter_group_name(self) -> str:
         return f"{self.cluster.name}-logical"
 
-    def _has_parameter_group(self) -> bool:
+    def _list_parameter_groups(self) -> list[str]:
+        """Return the names of the cluster parameter groups that the lesson creates for this cluster."""
         groups = self.cluster.rds.describe_db_cluster_parameter_groups()["DBClusterParameterGroups"]
-        return self._parameter_group_name in {item["DBClusterParameterGroupName"] for item in groups}
+        names = (item["DBClusterParameterGroupName"] for item in groups)
+        return [name for name in names if name.startswith(self._parameter_group_name)]
 
-    def _apply_change_and_wait(self, change: Callable[[], object]) -> None:
-        time.sleep(INCIDENT_DELAY_SECONDS)
-        change()
-        self._wait_until_stable()
+    @contextmanager
+    def _scan_parcels(self, belt: str) -> Iterator[Attempts]:
+        """Insert scans in a thread, from shortly before the block until the cluster has recovered from its change."""
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        self.cluster.wait_until_available()
+        host = self.cluster.describe()["Endpoint"]
+        client = ReconnectingClient(
+            lambda: psycopg.connect(host=host, autocommit=True, connect_timeout=5), INSERT_SCAN_SQL, belt
+        )
+        if client.attempt_query() and client.last_error and is_permanent_error(client.last_error):
+            raise client.last_error
+        attempts, changed, aborted = Attempts(), Event(), Event()
+        change_at = time.monotonic() + INCIDENT_DELAY_SECONDS
+        if client.last_error is None:
+            attempts.append((-INCIDENT_DELAY_SECONDS, ""))
+
+        def scan() -> None:
+            successes, timeout = 0, StallTimeout(SHORT_STALL_SECONDS)
+            while successes < RECOVERED_ATTEMPTS and not aborted.wait(ATTEMPT_PAUSE_SECONDS):
+                error = client.attempt_query()
+                attempts.append((time.monotonic() - change_at, error))
+                successes = successes + 1 if changed.is_set() and not error else 0
+                # The change has its own timeout. This one limits how long the scanner may keep failing afterwards.
+                if timeout.expired((changed.is_set(), error, successes)) and changed.is_set():
+                    break
+
+        with ThreadPoolExecutor(1) as executor:
+            scanner = executor.submit(scan)
+            try:
+                time.sleep(INCIDENT_DELAY_SECONDS)
+                yield attempts
+                self._wait_until_stable()
+                changed.set()
+                scanner.result()
+            finally:
+                aborted.set()
+                executor.shutdown()
+                client.close()
 
     def _wait_until_stable(self) -> None:
         """Wait until no change to the cluster is in progress, printing each one. Raise StillWaitingError."""
@@ -280,6 +376,12 @@ class ParcelDepotScenario(Scenario):
             host=self.cluster.describe()["Endpoint"], dbname=database, autocommit=True
         ) as session:
             session.execute(statement.encode())
+
+
+def _longest_outage(attempts: Attempts) -> tuple[float, float]:
+    """Return the start and the end of the longest time without a successful attempt."""
+    times = [attempts[0][0], *(at for at, error in attempts if not error), attempts[-1][0]]
+    return max(pairwise(times), key=lambda pair: pair[1] - pair[0])
 
 
 def _current_task(deployment: Document) -> str:

@@ -49,8 +49,8 @@ _DATABASE_CHECKS: Final = (
         ORDER BY 1
         """,
         (
-            "columns have a reg* type, whose values change in the new version ({names} in the database {database}): "
-            "convert them to text"
+            "there are columns with a reg* data type such as regproc ({names} in the database {database}), which "
+            "store object IDs that pg_upgrade doesn't preserve: change their type to text"
         ),
     ),
     (

@@ -61,7 +61,7 @@ def test_pool_loses_orders_after_failover_without_target_session_attrs(
 ) -> None:
     with closing(open_pool(shop)) as pool:
         scenario.run_rush(make_seller(pool), "Monday")
-        assert capsys.readouterr().out == "Monday: all 14 orders are in.\n"
+        assert capsys.readouterr().out == "Monday: all 14 orders were stored.\n"
         scenario.fail_over_with_stale_dns(make_seller(pool), "Tuesday")
         output = capsys.readouterr().out
         assert "of 14 orders were lost." in output
@@ -72,12 +72,13 @@ def test_pool_loses_orders_after_failover_without_target_session_attrs(
         assert read_only_states == {"on", "off"}
     with closing(open_pool(shop, target_session_attrs="read-write")) as pool:
         scenario.fail_over_with_stale_dns(make_seller(pool), "mended")
-        assert "mended: all 14 orders are in.\n" in capsys.readouterr().out
+        assert "mended: all 14 orders were stored.\n" in capsys.readouterr().out
 
     with closing(open_pool(shop, check=True)) as pool:
         scenario.run_rush(make_seller(pool), "misspelled")
         output = capsys.readouterr().out
         assert 'The pool couldn\'t connect: invalid connection option "check"' in output
+        assert "7 × not sent" in output
 
     url = f"postgresql+psycopg://{shop.describe()['Endpoint']}"
     for name, connect_args, loses_orders in (
@@ -95,7 +96,7 @@ def test_pool_loses_orders_after_failover_without_target_session_attrs(
 
         scenario.fail_over_with_stale_dns(sell, name)
         engine.dispose()
-        assert (f"{name}: all 14 orders are in.\n" not in capsys.readouterr().out) == loses_orders
+        assert (f"{name}: all 14 orders were stored.\n" not in capsys.readouterr().out) == loses_orders
 
 
 @marks.experiments
@@ -120,6 +121,10 @@ def test_proxy_shares_unpinned_connections_and_keeps_them_across_failover(
     sessions = [psycopg.connect(host=host, autocommit=True) for host in hosts]
     shop.fail_over(next(name for name in shop.instances() if name != shop.writer()))
     assert [scenario.count_live_connections([session]) for session in sessions] == [0, 1]
+    assert shop.query("select direct, proxied, alive from connection_counts order by at") == [
+        (1, 0, 0),
+        (0, 1, 1),
+    ]
     for session in sessions:
         session.close()
 

@@ -56,7 +56,9 @@ def test_scans_record_downtime_of_minor_and_major_upgrades(
     old, minor, *_, major = engine_versions(depot)
     original_windows = {name: depot.describe()[name] for name in WINDOWS}
     request_upgrade(depot, minor)
-    tonight = scenario.scan_parcels_during("tonight", scenario.run_maintenance_window)
+    with scenario.measure("tonight") as tonight:
+        scenario.run_maintenance_window()
+    assert f"Downtime: {tonight.gap:.1f} s." in capsys.readouterr().out
     assert depot.describe()["EngineVersion"] == minor
     assert {name: depot.describe()[name] for name in WINDOWS} == original_windows
     assert any(error for _, error in tonight)
@@ -72,18 +74,22 @@ def test_scans_record_downtime_of_minor_and_major_upgrades(
     )
     has_statistics_sql = "select count(*) > 0 from pg_statistic where starelid = 'parcels'::regclass"
     assert depot.query(has_statistics_sql) == [(True,)]
-    depot.query("alter table nightly alter call type text")
+    scenario.modify_nightly_table()
     rehearsed = scenario.scan_parcels_during(
         "rehearsal", lambda: request_upgrade(depot, major, ApplyImmediately=True)
     )
     assert depot.describe()["EngineVersion"] == major
     assert rehearsed.gap > tonight.gap
     assert depot.query(has_statistics_sql) == [(False,)]
+    outdated_sql = "select name from pg_available_extensions where installed_version <> default_version"
+    assert ("citext",) in (depot.query(outdated_sql) or [])
     for database in (os.environ["PGDATABASE"], "customs"):
         with psycopg.connect(host=depot.describe()["Endpoint"], dbname=database, autocommit=True) as session:
             # VACUUM must accept the upgraded rows, whose transaction IDs come from the old cluster.
             session.execute("vacuum")
 
+    with pytest.raises(KeyError), scenario.measure("aborted"):
+        raise KeyError  # the scanner has to stop, or this would hang
     assert scenario.scan_parcels_during("nothing", None) == []
     assert "must be a function" in capsys.readouterr().out
 
@@ -103,8 +109,10 @@ def test_deployment_is_awaited_switched_over_and_removed_by_tear_down(
     with monkeypatch.context() as patch:
         patch.setattr(lesson_15, "CHANGE_SECONDS", 0.0)
         scenario.describe_deployment("AVAILABLE")
-    assert f'To wait longer: deployment = {depot.name}.deployment("AVAILABLE")' in capsys.readouterr().out
-    deployment = scenario.describe_deployment("AVAILABLE")
+    assert 'To wait longer: deployment = scanners.wait_for_deployment("AVAILABLE")' in capsys.readouterr().out
+    with pytest.raises(ValueError, match="has no status 'ready'"):
+        scenario.wait_for_deployment("ready")
+    deployment = scenario.wait_for_deployment("AVAILABLE")
     assert deployment["Status"] == "AVAILABLE"
     assert "CREATING_READ_REPLICA_OF_SOURCE" in capsys.readouterr().out
     green = LabCluster(deployment["Target"].split(":")[-1], None, lambda: 0.1, lambda *_: None)
