@@ -288,6 +288,11 @@ def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[
         ) from None
 
 
+def variable_name(evidence: Evidence, name: str, old_name: str) -> str:
+    """Return `name`, unless the notebook is from an earlier release, which called the variable `old_name`."""
+    return old_name if evidence.get(name) is None and evidence.get(old_name) is not None else name
+
+
 def read_number(evidence: Evidence, name: str, unit: str = "") -> float:
     """Read a variable as a number, optionally followed by `unit` (a regex). Raise Mistake `not-a-number`."""
     value = need(evidence, name)

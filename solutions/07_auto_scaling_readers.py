@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "07"
 #     title: Auto-scaling readers
-#     minutes: 45
+#     minutes: 55
 #     objectives:
-#       - set up target tracking for a cluster's readers
-#       - predict how many readers it adds, what they're like, and which ones it removes
-#       - read its two alarms, and find out why it isn't doing anything
-#       - get connections onto a new reader, since they don't go there on their own
-#     when_late: Skip 07.4 and 07.6. Nothing else needs them.
+#       - set up a target tracking policy for a cluster's readers
+#       - predict how many readers it adds, their instance class, and which ones it removes
+#       - read its two alarms, and find out why it isn't scaling
+#       - handle what scale-out and scale-in do to open connections
+#     when_late: Skip 07.4 and 07.6. Nothing later depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -19,79 +19,64 @@
 # ---
 
 # %% [markdown] picture="07_the_loop.png"
-# ## Readers that come and go
+# ## Add and remove readers automatically
 #
-# ![A loop: readers report their connections; the average is compared with a target by two alarms; a policy adds
-# readers or removes them](attachment:07_the_loop.png)
+# ![A loop: readers report their connections; two alarms compare the average with a target; a policy adds or removes
+# readers](attachment:07_the_loop.png)
 #
-# A railroad's timetable is read from Aurora's readers. In the morning, everyone looks at it; at night, nobody does.
-# **Application Auto Scaling** adds and removes readers, so that the average of a metric stays near a **target** [6.1]
-# [6.4].
+# A railroad's timetable app reads from Aurora. It's busy in the morning, and idle at night. **Application Auto Scaling**
+# is the AWS service that adds readers (**scale-out**) and removes them (**scale-in**), to keep the average of a metric
+# near a **target** [6.1] [6.4].
 #
-# You'll give it a real load, made of real connections, and measure what it does. Several of its habits surprise people.
-#
-# The first cell creates the cluster, with a writer and no readers.
+# The first cell sets the database login, and creates a cluster with a writer and no readers.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 07.1 | 07.2 | 07.3 | 07.4 | 07.5 | 07.6 | 07.7 | 07.8 |
+# |---|---|---|---|---|---|---|---|---|
+# | minutes | 10 | 5 | 5 | 5 | 6 | 6 | 10 | 8 |
 
 # %%
 import os
-import time
-from collections import Counter
 
 import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
 
 os.environ.update(PGUSER="announcer", PGPASSWORD="mind-the-gap-7", PGDATABASE="rail")
 rds = boto3.client("rds")
 scaling = boto3.client("application-autoscaling")
-rail = lab.cluster("rail")  # the lab's tools for this cluster
-add, readers, activities, alarms = rail.add, rail.readers, rail.activities, rail.alarms
+cloudwatch = boto3.client("cloudwatch")
 
-lab.clock(60)  # here, one second is one AWS minute; the last cells set it back
+lab.clock(60)  # one minute on AWS takes one second here
+rail = lab.cluster("rail")
 rail.create()
-add("rail-1", size="db.t4g.large")
-cluster = rds.describe_db_clusters(DBClusterIdentifier="rail")["DBClusters"][0]
-READER = cluster["ReaderEndpoint"]
+rail.add_instance("rail-1", size="db.t4g.large")
+READER = rail.describe()["ReaderEndpoint"]
 
 # %% [markdown]
-# Here's the load. `board(8)` brings the number of passengers to 8, each with their own connection to the **reader
-# endpoint**, and `board(0)` sends everyone home. `seats()` tells you which instances they're on. There's no reader yet,
-# so where will they be?
+# `app` simulates the timetable app, which keeps a **connection pool**: a list of open connections to the reader endpoint.
+#
+# - `app.set_connections(8)` opens or closes connections until there are 8.
+# - `app.count_connections()` counts them by instance.
+# - `app.watch(4)` waits until there are 4 readers, and plots what happened.
 
 # %%
-passengers = []  # pairs of a connection and the instance that it points to
-
-
-def board(count):
-    while len(passengers) > count:
-        passengers.pop()[0].close()
-    while len(passengers) < count:
-        session = psycopg.connect(host=READER, autocommit=True)
-        where = session.execute("select aurora_db_instance_identifier()").fetchone()[0]
-        passengers.append((session, where))
-        time.sleep(lab.dns_ttl())  # so the next one asks DNS again
-
-
-def seats():
-    return Counter(where for _, where in passengers)
-
-
-board(8)
-seats()
+app = AutoScalingScenario(rail)
+app.set_connections(8)
+app.count_connections()
 
 # %% [markdown]
-# ## 1 · The first policy
+# ## 1 · Create a scaling policy
 #
-# Without a reader, the reader endpoint leads to the writer [3.11]. So let auto scaling add some. It takes two calls
-# [6.1]. The first says what to scale, and within which range: anything from 0 to 15 [6.2]. The second says which metric
-# to use, and what its target is.
+# All 8 connections are on the writer, because that's where the reader endpoint points if there are no readers [3.11].
 #
-# **Predict.** The cluster has a writer and no readers. The range is 0 to 6, the target is 2 connections per reader, and
-# there are 8 passengers. How many readers will there be?
+# **Predict.** You allow 0 to 6 readers, with a target of 2 connections per reader. How many readers does auto scaling
+# add?
 #
 # - **a** 4
-# - **b** 3: the writer handles two passengers itself
+# - **b** 3, because the writer handles two connections
 # - **c** none
 
 # %% predict="07.1"
@@ -102,78 +87,91 @@ choice = "c"
 lab.predict("07.1", choice)
 
 # %% [markdown]
-# ### 07.1 Register, and wait
+# ### 07.1 Register the readers, and add a policy
 #
-# `TARGET`, below, refers to the cluster's readers, and `METRIC` to their average number of connections [6.3].
+# Setup takes two calls [6.1]. The first registers the number of readers as a **scalable target**, with limits between 0
+# and 15 [6.2]. The second adds the **scaling policy**.
 #
-# 1. `scaling.register_scalable_target(**TARGET, ...)`, with `MinCapacity` 0 and `MaxCapacity` 6.
-# 2. `scaling.put_scaling_policy(...)`, with `**TARGET` and
-#    - `PolicyName="connections"`, `PolicyType="TargetTrackingScaling"`
-#    - a dictionary for `TargetTrackingScalingPolicyConfiguration`, with `"TargetValue": 2` and
-#      `"PredefinedMetricSpecification": METRIC`
-# 3. `watch(4, minutes=6)` waits until there are four readers, or six minutes have passed, and plots what happened.
-# 4. Store the state of the high alarm in `state`: `alarms()["High"]["StateValue"]`.
-
-# %%
-METRIC = {"PredefinedMetricType": "RDSReaderAverageDatabaseConnections"}
-TARGET = {
-    "ServiceNamespace": "rds",
-    "ResourceId": "cluster:rail",
-    "ScalableDimension": "rds:cluster:ReadReplicaCount",
-}
-
-
-def watch(number, minutes=20):
-    """Wait for that many readers, and plot it. Returns the minute of the last change."""
-    return rail.watch_readers(number, seats(), minutes)
-
+# 1. Copy this code into the answer cell, and fill in the blanks: 0 to 6 readers, and 2 connections per reader. The
+#    metric is `RDSReaderAverageDatabaseConnections` [6.3].
+# 2. Store the `"StateValue"` of one of the alarms in `state`.
+#
+# ```python
+# scaling.register_scalable_target(
+#     ServiceNamespace="rds",
+#     ResourceId="cluster:rail",
+#     ScalableDimension="rds:cluster:ReadReplicaCount",
+#     MinCapacity=...,
+#     MaxCapacity=...,
+# )
+# scaling.put_scaling_policy(
+#     ServiceNamespace="rds",
+#     ResourceId="cluster:rail",
+#     ScalableDimension="rds:cluster:ReadReplicaCount",
+#     PolicyName="connections",
+#     PolicyType="TargetTrackingScaling",
+#     TargetTrackingScalingPolicyConfiguration={
+#         "TargetValue": ...,
+#         "PredefinedMetricSpecification": {"PredefinedMetricType": ...},
+#     },
+# )
+# app.watch(4, minutes=6)  # give up after 6 minutes
+# alarms = cloudwatch.describe_alarms(AlarmNamePrefix="TargetTracking-cluster:rail-")
+# state = alarms["MetricAlarms"][0][...]
+# ```
 
 # %% exercise="07.1"
 state = ...
 ### BEGIN SOLUTION
-scaling.register_scalable_target(**TARGET, MinCapacity=0, MaxCapacity=6)
+scaling.register_scalable_target(
+    ServiceNamespace="rds",
+    ResourceId="cluster:rail",
+    ScalableDimension="rds:cluster:ReadReplicaCount",
+    MinCapacity=0,
+    MaxCapacity=6,
+)
 scaling.put_scaling_policy(
-    **TARGET,
+    ServiceNamespace="rds",
+    ResourceId="cluster:rail",
+    ScalableDimension="rds:cluster:ReadReplicaCount",
     PolicyName="connections",
     PolicyType="TargetTrackingScaling",
     TargetTrackingScalingPolicyConfiguration={
         "TargetValue": 2,
-        "PredefinedMetricSpecification": METRIC,
+        "PredefinedMetricSpecification": {
+            "PredefinedMetricType": "RDSReaderAverageDatabaseConnections"
+        },
     },
 )
-watch(4, minutes=6)
-state = alarms()["High"]["StateValue"]
+app.watch(4, minutes=6)
+alarms = cloudwatch.describe_alarms(AlarmNamePrefix="TargetTracking-cluster:rail-")
+state = alarms["MetricAlarms"][0]["StateValue"]
 ### END SOLUTION
-print(state, seats())
+print(state)
 
 # %% check="07.1"
 lab.check("07.1")
 
 # %% [markdown]
-# That's a **dead policy**. The metric is the average over the **readers**. With no readers, there's no average, the
-# alarm has no data, and nothing ever happens, no matter how many passengers arrive [6.5]. The writer's load never
-# triggers scaling [6.6].
-#
-# There's no error and no event. With a minimum of 1, the lab creates a reader at once.
+# The metric is an average over the **readers**. Without a reader, the alarms have no data, so the policy never acts
+# [6.5], and you get no error. Load on the writer never triggers scaling [6.6]. At work, keep at least one reader.
 
 # %% [markdown] tags=["instructor"]
-# **07.1, 6 minutes.** Ask how you'd notice this on AWS: there's an alarm that stays in INSUFFICIENT_DATA. A cluster
-# that "has auto scaling" and a minimum of 0 is worth a look.
+# **07.1.** Ask how they would notice this on AWS: an alarm stays in INSUFFICIENT_DATA. Any cluster with a minimum of 0
+# is worth checking.
 
 # %% [markdown]
-# ## 2 · The first readers, by hand
+# ## 2 · Scale out
 #
-# So you'll add two small readers by hand. How many does auto scaling want? As many as it takes to bring the average
-# down to the target:
+# Auto scaling aims for enough readers to bring the average down to the target. We found no formula from AWS, so the lab
+# uses this one:
 #
-# > wanted = readers × average ÷ target, rounded up
+# > desired readers = readers × average ÷ target, rounded up
 #
-# (We didn't find AWS's formula. This one is the lab's.)
-#
-# **Predict.** `rail-2` and `rail-3` are there, with 8 passengers on them, and the target is 2. How many readers does
+# **Predict.** You add two readers manually, and all 8 connections move to them. The target is 2. How many readers does
 # auto scaling **add**?
 #
-# - **a** 4: one for every two passengers
+# - **a** 4, one for every two connections
 # - **b** 3
 # - **c** 2
 
@@ -185,38 +183,38 @@ choice = "c"
 lab.predict("07.2", choice)
 
 # %% [markdown]
-# ### 07.2 Repair it, and count
+# ### 07.2 Trigger a scale-out
 #
-# 1. Add `rail-2` and `rail-3`, both `"db.t4g.medium"`: `add(name, size=...)`.
-# 2. Where are the passengers? `print(seats())`. DNS never moves an open connection [3.19], so send them home, and have
-#    8 come back.
-# 3. `watch(4)`.
-# 4. In `made`, store how many readers auto scaling has added.
+# 1. Add the readers `rail-2` and `rail-3`, as in `rail.add_instance("rail-2", size="db.t4g.medium")`.
+# 2. The app's connections are still on the writer, because DNS never moves an open connection [3.19]. Close them all,
+#    and open 8 new ones.
+# 3. Run `app.watch(4)`.
+# 4. Store the number of readers that auto scaling added in `added_count`. `rail.readers()` lists all readers.
 
 # %% exercise="07.2"
-made = ...
+added_count = ...
 ### BEGIN SOLUTION
-add("rail-2", size="db.t4g.medium")
-add("rail-3", size="db.t4g.medium")
-board(0)
-board(8)
-watch(4)
-made = len(readers()) - 2
+rail.add_instance("rail-2", size="db.t4g.medium")
+rail.add_instance("rail-3", size="db.t4g.medium")
+app.set_connections(0)
+app.set_connections(8)
+app.watch(4)
+added_count = len(rail.readers()) - 2
 ### END SOLUTION
-print(made, sorted(readers()))
+print(added_count, sorted(rail.readers()))
 
 # %% check="07.2"
 lab.check("07.2")
 
 # %% [markdown]
-# The average covers **all** readers, including the ones you add by hand [6.4]. 8 passengers on two readers is 4 each,
-# so 2 × 4 ÷ 2 = 4 readers are wanted, and there were already two.
+# The average covers **all** readers, including yours [6.4]. Two readers had 4 connections each, so the desired number
+# was 2 × 4 ÷ 2 = 4. On AWS, a new reader takes minutes to become available [6.11]. Until then, the existing readers carry
+# the whole load.
 #
-# On AWS, it takes minutes for a new reader to be ready [6.11]. Until then, the old ones carry the load alone.
+# ## 3 · The new readers
 #
-# ## 3 · What are they like?
-#
-# **Predict.** The writer is a `db.t4g.large`, and your readers are `db.t4g.medium`. What are the new ones?
+# **Predict.** The writer is a `db.t4g.large`, and your readers are `db.t4g.medium`. Which instance class do the new
+# readers have?
 #
 # - **a** `db.t4g.medium`, like the other readers
 # - **b** `db.t4g.large`, like the writer
@@ -229,47 +227,50 @@ choice = "b"
 ### END SOLUTION
 lab.predict("07.3", choice)
 
-# %% [markdown]
-# ### 07.3 Tell them apart
-#
-# Each item in `readers()` is what `describe_db_instances` returns, including `DBInstanceClass`, `PromotionTier`, and
-# `TagList`.
-#
-# 1. `own`: the names of the readers that auto scaling added.
-# 2. `portrait`: what they're like, as `{"class": ..., "tier": ..., "tag": ...}`. `tag` is the **key** of the tag that
-#    auto scaling put on them.
-
 # %%
-for name, item in readers().items():
-    print(name, item["DBInstanceClass"], item["PromotionTier"], item["TagList"], "\n")
+instances = rds.describe_db_instances(
+    Filters=[{"Name": "db-cluster-id", "Values": ["rail"]}]
+)["DBInstances"]
+for instance in instances:
+    print(instance["DBInstanceIdentifier"])
+    print("   ", instance["DBInstanceClass"], "tier", instance["PromotionTier"])
+    print("   ", instance["TagList"])
+lab.reveal("07.3")
+
+# %% [markdown]
+# ### 07.3 Identify the new readers
+#
+# 1. `auto_scaled_names`: a list with the names of the readers that auto scaling added.
+# 2. `reader_settings`: their instance class, their promotion tier, and the **key** of their tag.
 
 # %% exercise="07.3"
-own, portrait = ..., ...
+auto_scaled_names = ...
+reader_settings = {"class": ..., "tier": ..., "tag": ...}
 ### BEGIN SOLUTION
-own = [name for name in readers() if name.startswith("application-autoscaling-")]
-one = readers()[own[0]]
-portrait = {
-    "class": one["DBInstanceClass"],
-    "tier": one["PromotionTier"],
-    "tag": one["TagList"][0]["Key"],
+readers = rail.readers()
+prefix = "application-autoscaling-"
+auto_scaled_names = [name for name in readers if name.startswith(prefix)]
+reader = readers[auto_scaled_names[0]]
+reader_settings = {
+    "class": reader["DBInstanceClass"],
+    "tier": reader["PromotionTier"],
+    "tag": reader["TagList"][0]["Key"],
 }
 ### END SOLUTION
-print(own, portrait)
+print(auto_scaled_names, reader_settings)
 
 # %% check="07.3"
 lab.check("07.3")
 
 # %% [markdown]
-# They have the writer's class, tier 15 (the last to be promoted), and a tag with the cluster's name [6.7]. So if you
-# have a large writer and small readers, you get **large** readers, at the writer's price. They join only the
-# custom endpoints that have an exclusion list [6.12].
+# New readers get the writer's instance class, and so they cost as much as the writer. Their promotion tier is 15, which
+# makes them the last choice in a failover [6.7].
 #
-# ## 4 · Two alarms
+# ## 4 · The two alarms
 #
-# For each policy, the service creates two CloudWatch alarms: the high one adds readers, and the low one removes them
-# [6.10].
+# Each policy creates two CloudWatch alarms. The high alarm triggers a scale-out, and the low alarm a scale-in [6.10].
 #
-# **Predict.** The target is 2. Some passengers leave, and the average stays at 1.9, below the target. What happens?
+# **Predict.** The target is 2. The average drops to 1.9, and stays there. What happens?
 #
 # - **a** a reader is removed after 3 minutes
 # - **b** a reader is removed after 15 minutes
@@ -283,28 +284,29 @@ choice = "c"
 lab.predict("07.4", choice)
 
 # %%
-for side, alarm in alarms().items():
-    print(side, alarm["AlarmName"])
-    for key in ("Threshold", "EvaluationPeriods", "Period", "StateValue"):
+alarms = cloudwatch.describe_alarms(AlarmNamePrefix="TargetTracking-cluster:rail-")
+for alarm in alarms["MetricAlarms"]:
+    print(alarm["AlarmName"])
+    for key in ("ComparisonOperator", "Threshold", "EvaluationPeriods", "Period"):
         print("   ", key, alarm[key])
+lab.reveal("07.4")
 
 # %% [markdown]
-# ### 07.4 Read them
+# ### 07.4 Read the alarms
 #
-# Look at the two alarms above:
-#
-# 1. `high` and `low`: for each alarm, a pair of numbers, the threshold and how many **minutes** it has to stay
-#    crossed, such as `(2, 7)`.
-# 2. A colleague tracks CPU, with a target of 70 %. Put the threshold of **that** policy's low alarm into `low_of_70`.
-#    It's the same share of the target as here.
+# 1. `high` and `low`: each alarm's threshold, and for how many **minutes** the metric must be past it. `Period` is in
+#    seconds.
+# 2. `low_of_70`: the low alarm's threshold for a policy with a target of 70% CPU. It's the same fraction of the target
+#    as here.
 
 # %% exercise="07.4"
-high, low, low_of_70 = ..., ..., ...
+high = (..., ...)  # threshold, minutes
+low = (..., ...)
+low_of_70 = ...
 ### BEGIN SOLUTION
-found = alarms()
-high = found["High"]["Threshold"], found["High"]["EvaluationPeriods"]
-low = found["Low"]["Threshold"], found["Low"]["EvaluationPeriods"]
-low_of_70 = 70 * low[0] / high[0]
+high = (2, 3)
+low = (1.8, 15)
+low_of_70 = 70 * 1.8 / 2
 ### END SOLUTION
 print(high, low, low_of_70)
 
@@ -312,19 +314,17 @@ print(high, low, low_of_70)
 lab.check("07.4")
 
 # %% [markdown]
-# It's quick to add and slow to remove, and between the two thresholds, nothing happens. That keeps the number of
-# readers from going up and down all the time. These numbers are what people have observed: for the high alarm on
-# Aurora, and for the low one on other services. AWS doesn't promise them, and warns you not to edit the alarms [6.10].
+# Scale-out is fast, scale-in is slow, and nothing happens between the two thresholds. That keeps the number of readers
+# stable. These values were observed by users: the high alarm's on Aurora, and the low alarm's on other services. AWS
+# doesn't guarantee them, and tells you not to edit the alarms [6.10].
 #
-# ## 5 · Who moves to the new readers?
+# ## 5 · Connections after a scale-out
 #
-# There are four readers, with an average of 2, so auto scaling is happy.
-#
-# **Predict.** Where are the 8 passengers now?
+# **Predict.** There are four readers, and the average is 2. Where are the app's 8 connections?
 #
 # - **a** two on each reader
 # - **b** all on `rail-2` and `rail-3`
-# - **c** most are on the new ones, which had room
+# - **c** mostly on the new readers
 
 # %% predict="07.5"
 choice = "?"
@@ -333,77 +333,69 @@ choice = "b"
 ### END SOLUTION
 lab.predict("07.5", choice)
 
+# %%
+print(app.count_connections())
+renewal = {}  # will hold the result of 07.5
+lab.reveal("07.5")
+
 # %% [markdown]
-# ### 07.5 Move them over
+# ### 07.5 Renew the connections
 #
-# 1. Take a look: `seats()`.
-# 2. No Aurora setting moves a connection; the client has to reconnect. Write `renew()`: close the **oldest**
-#    connection, `passengers.pop(0)[0].close()`, and let one passenger come back.
-# 3. Renew connections one at a time, until each of the four readers has a passenger. At the end, there must be 8 again.
+# Only the client can move a connection, by reconnecting [6.11]. If it closed all connections at once, the app would have
+# downtime. So write `renew()`, which replaces **one** connection:
+#
+# 1. Remove the oldest connection from the list with `app.pool.pop(0)`, and close it.
+# 2. Open a new one with `psycopg.connect(host=READER, autocommit=True)`, and append it to `app.pool`.
+#
+# The cell after your answer calls `renew()` until every reader has a connection.
 
 # %% exercise="07.5"
-print("before", seats())
-
-
 def renew(): ...
 
 
 ### BEGIN SOLUTION
 def renew():
-    passengers.pop(0)[0].close()
-    board(8)
+    oldest = app.pool.pop(0)
+    oldest.close()
+    app.pool.append(psycopg.connect(host=READER, autocommit=True))
 
 
-while len(seats()) < 4:
-    renew()
 ### END SOLUTION
-print("after ", seats())
+
+# %%
+renewal = app.rebalance(renew)
+app.count_connections()
 
 # %% check="07.5"
 lab.check("07.5")
 
 # %% [markdown]
-# Old connections stay where they are [6.11]. With eight passengers on two readers and none on the others, the average
-# was 2, so the **average** can't show you the problem. If your pool keeps its connections forever, you pay for new
-# readers that nobody uses.
+# Two readers had all the connections, and the average still looked fine. If your pool never closes a connection, you pay
+# for new readers that get no traffic.
 #
-# So have the pool close each connection after a while. Most pools have a setting for that (`max_lifetime` in
-# psycopg's). The reader endpoint then spreads the new connections over all the readers [3.10].
+# Most pools can do what `renew()` does: set a maximum connection lifetime, such as `max_lifetime` in psycopg's pool. The
+# reader endpoint then spreads the new connections over all readers [3.10].
 
 # %% [markdown] tags=["instructor"]
-# **07.5, 7 minutes.** This is the most expensive surprise in the lesson. Ask them about the connection pool in their
-# own application, and how long a connection lives in it.
+# **07.5.** Ask how long a connection lives in the pool of their own application.
 
 # %% [markdown]
 # ## 6 · Cooldown
 #
-# After adding readers (a scale-out), a policy waits for 300 s, unless you choose another time [6.9], so that the new
-# readers can take effect. Here's a helper for the next step: `policy(...)` sets your policy again, with whatever you
-# add to it.
-
+# After a scale-out, a policy waits for the new readers to take effect. This **cooldown** is 300 seconds by default [6.9].
+# The next cell opens two more connections, so auto scaling adds a fifth reader.
 
 # %%
-def policy(**more):
-    kind = {"PolicyName": "connections", "PolicyType": "TargetTrackingScaling"}
-    tracking = {"TargetValue": 2, "PredefinedMetricSpecification": METRIC} | more
-    kind["TargetTrackingScalingPolicyConfiguration"] = tracking
-    scaling.put_scaling_policy(**TARGET, **kind)
-
+app.set_connections(10)
+app.watch(5)
 
 # %% [markdown]
-# Two more passengers arrive, and a fifth reader is added.
-
-# %%
-board(10)
-watch(5)
-
-# %% [markdown]
-# **Predict.** Now you set this cooldown to **ten hours**, and two more passengers arrive. When will there be a sixth
-# reader?
+# **Predict.** You set the scale-out cooldown to **ten hours**, and open two more connections. When is a sixth reader
+# added?
 #
-# - **a** ten hours later
-# - **b** a few minutes later
-# - **c** never: there's a limit of one per cooldown
+# - **a** after ten hours
+# - **b** after a few minutes
+# - **c** never
 
 # %% predict="07.6"
 choice = "?"
@@ -413,19 +405,33 @@ choice = "b"
 lab.predict("07.6", choice)
 
 # %% [markdown]
-# ### 07.6 More demand
+# ### 07.6 Add load during a cooldown
 #
-# 1. `policy(ScaleOutCooldown=36000)`. The value is in seconds, counted from the end of the last scale-out.
-# 2. Bring the number of passengers to 12, then `minutes = watch(6)`.
+# 1. Repeat your `put_scaling_policy` call from 07.1, and add `"ScaleOutCooldown": 36000` (seconds) next to
+#    `"TargetValue"`. A call with the same policy name replaces the policy.
+# 2. Go up to 12 connections, and run `minutes = app.watch(6)`.
 #
-# If you've taken a long break, start part 6 over, with `board(8)` and `watch(4)` first.
+# Ten hours pass in ten minutes here, so don't take a break now.
 
 # %% exercise="07.6"
 minutes = ...
 ### BEGIN SOLUTION
-policy(ScaleOutCooldown=36000)
-board(12)
-minutes = watch(6)
+scaling.put_scaling_policy(
+    ServiceNamespace="rds",
+    ResourceId="cluster:rail",
+    ScalableDimension="rds:cluster:ReadReplicaCount",
+    PolicyName="connections",
+    PolicyType="TargetTrackingScaling",
+    TargetTrackingScalingPolicyConfiguration={
+        "TargetValue": 2,
+        "PredefinedMetricSpecification": {
+            "PredefinedMetricType": "RDSReaderAverageDatabaseConnections"
+        },
+        "ScaleOutCooldown": 36000,
+    },
+)
+app.set_connections(12)
+minutes = app.watch(6)
 ### END SOLUTION
 print(minutes, "minutes")
 
@@ -433,40 +439,56 @@ print(minutes, "minutes")
 lab.check("07.6")
 
 # %% [markdown]
-# During the cooldown, a **larger** scale-out still goes through: one that needs more readers than the last one did
-# [6.9]. Only one that isn't larger has to wait. So if the load keeps growing, the number of readers grows, too, no
-# matter how long the cooldown is.
+# A cooldown doesn't block a scale-out to **more** readers than the previous one [6.9]. If the load keeps growing, so
+# does the number of readers.
 #
-# ## 7 · Night
+# ## 7 · Scale in
 #
-# Everyone goes home. Today, a colleague "made it safe": the minimum is 4. The first cell below watches for 12
-# minutes, and sees no change: the low alarm takes 15 [6.10]. The second cell keeps watching. If it says that there
-# aren't 4 readers yet, run it again.
+# At night, only one connection to each reader is left. A colleague has also raised the minimum to 3, to be safe.
+#
+# Before you run the next two cells, guess: does auto scaling remove a reader that still has an open connection? The
+# first cell takes about 20 seconds.
 
 # %%
-policy()
-scaling.register_scalable_target(**TARGET, MinCapacity=4, MaxCapacity=6)
-board(0)
-watch(4, minutes=12)
+scaling.register_scalable_target(
+    ServiceNamespace="rds",
+    ResourceId="cluster:rail",
+    ScalableDimension="rds:cluster:ReadReplicaCount",
+    MinCapacity=3,
+    MaxCapacity=6,
+)
+app.set_connections(0)
+for reader in rail.readers().values():
+    app.pool.append(psycopg.connect(host=reader["Endpoint"]["Address"], autocommit=True))
+app.watch(3)
 
 # %%
-watch(4)
-
-# %%
-for _ in range(180):  # until the low alarm has asked in vain: a minute at most
-    last = activities(IncludeNotScaledActivities=True)[0]
-    if "AlarmLow" in last["Cause"] and "NotScaledReasons" in last:
-        break
-    time.sleep(0.3)
+for connection in app.pool:
+    try:
+        row = connection.execute("select aurora_db_instance_identifier()").fetchone()
+        print("OK:   ", row[0])
+    except psycopg.OperationalError as error:
+        print("ERROR:", str(error).splitlines()[0])
 
 # %% [markdown]
-# After fifteen minutes in all (each cell counts from its own start), two readers were removed at once. The low alarm is
-# still firing, but nothing else happens.
+# It does. **Scale-in doesn't wait for clients to disconnect.** It deletes the reader, and the client gets an error on its
+# next query. On AWS, the reader leaves the reader endpoint immediately, and running statements get three minutes to
+# finish [3.21].
 #
-# **Predict.** You set the minimum to 0. Nobody is connected. How many readers are left in the end?
+# So have your pool test a connection before using it, and retry failed reads on a new connection. Run long reports on a
+# reader that you created yourself.
+#
+# The next cell closes the remaining connections.
+
+# %%
+app.set_connections(0)
+app.wait_for_blocked_scale_in()
+
+# %% [markdown]
+# **Predict.** Nobody is connected, and you set the minimum to 0. How many readers are left in the end?
 #
 # - **a** none
-# - **b** 1: the last one always stays
+# - **b** 1, because the last one is always kept
 # - **c** 2
 
 # %% predict="07.7"
@@ -477,22 +499,35 @@ choice = "c"
 lab.predict("07.7", choice)
 
 # %% [markdown]
-# ### 07.7 Ask why, then let go
+# ### 07.7 Find out why scale-in stopped
 #
-# 1. `activities()` shows what was done. With `IncludeNotScaledActivities=True`, it also shows what was **not** done,
-#    each time with a list of `NotScaledReasons`. Put the `Code` of the newest one into `reason`.
-# 2. Set the minimum to 0, and leave the maximum as it is.
-# 3. `watch` for the number you expect. When no more readers are being removed, put the names of the ones that are left
-#    into `left`.
+# With `IncludeNotScaledActivities=True`, the activity history also lists the times when auto scaling decided **not** to
+# scale, newest first.
+#
+# 1. Run the answer cell. Store the `Code` from `NotScaledReasons` in `reason`.
+# 2. Call `register_scalable_target` again, with `MinCapacity=0`.
+# 3. Run `app.watch(...)` with the number of readers that you expect. Then store the names of the remaining readers in
+#    `left`.
 
 # %% exercise="07.7"
-reason, left = ..., ...
+activities = scaling.describe_scaling_activities(
+    ServiceNamespace="rds", ResourceId="cluster:rail", IncludeNotScaledActivities=True
+)["ScalingActivities"]
+not_scaled = [activity for activity in activities if "NotScaledReasons" in activity]
+print(not_scaled[0]["NotScaledReasons"])
+
+reason = ...
+left = ...
 ### BEGIN SOLUTION
-newest = activities(IncludeNotScaledActivities=True)[0]
-reason = newest["NotScaledReasons"][0]["Code"]
-scaling.register_scalable_target(**TARGET, MinCapacity=0)
-watch(2)
-left = sorted(readers())
+reason = not_scaled[0]["NotScaledReasons"][0]["Code"]
+scaling.register_scalable_target(
+    ServiceNamespace="rds",
+    ResourceId="cluster:rail",
+    ScalableDimension="rds:cluster:ReadReplicaCount",
+    MinCapacity=0,
+)
+app.watch(2)
+left = sorted(rail.readers())
 ### END SOLUTION
 print(reason, left)
 
@@ -500,29 +535,27 @@ print(reason, left)
 lab.check("07.7")
 
 # %% [markdown]
-# It **removes only the readers it added** [6.8]. A reader you add by hand, even "just for today", stays until you
-# remove it, and you pay for it.
+# Auto scaling **removes only the readers that it added** [6.8]. You pay for the others until you delete them.
 #
-# | it isn't removing readers because | look at |
+# | reason for no scale-in | where to look |
 # |---|---|
 # | the minimum has been reached | `NotScaledReasons` |
-# | the low alarm hasn't fired yet: here, it takes 15 minutes [6.10] | `describe_alarms` |
-# | a cooldown is running, for 300 s after the last removal [6.9] | the end of the last activity |
-# | `DisableScaleIn` is set, or scaling is suspended [6.9] | the policy, the target |
+# | the low alarm hasn't fired yet [6.10] | `describe_alarms` |
+# | the cooldown after the last scale-in isn't over [6.9] | `describe_scaling_activities` |
+# | the policy has `DisableScaleIn` [6.9] | `describe_scaling_policies` |
+# | scaling is suspended [6.9] | `describe_scalable_targets` |
 # | an instance isn't `available` [6.6] | `describe_db_instances` |
 
 # %% [markdown]
-# ## 8 · A second policy
+# ## 8 · Review a script
 #
-# A colleague also wants to track the readers' CPU:
+# A colleague wants a second policy:
 #
 # - 0 to 3 readers
-# - 60 % CPU, averaged across the readers
-# - readers are added and removed automatically
+# - a target of 60% average CPU
+# - automatic scale-out and scale-in
 #
-# The script in 07.8 has **five** mistakes.
-#
-# **Predict.** How many of them will the API refuse?
+# **Predict.** The script in 07.8 has **five** mistakes. How many of them does the API reject?
 #
 # - **a** all five
 # - **b** two
@@ -538,74 +571,72 @@ lab.predict("07.8", choice)
 # %% [markdown]
 # ### 07.8 Find the mistakes
 #
-# Run it, read the error, fix it, and run it again. Once the script runs without errors, you still have to find the
-# other mistakes: read each line, and compare it with what your colleague wants.
-
-# %%
-CPU = {"PredefinedMetricType": "RDSReaderAverageCPUUtilization"}
-
-
-def apply(range_of_readers, tracking):
-    try:
-        scaling.register_scalable_target(**range_of_readers)
-        scaling.put_scaling_policy(
-            **TARGET,
-            **{"PolicyName": "cpu", "PolicyType": "TargetTrackingScaling"},
-            TargetTrackingScalingPolicyConfiguration=tracking,
-        )
-        print("Both calls were accepted.")
-    except scaling.exceptions.ClientError as error:
-        print(error)
-
+# Run the next two cells. Fix the settings in the first, and run both again, until there is no error. Then compare each
+# setting with what your colleague wants.
 
 # %% exercise="07.8"
-range_of_readers = {
-    "ServiceNamespace": "rds",
-    "ResourceId": "rail",
-    "ScalableDimension": "rds:cluster:ReadReplicaCount",
-    "MinCapacity": 4,
-    "MaxCapacity": 3,
-    "SuspendedState": {"DynamicScalingOutSuspended": True},
-}
+resource_id = "rail"
+min_capacity, max_capacity = 4, 3
+suspended_state = {"DynamicScalingOutSuspended": True}
 tracking = {
     "TargetValue": 0.6,
-    "PredefinedMetricSpecification": CPU,
+    "PredefinedMetricSpecification": {
+        "PredefinedMetricType": "RDSReaderAverageCPUUtilization"
+    },
     "DisableScaleIn": True,
 }
 ### BEGIN SOLUTION
-range_of_readers["ResourceId"] = "cluster:rail"
-range_of_readers["MinCapacity"] = 0
-range_of_readers["SuspendedState"] = {"DynamicScalingOutSuspended": False}
+resource_id = "cluster:rail"
+min_capacity = 0
+suspended_state = {"DynamicScalingOutSuspended": False}
 tracking["TargetValue"] = 60
 tracking["DisableScaleIn"] = False
 ### END SOLUTION
-apply(range_of_readers, tracking)
+
+# %%
+try:
+    scaling.register_scalable_target(
+        ServiceNamespace="rds",
+        ResourceId=resource_id,
+        ScalableDimension="rds:cluster:ReadReplicaCount",
+        MinCapacity=min_capacity,
+        MaxCapacity=max_capacity,
+        SuspendedState=suspended_state,
+    )
+    scaling.put_scaling_policy(
+        ServiceNamespace="rds",
+        ResourceId=resource_id,
+        ScalableDimension="rds:cluster:ReadReplicaCount",
+        PolicyName="cpu",
+        PolicyType="TargetTrackingScaling",
+        TargetTrackingScalingPolicyConfiguration=tracking,
+    )
+    print("Both calls succeeded.")
+except scaling.exceptions.ClientError as error:
+    print(error)
 
 # %% check="07.8"
 lab.check("07.8")
 
 # %% [markdown]
-# The API refuses what's impossible. A target of 0.6 **percent** is possible: it means the maximum, forever. So is a
-# suspended target, or a policy that never removes a reader.
+# The API rejects only invalid settings. A target of 0.6% CPU is valid, and would keep the cluster at its maximum.
+# Suspended scaling and `DisableScaleIn` are valid, too.
 #
-# In the lab, with two policies, either one can add readers. To remove some, both have to agree.
-#
-# ## What to take away
-#
-# | what it does | so |
-# |---|---|
-# | no reader, no metric | keep one reader of your own |
-# | the average of all readers | yours count, and an overloaded one goes unnoticed |
-# | new ones are like the writer, with tier 15 | check the price |
-# | connections stay where they are | have the pool renew them |
-# | it removes only its own readers | remove yours yourself |
+# In the lab, one policy is enough to trigger a scale-out, but all policies have to agree on a scale-in.
 #
 # ## Clean up
+#
+# Deregister the target first, so that auto scaling adds no more readers. `rail.delete()` skips the final snapshot. Don't
+# do that in production.
 
 # %%
-board(0)
-scaling.deregister_scalable_target(**TARGET)
-rail.settle()  # a reader may still be on its way
+app.set_connections(0)
+scaling.deregister_scalable_target(
+    ServiceNamespace="rds",
+    ResourceId="cluster:rail",
+    ScalableDimension="rds:cluster:ReadReplicaCount",
+)
+rail.wait_until_available()
 rail.delete()
 lab.clock(10)
 
@@ -613,24 +644,74 @@ lab.clock(10)
 lab.progress()
 
 # %% [markdown]
+# ## Summary
+#
+# - Auto scaling tracks the average over all readers. Without a reader, it does nothing [6.5].
+# - New readers have the writer's instance class, and its price [6.7].
+# - Scale-out moves no connections, so set a maximum connection lifetime in your pool [6.11].
+# - Scale-in breaks open connections, so retry reads on a new connection [3.21].
+# - Auto scaling removes only the readers that it added [6.8].
+
+# %% [markdown]
+# ## Commands for work
+#
+# ```sh
+# # Create a cluster with a writer and one reader. Skip this if you have one.
+# aws rds create-db-cluster --db-cluster-identifier rail --engine aurora-postgresql \
+#   --master-username announcer --manage-master-user-password
+# for name in rail-1 rail-2; do
+#   aws rds create-db-instance --db-instance-identifier "$name" \
+#     --db-cluster-identifier rail --engine aurora-postgresql --db-instance-class db.t4g.medium
+#   aws rds wait db-instance-available --db-instance-identifier "$name"
+# done
+#
+# # Keep 1 to 6 readers at about 60% CPU.
+# aws application-autoscaling register-scalable-target --service-namespace rds \
+#   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount \
+#   --min-capacity 1 --max-capacity 6
+# aws application-autoscaling put-scaling-policy --service-namespace rds \
+#   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount \
+#   --policy-name cpu --policy-type TargetTrackingScaling \
+#   --target-tracking-scaling-policy-configuration '{
+#     "TargetValue": 60,
+#     "PredefinedMetricSpecification": {"PredefinedMetricType": "RDSReaderAverageCPUUtilization"},
+#     "ScaleOutCooldown": 300,
+#     "ScaleInCooldown": 300
+#   }'
+#
+# # Find out what it does, and why.
+# aws cloudwatch describe-alarms --alarm-name-prefix TargetTracking-cluster:rail- \
+#   --query 'MetricAlarms[].[AlarmName,Threshold,StateValue]' --output table
+# aws application-autoscaling describe-scaling-activities --service-namespace rds \
+#   --resource-id cluster:rail --include-not-scaled-activities
+# aws rds describe-db-instances --filters Name=db-cluster-id,Values=rail \
+#   --query 'DBInstances[].[DBInstanceIdentifier,DBInstanceClass,PromotionTier]' --output table
+#
+# # Turn auto scaling off. Afterward, check for readers that you no longer need.
+# aws application-autoscaling delete-scaling-policy --service-namespace rds \
+#   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount --policy-name cpu
+# aws application-autoscaling deregister-scalable-target --service-namespace rds \
+#   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount
+# ```
+
+# %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | connections, counted by the readers' servers | a minute passes in a second | minutes until a new reader is ready [6.11] |
+# | connection counts from the readers | a minute passes in a second | a new reader takes minutes [6.11] |
 # <!-- held by test_cpu_connections_and_replica_lag_are_published_per_instance, test_readers_scale_out_under_load_and_scale_in_after_region_restart | test_to_real_seconds_divides_by_scale -->
-# | no reader, no metric, no readers | the alarms: the lab evaluates them | the alarms' numbers aren't guaranteed [6.10] |
+# | no scaling without a reader | the alarms, which the lab evaluates | the alarm settings may differ [6.10] |
 # <!-- held by test_readers_scale_out_under_load_and_scale_in_after_region_restart, test_cluster_without_readers_is_not_scaled | test_cloudwatch_describes_policy_alarms_until_policy_is_deleted, test_high_alarm_fires_after_three_data_points_above_target, test_low_alarm_fires_after_15_data_points_below_90_percent_of_target -->
-# | readers that are added and removed, their class, tier and tag | how many readers: the lab's own formula | we didn't find a formula |
+# | added and removed readers: class, tier and tag | the formula for the number of readers | three minutes for running statements [3.21] |
 # <!-- held by test_readers_scale_out_under_load_and_scale_in_after_region_restart, test_scale_in_removes_only_readers_added_by_auto_scaling | test_desired_reader_count_is_proportional_to_metric, test_new_reader_without_metrics_does_not_cause_further_scale_out -->
-# | old connections stay, new ones find new readers | instance classes: all are as fast as your machine | a larger reader can do more |
+# | only new connections reach new readers | instance classes, which are all equally fast | larger readers are faster |
 # <!-- held by test_readers_scale_out_under_load_and_scale_in_after_region_restart | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
-# | the API, its errors, its reasons for doing nothing | the wording of activities: modeled on other services | Aurora's own wording |
+# | the API, its errors and `NotScaledReasons` | activity messages, based on other services | Aurora's own messages |
 # <!-- held by test_invalid_or_unsupported_target_request_is_rejected, test_invalid_or_unsupported_policy_is_rejected, test_reason_for_not_scaling_is_recorded_once | test_readers_scale_out_with_load_and_scale_in_without_it -->
 
 # %% [markdown]
 # ## One more question
 #
-# During the rush, your cluster had a writer and six readers: two in tier 1, four in tier 15. What if the writer dies at
-# that moment? Who takes over, what do the passengers see, and which of their bookings are lost? In lesson 08, you'll
-# kill writers and find out.
+# At its peak, your cluster had a writer and six readers. What if the writer fails at that moment? Which reader takes
+# over, what do the clients see, and are any writes lost? You'll find out in lesson 08.

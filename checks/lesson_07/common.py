@@ -14,15 +14,30 @@ MANUAL_READERS = frozenset({"rail-2", "rail-3"})
 AUTO_SCALED_PREFIX = "application-autoscaling-"
 TRACKING_CONFIG_KEY = "TargetTrackingScalingPolicyConfiguration"
 CONNECTIONS_METRIC, CPU_METRIC = "RDSReaderAverageDatabaseConnections", "RDSReaderAverageCPUUtilization"
-TARGET_CONNECTIONS, MAX_READERS, PASSENGERS = 2.0, 6, 8
+TARGET_CONNECTIONS, MAX_READERS, POOL_SIZE = 2.0, 6, 8
 
-DELETE_READERS_CODE = """
-board(0)
-for name in readers():
-    rds.delete_db_instance(DBInstanceIdentifier=name)
-    rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
-"""
-DEREGISTER_CODE = "scaling.deregister_scalable_target(**TARGET)\n"
+CELL_SECONDS = 90
+"""The low alarm alone takes 15 seconds."""
+
+TARGET_ARGUMENTS = (
+    'ServiceNamespace="rds", ResourceId="cluster:rail", ScalableDimension="rds:cluster:ReadReplicaCount"'
+)
+DELETE_READERS_CODE = "app.set_connections(0)\nrail.delete_instances(*rail.readers())\n"
+DEREGISTER_CODE = f"scaling.deregister_scalable_target({TARGET_ARGUMENTS})\n"
+
+
+def register_code(minimum: int) -> str:
+    """Return notebook code that registers the scalable target."""
+    return f"scaling.register_scalable_target({TARGET_ARGUMENTS}, MinCapacity={minimum}, MaxCapacity=6)\n"
+
+
+def policy_code(target: float = 2, metric: str = CONNECTIONS_METRIC, **settings: int) -> str:
+    """Return notebook code that puts the lesson's first policy."""
+    tracking = {"TargetValue": target, "PredefinedMetricSpecification": {"PredefinedMetricType": metric}}
+    return (
+        f'scaling.put_scaling_policy({TARGET_ARGUMENTS}, PolicyName="connections", '
+        f'PolicyType="TargetTrackingScaling", {TRACKING_CONFIG_KEY}={tracking | settings})\n'
+    )
 
 
 def fetch_readers(region: RegionView) -> dict[str, Document]:
@@ -77,7 +92,7 @@ def require_tracking_config(
         )
     raise Mistake(
         mistake_name,
-        f"The policies: {format_names(f'{name} ({policy_metric(policy)})' for name, policy in policies.items())}.",
+        f"Policies: {format_names(f'{name} ({policy_metric(policy)})' for name, policy in policies.items())}.",
         f"A target tracking policy on {metric}.",
         explanation,
     )

@@ -5,87 +5,66 @@ from ..common import format_names, read_string
 from .common import (
     CLUSTER,
     CONNECTIONS_METRIC,
+    CPU_METRIC,
     DELETE_READERS_CODE,
     DEREGISTER_CODE,
     MAX_READERS,
-    PASSENGERS,
+    POOL_SIZE,
     TARGET_CONNECTIONS,
     WRITER,
     fetch_readers,
+    policy_code,
+    register_code,
     require_scalable_target,
     require_tracking_config,
 )
 
 
-def _register_with_policy_code(
-    min_capacity: int = 0, target_value: float = 2, metric: str = "DatabaseConnections"
-) -> str:
-    return f"""
-scaling.register_scalable_target(**TARGET, MinCapacity={min_capacity}, MaxCapacity=6)
-scaling.put_scaling_policy(
-    **TARGET,
-    PolicyName="connections",
-    PolicyType="TargetTrackingScaling",
-    TargetTrackingScalingPolicyConfiguration={{
-        "TargetValue": {target_value},
-        "PredefinedMetricSpecification": {{"PredefinedMetricType": "RDSReaderAverage{metric}"}},
-    }},
-)
-"""
-
-
 @exercise(
     "07.1",
-    "Register, and wait",
+    "Register the readers, and add a policy",
     hints=[
-        "Two calls. The first says what to scale, and within which range; the second says which metric to use, and "
-        "its target.",
-        "`TARGET` goes into both calls, with two asterisks. The metric goes into the policy's configuration, which "
-        "is a dictionary inside a dictionary.",
-        "Nearly all of it:\n"
-        "scaling.register_scalable_target(**TARGET, MinCapacity=..., MaxCapacity=...)\n"
-        "scaling.put_scaling_policy(**TARGET, PolicyName='connections', PolicyType='TargetTrackingScaling',\n"
-        "    TargetTrackingScalingPolicyConfiguration={\n"
-        "        'TargetValue': ..., 'PredefinedMetricSpecification': METRIC})\n"
-        "watch(4, minutes=6)\n"
-        "state = alarms()['High'][...]",
+        "Copy the code from the task. It has five blanks, written as `...`.",
+        "The two capacities and the target are numbers. The metric's name is a string, so it needs quotes.",
+        'Use `MinCapacity=0`, `MaxCapacity=6` and `"TargetValue": 2`. The last blank is `"StateValue"`.',
     ],
     wrong={
         "minimum-of-one": Wrong(
-            _register_with_policy_code(min_capacity=1) + "while not readers():\n    time.sleep(0.2)\n",
-            "With a minimum of 1, a reader is created whether anyone comes or not. This part shows what a minimum of "
-            "0 does, so remove the reader, and register with MinCapacity=0.",
+            register_code(1) + policy_code() + "app.watch(1)\n",
+            "With a minimum of 1, a reader is created regardless of the load. This exercise tests a minimum of 0. "
+            "Register again with `MinCapacity=0`, and delete the reader with `rail.delete_instances(name)`.",
             DEREGISTER_CODE + DELETE_READERS_CODE,
         ),
         "other-metric": Wrong(
-            _register_with_policy_code(metric="CPUUtilization"),
-            "That policy watches the readers' CPU, so it doesn't notice passengers who are connected and do nothing. "
-            "Track the connections.",
+            register_code(0) + policy_code(metric=CPU_METRIC),
+            "The policy tracks another metric, which idle connections don't affect. Track the number of connections.",
             DEREGISTER_CODE,
         ),
         "other-target": Wrong(
-            _register_with_policy_code(target_value=8),
-            "The target applies to each reader, not to all of them together: 2 connections per reader, and as many "
-            "readers as that takes.",
+            register_code(0) + policy_code(target=8),
+            "The target is an average per reader, not a total. Set it to 2 connections.",
             DEREGISTER_CODE,
         ),
         "other-state": Wrong(
-            _register_with_policy_code() + 'state = "OK"\n',
-            "OK and ALARM both mean that there's an average to compare with the target. Here, nothing is being "
-            "measured at all. Get the state from CloudWatch, as in the last step.",
+            register_code(0) + policy_code() + 'state = "OK"\n',
+            "OK and ALARM both mean that the metric has data, and this one has none. Read the state from "
+            "`describe_alarms`.",
             DEREGISTER_CODE,
+        ),
+        "no-target": Wrong(
+            'state = "INSUFFICIENT_DATA"\n',
+            "Call `scaling.register_scalable_target(...)` first, and then add the policy.",
         ),
     },
     variables=("state",),
     prediction=Prediction(
         "abc",
         "c",
-        "The metric is an average over the readers. Without a reader, there's no metric [6.5].",
-        tempting="**a**. Eight passengers, two per reader: the arithmetic is right, and yet nothing happens.",
-        ask="What would you want a system to do when it can't measure?",
-        question="A cluster has a writer and no readers. Auto scaling may add up to 6, and its target is 2 "
-        "connections per reader. Now there are 8 passengers with a connection each. How many readers will there "
-        "be?",
+        "The metric is an average over the readers. Without a reader, it has no data [6.5].",
+        tempting="**a**. Eight connections at two per reader need four readers, but the policy never sees them.",
+        ask="What should a system do when its metric has no data?",
+        question="A cluster has a writer, no readers, and 8 connections to its reader endpoint. Auto scaling may "
+        "add up to 6 readers, with a target of 2 connections each. How many does it add?",
     ),
 )
 def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> Passed:
@@ -106,8 +85,8 @@ def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> P
         raise Mistake(
             "a-reader",
             f"There are readers: {format_names(readers)}.",
-            "A writer and no readers: this part shows what happens then.",
-            "Remove them with `rds.delete_db_instance(DBInstanceIdentifier=...)`, and start this part over.",
+            "A writer and no readers.",
+            "Delete them with `rds.delete_db_instance(DBInstanceIdentifier=...)`, and run your answer again.",
         )
     if limits != (0, MAX_READERS):
         raise Mistake(
@@ -127,12 +106,12 @@ def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> P
         for connection in region.connections(cluster["ReaderEndpoint"])
         if connection.instance == WRITER
     ]
-    if len(connections) < PASSENGERS:
+    if len(connections) < POOL_SIZE:
         raise Mistake(
             "no-load",
             f"There were {len(connections)} connections to the reader endpoint.",
-            f"{PASSENGERS} passengers.",
-            "Call `board(8)`, then `watch(4, minutes=6)`.",
+            f"{POOL_SIZE} connections.",
+            "Run the cell that opens the app's 8 connections, and then your answer again.",
         )
     state = read_string(evidence, "state")
     if state != "INSUFFICIENT_DATA":
@@ -140,9 +119,9 @@ def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> P
             "other-state" if state in ("OK", "ALARM") else "no-state",
             f"`state` is {state[:60]}.",
             "The state that CloudWatch shows.",
-            "An alarm's state is the text in its field `StateValue`.",
+            "An alarm's state is in its `StateValue` field.",
         )
     return Passed(
-        f"{len(connections)} connections to the reader endpoint, all of them on {WRITER}. No readers. The alarm: "
-        f"{state}."
+        f"{len(connections)} connections to the reader endpoint, all of them on {WRITER}. "
+        f"There are no readers, and the alarm's state is {state}."
     )

@@ -12,21 +12,16 @@ CPU_TARGET = 70.0
 
 @exercise(
     "07.4",
-    "Read them",
+    "Read the alarms",
     hints=[
-        "It's all printed above: the `Threshold`, and how many periods of how many seconds.",
-        "A period is 60 seconds, so `EvaluationPeriods` is the number of minutes. To get the share, divide the low "
-        "threshold by the target.",
-        "Nearly all of it:\n"
-        'high = (alarms()["High"]["Threshold"], alarms()["High"]["EvaluationPeriods"])\n'
-        "low = (..., ...)\n"
-        "low_of_70 = 70 * low[0] / ...",
+        "The cell above prints each alarm's `Threshold`, its number of periods, and the length of a period.",
+        "A period is 60 seconds, so `EvaluationPeriods` is the number of minutes.",
+        "For `low_of_70`, divide the low threshold by the target of 2, and multiply the result by 70.",
     ],
     wrong={
         "swapped": Wrong(
             "high, low, low_of_70 = (1.8, 15), (2, 3), 63\n",
-            "It's the other way around: the high alarm goes off above its threshold, and quickly; the low one goes "
-            "off below, and slowly.",
+            "It's the other way around. The high alarm fires above its threshold, and the low alarm below.",
         ),
         "in-seconds": Wrong(
             "high, low, low_of_70 = (2, 180), (1.8, 900), 63\n",
@@ -34,20 +29,18 @@ CPU_TARGET = 70.0
         ),
         "other-share": Wrong(
             "high, low, low_of_70 = (2, 3), (1.8, 15), 70 - 0.2\n",
-            "It isn't always 0.2 less; it's a share. The low threshold is a tenth below the target, which is 0.2 "
-            "when the target is 2. Take the same share of 70.",
+            "The low threshold is a fixed fraction of the target: here, 1.8 out of 2. Take the same fraction of 70.",
         ),
     },
     variables=("high", "low", "low_of_70"),
     prediction=Prediction(
         "abc",
         "c",
-        "From what people have observed, the low alarm's threshold is about 90 % of the target [6.10], here 1.8. "
-        "Above that, nothing happens.",
-        tempting="**b**. It's below the target, and you've read that removing takes longer.",
-        ask="Why is it better to wait a little too long before you take something away?",
-        question="Auto scaling adds and removes readers, with a target of 2 connections per reader. Some "
-        "passengers leave, and the average stays at 1.9, below the target. What happens?",
+        "The low alarm's threshold is about 90% of the target [6.10], which is 1.8 here. Above that, nothing happens.",
+        tempting="**b**. The average is below the target, and scale-in is known to be slow.",
+        ask="Why is it safer to scale in slowly than to scale out slowly?",
+        question="Auto scaling has a target of 2 connections per reader. The average drops to 1.9, and stays "
+        "there. What happens?",
     ),
 )
 def check_alarms(region: RegionView, evidence: Evidence) -> Passed:
@@ -73,14 +66,14 @@ def check_alarms(region: RegionView, evidence: Evidence) -> Passed:
             "other-pair",
             seen,
             f"The threshold, then the minutes, of the {mismatched[0]} alarm.",
-            "The alarm looks at `EvaluationPeriods` periods of `Period` seconds each.",
+            "The alarm evaluates `EvaluationPeriods` periods of `Period` seconds each.",
         )
     low_threshold = read_number(evidence, "low_of_70")
     if not math.isclose(low_threshold, CPU_TARGET * LOW_THRESHOLD_RATIO, rel_tol=1e-3):
         raise Mistake(
             "other-share",
             f"`low_of_70` is {low_threshold:g}.",
-            "The low threshold's share of the target here, applied to 70.",
+            "The low threshold for a target of 70.",
         )
     return Passed(f"{seen} With a target of 70, the low alarm's threshold is {low_threshold:g}.")
 

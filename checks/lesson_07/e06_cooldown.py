@@ -1,11 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
-from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.region_view import DNS_TTL_SECONDS, RegionView
 
 from ..common import MINUTES_UNIT, read_number
 from .common import (
     CLUSTER,
     CONNECTIONS_METRIC,
+    DEREGISTER_CODE,
     fetch_readers,
+    policy_code,
+    register_code,
     require_tracking_config,
     scale_out_activities,
     scale_out_times,
@@ -13,25 +16,21 @@ from .common import (
 
 COOLDOWN_SECONDS = 36_000
 """Ten hours."""
-MAX_GAP_SECONDS = 300
-"""The longest real time between two scale-outs for the second to count as within the cooldown of the first.
+RESTART_ADVICE = (
+    "To start over, put the policy without a cooldown, and run `app.set_connections(8)` and `app.watch(4)`. Then "
+    "run the cells of part 6 again."
+)
+PEAK_READERS = 6
 
-This is shorter than the cooldown as long as the lab clock runs at most 100 times faster than real time.
-"""
-RUSH_READERS = 6
-
-
-_RESET_TO_FIVE_READERS = """
-board(0)
-scaling.deregister_scalable_target(**TARGET)
-for name in [name for name in readers() if name.startswith("application-")][2:]:
-    rds.delete_db_instance(DBInstanceIdentifier=name)
-    rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
-scaling.register_scalable_target(**TARGET, MinCapacity=0, MaxCapacity=6)
-policy()
-board(10)
-watch(5)
-"""
+_LONG_COOLDOWN = policy_code(ScaleOutCooldown=COOLDOWN_SECONDS)
+_RESET_TO_FIVE_READERS = (
+    "app.set_connections(0)\n"
+    + DEREGISTER_CODE
+    + 'rail.delete_instances(*[name for name in rail.readers() if name.startswith("application-")][2:])\n'
+    + register_code(0)
+    + policy_code()
+    + "app.set_connections(10)\napp.watch(5)\n"
+)
 """Undo code that goes back to five readers.
 
 It deletes the extra readers itself, because on a busy machine, waiting for the low alarm to remove them would exceed
@@ -41,53 +40,47 @@ the cell's time limit.
 
 @exercise(
     "07.6",
-    "More demand",
-    # Without the wait, the next exercise may start before the rush has added a reader, and have none to remove.
-    leaves="board(12)\nwatch(6)",
+    "Add load during a cooldown",
+    # Without the wait, the next exercise may start while readers are still being added.
+    leaves="app.set_connections(12)\napp.watch(6)",
     hints=[
-        "You need two rushes, one soon after the other, so that the second falls within the cooldown of the first.",
-        "First set the policy with its new cooldown. Then bring in 10 passengers, and wait for the fifth reader. "
-        "Then 12.",
-        "Nearly all of it:\npolicy(ScaleOutCooldown=...)\nboard(10)\nwatch(5)\nboard(...)\nminutes = watch(...)",
+        "Set the cooldown first, and add the load afterward.",
+        '`"ScaleOutCooldown": 36000` goes into the dictionary that has `"TargetValue"`. The rest of the call is the '
+        "same as in 07.1.",
+        "After `put_scaling_policy`:\napp.set_connections(...)\nminutes = app.watch(...)",
     ],
     wrong={
         "other-cooldown": Wrong(
-            "policy(ScaleInCooldown=36000)\nminutes = 4\n",
-            "That's the cooldown after readers are removed. The one after readers are added is ScaleOutCooldown.",
-            "policy()\n",
+            policy_code(ScaleInCooldown=COOLDOWN_SECONDS) + "minutes = 4\n",
+            "You set the cooldown after a scale-in. The one after a scale-out is `ScaleOutCooldown`.",
+            policy_code(),
         ),
         "not-measured": Wrong(
-            "policy(ScaleOutCooldown=36000)\nminutes = 600\n",
-            "Ten hours is the cooldown, not what you measured. Run both rushes, and store what the second watch "
-            "returns.",
-            "policy()\n",
+            _LONG_COOLDOWN + "minutes = 600\n",
+            "Store the time that you measured. `app.watch(6)` returns the minute in which the reader was added.",
+            policy_code(),
         ),
         "set-afterwards": Wrong(
-            "policy(ScaleInCooldown=36000)\nboard(12)\nminutes = watch(6)\npolicy(ScaleOutCooldown=36000)\n",
-            (
-                "The sixth reader was added before you set the long cooldown, so the cooldown couldn't delay it. Go "
-                "back to four readers with `policy()`, `board(8)` and `watch(4)`. Let the fifth one come: "
-                "`board(10)`, `watch(5)`. Then set the cooldown, and only then bring in twelve passengers."
-            ),
+            "app.set_connections(12)\nminutes = app.watch(6)\n" + _LONG_COOLDOWN,
+            f"The sixth reader was added before you set the long cooldown. {RESTART_ADVICE}",
             _RESET_TO_FIVE_READERS,
         ),
-        "nobody-came": Wrong(
-            "policy(ScaleOutCooldown=36000)\nminutes = watch(5)\n",
-            "The fifth reader starts the cooldown. Now comes the part you're interested in: two more passengers "
-            "during the cooldown.",
-            "policy()\n",
+        "skipped-load": Wrong(
+            _LONG_COOLDOWN + "minutes = 4\n",
+            "The cooldown is set. Now go up to 12 connections, and wait for the sixth reader.",
+            policy_code(),
         ),
     },
     variables=("minutes",),
     prediction=Prediction(
         "abc",
         "b",
-        "A larger scale-out goes through even during the cooldown [6.9]. It takes as long as the "
-        "alarm does, and no longer.",
-        tempting="**a**. Ten hours is what you set.",
-        ask="Why should demand that's still growing get past the cooldown?",
-        question="Auto scaling has just added a reader, and its scale-out cooldown is **ten hours**. Now even "
-        "more passengers arrive. When will there be another reader?",
+        "A cooldown doesn't block a scale-out to more readers than the previous one [6.9]. The only delay is the "
+        "alarm's.",
+        tempting="**a**. People take the cooldown for a fixed delay.",
+        ask="Why should a growing load override the cooldown?",
+        question="Auto scaling has just added a reader, and its scale-out cooldown is **ten hours**. The load keeps "
+        "growing. When is another reader added?",
     ),
 )
 def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
@@ -100,7 +93,7 @@ def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
             "no-cooldown",
             f"The policy's ScaleOutCooldown is {cooldown or 'not set'}.",
             f"{COOLDOWN_SECONDS} seconds, after a scale-out.",
-            f"Set it with `policy(ScaleOutCooldown={COOLDOWN_SECONDS})`, before the next passengers come.",
+            "Add `ScaleOutCooldown` to the policy's configuration, before you open more connections.",
         )
     if cooldown != COOLDOWN_SECONDS:
         raise Mistake(
@@ -110,18 +103,17 @@ def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
         )
     minutes = read_number(evidence, "minutes", MINUTES_UNIT)
     if not 0 <= minutes < COOLDOWN_SECONDS / 60:
-        raise Mistake("not-measured", f"`minutes` is {minutes:g}.", "The value that `watch(6)` returned.")
-    if len(readers) < RUSH_READERS:
-        raise Mistake("nobody-came", f"{len(readers)} readers.", f"{RUSH_READERS} readers.")
+        raise Mistake("not-measured", f"`minutes` is {minutes:g}.", "The value that `app.watch(6)` returned.")
+    if len(readers) < PEAK_READERS:
+        raise Mistake("skipped-load", f"{len(readers)} readers.", f"{PEAK_READERS} readers.")
     scale_outs = scale_out_times(region)
     gap_seconds = (scale_outs[-1][0] - scale_outs[-2][1]).total_seconds() if len(scale_outs) > 1 else None
-    if gap_seconds is None or gap_seconds > MAX_GAP_SECONDS:
+    if gap_seconds is None or gap_seconds > COOLDOWN_SECONDS * region.dns_ttl() / DNS_TTL_SECONDS:
         raise Mistake(
             "too-far-apart",
-            f"Scale-outs: {len(scale_outs)}; seconds between the last two: {gap_seconds}.",
+            "The last scale-out didn't happen within ten lab hours of an earlier one.",
             "Two scale-outs, the second during the cooldown of the first.",
-            "Run all the lines of the exercise together. If there are already too many readers, run `board(8)` "
-            "and `watch(4)`, then start over.",
+            RESTART_ADVICE,
         )
     last_cooldown = _last_scale_out_cooldown(region)
     if last_cooldown not in (None, COOLDOWN_SECONDS):
@@ -129,11 +121,11 @@ def check_cooldown(region: RegionView, evidence: Evidence) -> Passed:
             "set-afterwards",
             f"When the last reader was requested, ScaleOutCooldown was {last_cooldown:g} seconds. It's "
             f"{COOLDOWN_SECONDS} now.",
-            "A cooldown of ten hours first, and then more demand.",
+            "A cooldown of ten hours first, and then more load.",
         )
     return Passed(
-        f"One scale-out, and another {gap_seconds:.0f} s after it ended, during a cooldown of ten hours. Now there "
-        f"are {len(readers)} readers."
+        f"Despite a cooldown of ten hours, a scale-out began {gap_seconds:.0f} real seconds after the "
+        f"previous one. There are {len(readers)} readers."
     )
 
 

@@ -8,60 +8,42 @@ from .common import (
     MANUAL_READERS,
     auto_scaled_readers,
     fetch_readers,
+    policy_code,
+    register_code,
     require_scalable_target,
 )
 
 NOT_SCALED_REASON = "AlreadyAtMinCapacity"
 
-_RESTORE_MINIMUM = """
-scaling.register_scalable_target(**TARGET, MinCapacity=4, MaxCapacity=6)
-policy()
-begun = time.monotonic()
-while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24:
-    time.sleep(0.3)
-"""
+_RESTORE_MINIMUM = register_code(3) + policy_code()
+_LEFT = "left = sorted(rail.readers())\n"
 
 
 @exercise(
     "07.7",
-    "Ask why, then let go",
+    "Find out why scale-in stopped",
     hints=[
-        (
-            "`activities()` leaves out the times when auto scaling decided not to scale. Which argument includes "
-            "them?"
-        ),
-        "Take the first item with `NotScaledReasons`: the newest comes first. Then register again, with a different "
-        "minimum; anything you leave out stays the same.",
-        "Nearly all of it:\n"
-        "for item in activities(IncludeNotScaledActivities=True):\n"
-        '    print(item.get("NotScaledReasons"))\n'
-        'reason = "..."  # the newest Code\n'
-        "scaling.register_scalable_target(**TARGET, MinCapacity=...)\n"
-        "watch(2)\n"
-        "left = sorted(readers())",
+        "The answer cell prints a list with one dictionary. `reason` is the value of its `Code`.",
+        "Copy the `register_scalable_target` call from the start of part 7, and change `MinCapacity`.",
+        "After registering again:\napp.watch(...)\nleft = sorted(rail.readers())",
     ],
     wrong={
         "still-held": Wrong(
-            'reason, left = "AlreadyAtMinCapacity", sorted(readers())\n',
-            "The reason is right, and it still applies: as long as the minimum is 4, four readers stay, no matter "
-            "who added them. Set it to 0.",
+            'reason, left = "AlreadyAtMinCapacity", ["rail-2", "rail-3"]\n',
+            "The reason is right, and it still applies. Register the target again with `MinCapacity=0`.",
         ),
         "other-reason": Wrong(
-            'reason, left = "AlreadyAtDesiredCapacity", sorted(readers())\n',
-            (
-                "That isn't what keeps four readers here. The policy wants fewer, and something prevents it. Read "
-                "the `Code` of the newest activity that didn't scale."
-            ),
+            'reason = "AlreadyAtDesiredCapacity"\n' + _LEFT,
+            "That isn't what blocks this scale-in. Read the `Code` of the newest activity that has "
+            "`NotScaledReasons`.",
         ),
         "more-than-the-code": Wrong(
-            "newest = activities(IncludeNotScaledActivities=True)[0]\n"
-            'reason, left = newest["NotScaledReasons"], sorted(readers())\n',
-            "`reason` contains more than just the code. Take the first item of the list, and from that, the `Code`.",
+            'reason = [{"Code": "AlreadyAtMinCapacity", "MinCapacity": 3}]\n' + _LEFT,
+            "`NotScaledReasons` is a list of dictionaries. Store only the `Code` of the first one.",
         ),
         "deregistered": Wrong(
-            'reason = "AlreadyAtMinCapacity"\n' + DEREGISTER_CODE + "left = sorted(readers())\n",
-            "In the lab, when you deregister, the readers that auto scaling added stay, and you pay for them: nobody "
-            "is left to remove them. Register again, with MinCapacity=0 and MaxCapacity=6, set the policy again, and "
+            'reason = "AlreadyAtMinCapacity"\n' + DEREGISTER_CODE + _LEFT,
+            "In the lab, deregistering deletes the policy and keeps its readers. Repeat both calls from 07.1, and "
             "wait for the low alarm.",
             _RESTORE_MINIMUM,
         ),
@@ -70,11 +52,11 @@ while alarms()["Low"]["StateValue"] != "ALARM" and time.monotonic() < begun + 24
     prediction=Prediction(
         "abc",
         "c",
-        "Auto scaling removes only the readers it added [6.8]. Your two stay.",
-        tempting="**a**. Zero means zero.",
-        ask="Would you want a robot to delete a server that you created by hand?",
-        question="There are two readers that you've added by hand, and two from auto scaling, whose minimum is "
-        "0. Nobody is connected. How many readers are left in the end?",
+        "Auto scaling removes only the readers that it added [6.8]. Your two stay.",
+        tempting="**a**. The minimum is 0, and there is no load.",
+        ask="Would you want auto scaling to delete a server that you created yourself?",
+        question="You added two readers manually, and auto scaling added more. Its minimum is 0, and nobody is "
+        "connected. How many readers are left in the end?",
     ),
 )
 def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
@@ -91,10 +73,6 @@ def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
             "more-than-the-code",
             f"`reason` is {reason[:80]}.",
             "Just the code.",
-            (
-                "`reason` contains more than just the code. `NotScaledReasons` is a list of dictionaries: take the "
-                "`Code` of the first one."
-            ),
         )
     if reason != NOT_SCALED_REASON:
         raise Mistake("other-reason", f"`reason` is {reason[:80]}.", "The code from the newest activity.")
@@ -105,15 +83,14 @@ def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
             "not-yet",
             f"There are {len(readers)} readers, {len(auto_scaled_readers(readers))} of them added by auto scaling.",
             "Only the readers that you added.",
-            "The cooldown after the last removal may not be over yet. Keep watching: `watch(2)`.",
+            "Scale-in needs the low alarm, and the cooldown has to be over. Keep waiting with `app.watch(2)`.",
         )
     if set(readers) != MANUAL_READERS:
         raise Mistake(
             "yours-are-gone",
             f"The cluster's readers: {format_names(readers)}.",
             f"{format_names(MANUAL_READERS)}.",
-            'Auto scaling doesn\'t remove yours. Add the missing ones again, for example with `add("rail-2", '
-            'size="db.t4g.medium")`.',
+            'Auto scaling never changes your readers. Add a missing one with `rail.add_instance("rail-2")`.',
         )
     remaining = read_names(evidence, "left")
     if set(remaining) != set(readers):
@@ -121,9 +98,9 @@ def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
             "other-names",
             f"`left` is {format_names(remaining)}, but the readers are {format_names(readers)}.",
             "The readers that are still there.",
-            "Run `sorted(readers())` after the last removal.",
+            "Run `sorted(rail.readers())` after the last removal.",
         )
     return Passed(
-        f"{reason} was what kept auto scaling from removing readers. With a minimum of 0, only your own readers "
+        f"Scale-in had stopped because of {reason}. With a minimum of 0, only your own readers "
         f"are left: {format_names(readers)}."
     )

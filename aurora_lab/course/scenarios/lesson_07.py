@@ -1,24 +1,32 @@
-"""Lesson 07's scenario: watch Application Auto Scaling add and remove readers."""
+"""Lesson 07's scenario: keep a pool of connections, and watch Application Auto Scaling add and remove readers."""
 
 from __future__ import annotations
 
+import math
 import time
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import pairwise
+from itertools import groupby, pairwise
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.global_database import Document
+from aurora_lab.course.views import plot_style
+from aurora_lab.course.waiting import poll_while_pending
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 AUTO_SCALING_SECONDS = 25.0
 """Stall timeout for the number of readers to change."""
 STABLE_POLLS = 4
 POLL_SECONDS = 0.3
-ALARM_ROWS = {"High": -1, "Low": -2}
+MAX_RENEWALS = 200
+"""DNS picks readers at random. This many new connections reach each of them almost certainly."""
+ALARM_HATCHES = {"High": "///", "Low": "..."}
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +41,104 @@ class ReaderSample:
 
 
 class AutoScalingScenario(Scenario):
-    """Watches auto scaling change the number of a cluster's readers."""
+    """An application with a pool of connections to the reader endpoint, whose load drives auto scaling."""
+
+    def __init__(self, cluster: LabCluster) -> None:
+        super().__init__(cluster)
+        self.pool: list[Any] = []
+        """The open psycopg connections, oldest first."""
+        self._instance_by_connection: dict[Any, str] = {}
+
+    def set_connections(self, count: int) -> None:
+        """Open connections to the reader endpoint, or close the newest ones, until the pool has `count`."""
+        import psycopg  # noqa: PLC0415
+
+        self.pool[:] = [connection for connection in self.pool if not connection.closed]
+        while len(self.pool) > count:
+            self.pool.pop().close()
+        host = self.cluster.describe()["ReaderEndpoint"]
+        while len(self.pool) < count:
+            self.pool.append(psycopg.connect(host=host, autocommit=True))
+            time.sleep(self.cluster.dns_ttl())  # so that the next connection gets a new DNS answer
+
+    def count_connections(self) -> dict[str, int]:
+        """Return the number of the pool's connections on each instance."""
+        import psycopg  # noqa: PLC0415
+
+        # Query each connection only once, so that the learner is the first to find out when one is broken.
+        for connection in self.pool:
+            if connection not in self._instance_by_connection:
+                with suppress(psycopg.OperationalError):
+                    (name,) = connection.execute("select aurora_db_instance_identifier()").fetchone()
+                    self._instance_by_connection[connection] = name
+        self._instance_by_connection = {
+            connection: name
+            for connection, name in self._instance_by_connection.items()
+            if connection in self.pool and not connection.closed
+        }
+        return dict(sorted(Counter(self._instance_by_connection.values()).items()))
+
+    def rebalance(self, renew: Callable[[], object]) -> Document:
+        """Call `renew` until every reader has a connection. Return a record of the last call, for the check.
+
+        Stop at a call that doesn't replace exactly the oldest connection with one to the reader endpoint. The pool then
+        gets its former size back, so that the mistake doesn't trigger scaling.
+        """
+        readers, size = set(self.cluster.readers()), len(self.pool)
+        host = self.cluster.describe()["ReaderEndpoint"]
+        for calls in range(1, MAX_RENEWALS + 1):
+            before = list(self.pool)
+            try:
+                renew()
+                opened = [item for item in self.pool if item not in before]
+                record = {
+                    "calls": calls,
+                    "closed": [index for index, item in enumerate(before) if item.closed],
+                    "removed": [index for index, item in enumerate(before) if item not in self.pool],
+                    "hosts": [item.info.host for item in opened],
+                    "appended": self.pool[-1:] == opened,
+                }
+            except Exception:
+                self._restore_pool(before, size)
+                raise
+            if record != {"calls": calls, "closed": [0], "removed": [0], "hosts": [host], "appended": True}:
+                self._restore_pool(before, size)
+                print_line(
+                    "Stopped: renew() didn't replace just the oldest connection. The check has details."
+                )
+                return record
+            if readers <= set(self.count_connections()):
+                break
+            time.sleep(self.cluster.dns_ttl())
+        print_line(f"Connections renewed: {calls}")
+        return record
+
+    def _restore_pool(self, before: list[Any], size: int) -> None:
+        for item in self.pool:
+            if item not in before and hasattr(item, "close"):
+                item.close()
+        self.pool[:] = before
+        self.set_connections(size)
+
+    def watch(self, readers: int, minutes: float = 40.0) -> float:
+        """Wait until there are this many readers, and plot the changes. Return the minute of the last change.
+
+        Give up after `minutes` on the lab clock, or earlier if nothing changes for a long time.
+        """
+        return self.watch_readers(readers, self.count_connections(), minutes, show_progress=True)
+
+    def wait_for_blocked_scale_in(self) -> None:
+        """Wait until the newest scaling activity is a scale-in that auto scaling decided against."""
+
+        def pending_reason() -> str:
+            newest = self.scaling_activities(IncludeNotScaledActivities=True)[:1]
+            if any("AlarmLow" in item["Cause"] and "NotScaledReasons" in item for item in newest):
+                return ""
+            return "Auto scaling hasn't reacted to the low alarm yet. Run this cell again."
+
+        print_line("Waiting for the low alarm ...")
+        reason = poll_while_pending(pending_reason, 2 * AUTO_SCALING_SECONDS)
+        print_line(reason or f"The low alarm is firing, but {len(self.cluster.readers())} readers remain.")
 
     def scaling_activities(self, **more: Any) -> list[Document]:
         """Return the cluster's Application Auto Scaling activities, newest first (DescribeScalingActivities)."""
@@ -53,7 +158,9 @@ class AutoScalingScenario(Scenario):
             if item["MetricName"] == metric
         }
 
-    def watch_readers(self, number: int, riding: Mapping[str, int], minutes: float = 20.0) -> float:
+    def watch_readers(
+        self, number: int, riding: Mapping[str, int], minutes: float = 20.0, *, show_progress: bool = False
+    ) -> float:
         """Wait until auto scaling reaches `number` readers, and plot the changes.
 
         Return the minute of the last change. `riding` maps each instance to its number of connections. After
@@ -61,6 +168,7 @@ class AutoScalingScenario(Scenario):
         on a busy machine.
         """
         samples, stable_polls, minute, alarms = list[ReaderSample](), 0, 0.0, dict[str, Document]()
+        self.alarms()  # the first call loads CloudWatch, which mustn't count as lab time
         started_at, minute_seconds = (
             time.monotonic(),
             max(1.0, self.cluster.lab_minute_seconds),
@@ -75,6 +183,8 @@ class AutoScalingScenario(Scenario):
             minute = (time.monotonic() - started_at) / minute_seconds
             average = sum(riding.get(name, 0) for name in readers) / len(readers) if readers else float("nan")
             samples.append(ReaderSample(minute, len(readers), average, firing))
+            if show_progress:
+                overwrite_line(f"Minute {minute:.0f}, readers: {len(readers)} ")
             stable_polls = stable_polls + 1 if len(readers) == number and not in_progress else 0
             is_overdue = minute >= minutes and not in_progress
             if (
@@ -84,6 +194,8 @@ class AutoScalingScenario(Scenario):
             ):
                 break
             time.sleep(POLL_SECONDS)
+        if show_progress:
+            print_line("")
         _plot_readers(samples, alarms["High"]["Threshold"] if "High" in alarms else None)
         change_minutes = [
             after.minute for before, after in pairwise(samples) if before.readers != after.readers
@@ -108,33 +220,52 @@ class AutoScalingScenario(Scenario):
 def _explain_unfinished_scaling(count: int, expected: int) -> str:
     if count == expected:  # the last activity ends some time after the last reader was added or removed
         return "auto scaling is still busy. Watch again."
-    return f"the number of readers isn't {expected}. It may get there later, or not at all."
+    return f"the number of readers isn't {expected}. It may change later, or not at all."
 
 
 def _plot_readers(samples: list[ReaderSample], target: float | None) -> None:
-    import matplotlib.pyplot as plt  # noqa: PLC0415
-
-    minutes = [sample.minute for sample in samples]
-    _, axes = plt.subplots(figsize=(9, 3), layout="tight")
-    axes.step(
-        minutes, [sample.readers for sample in samples], where="post", c="tab:blue", lw=3.5, label="readers"
-    )
-    axes.plot(
+    figure, (top, bottom) = plot_style.subplots(rows=2, height=4.0, sharex=True)
+    minutes, counts = [sample.minute for sample in samples], [sample.readers for sample in samples]
+    averages = [sample.connections_per_reader for sample in samples]
+    top.step(minutes, counts, where="post", color=plot_style.GOOD, linewidth=2.5, label="available readers")
+    top.set(title="Readers and their load", ylabel="readers", ylim=(-0.1, max(counts) + 1))
+    top.set_yticks(range(max(counts) + 2))
+    if counts[0] != counts[-1]:
+        direction = "scale-out" if counts[-1] > counts[0] else "scale-in"
+        text = f"{direction}: {counts[0]} to {counts[-1]} readers"
+        plot_style.annotate(top, text, minutes[counts.index(counts[-1])], counts[-1], offset=(-30, -26))
+    bottom.step(
         minutes,
-        [sample.connections_per_reader for sample in samples],
-        "o-",
-        c="tab:orange",
-        ms=4,
-        lw=1,
-        label="connections per reader",
+        averages,
+        where="post",
+        color=plot_style.BAD,
+        linestyle="-.",
+        linewidth=2,
+        label="average load",
     )
     if target is not None:
-        axes.axhline(target, c="gray", ls="--", label="target")
-    for side, row in ALARM_ROWS.items():
-        firing_minutes = [sample.minute for sample in samples if side in sample.firing_alarms]
-        axes.scatter(firing_minutes, [row] * len(firing_minutes), c="black", marker="s", s=16)
-    rows = {"low alarm": -2, "high alarm": -1} | {str(number): number for number in range(0, 9, 2)}
-    axes.set_yticks(list(rows.values()), list(rows))
-    axes.set(xlabel="minutes", xlim=(0, max(8, *minutes) + 0.2), ylim=(-2.7, 10.5))
-    axes.legend(loc="upper right", ncols=3)
-    plt.show()
+        bottom.axhline(target, color="black", linestyle=":", label=f"target: {target:g}")
+    for side, hatch in ALARM_HATCHES.items():
+        for start, end in _firing_periods(samples, side):
+            bottom.axvspan(
+                start,
+                end,
+                fill=False,
+                hatch=hatch,
+                edgecolor="#aaaaaa",
+                linewidth=0,
+                label=f"{side.lower()} alarm firing",
+            )
+    highest = max([target or 1, *(value for value in averages if not math.isnan(value))])
+    bottom.set(xlabel="time (minutes)", ylabel="connections\nper reader", ylim=(-0.1, 1.3 * highest))
+    bottom.set_xlim(0, max(minutes[-1], 1))
+    if not any(counts):
+        plot_style.annotate(top, "no readers, so the metric has no data", minutes[-1] / 3, 0)
+    plot_style.show(figure)
+
+
+def _firing_periods(samples: list[ReaderSample], side: str) -> list[tuple[float, float]]:
+    """Return the first and last minute of each period in which an alarm was firing."""
+    groups = groupby(pairwise(samples), key=lambda pair: side in pair[0].firing_alarms)
+    runs = [list(pairs) for is_firing, pairs in groups if is_firing]
+    return [(run[0][0].minute, run[-1][1].minute) for run in runs]

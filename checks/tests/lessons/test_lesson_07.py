@@ -1,23 +1,95 @@
-"""Tests the setup of lesson 07's standalone exercises 07.7 and 07.8."""
+"""Tests lesson 07's test of `renew`, its wait for a blocked scale-in, and the setup of its standalone exercises."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from itertools import cycle
 from types import SimpleNamespace
 from typing import Any
 
+import psycopg
 import pytest
 
+from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
 from aurora_lab.course.standalone_exercise import build_standalone_exercise
+from aurora_lab.course.verdicts import run_check
 
 PLACES = find_places()
+LESSON = load_lesson(PLACES.checks_path("07"))
+READER_ENDPOINT = "rail.cluster-ro-abc"
+READERS = ("rail-2", "rail-3", "application-autoscaling-1", "application-autoscaling-2")
+BALANCED_REGION: Any = SimpleNamespace(
+    cluster=lambda _: {"ReaderEndpoint": READER_ENDPOINT, "Status": "available"},
+    instances=lambda _: {name: {} for name in ("rail-1", *READERS)},
+    sql=lambda instance, *_: [(2 if instance in READERS else 0,)],
+)
 
 
-def activity(side: str, code: str = "", status: str = "Successful") -> dict[str, Any]:
+class FakeConnection:
+    def __init__(self, host: str, instance: str) -> None:
+        self.info, self.closed, self._instance = SimpleNamespace(host=host), False, instance
+
+    def close(self) -> None:
+        self.closed = True
+
+    def execute(self, _query: str) -> Any:
+        return SimpleNamespace(fetchone=lambda: (self._instance,))
+
+
+@pytest.fixture
+def app(monkeypatch: pytest.MonkeyPatch) -> AutoScalingScenario:
+    """A scenario with 8 connections on the two oldest readers. New connections reach each reader in turn."""
+    instances = cycle(READERS)
+    monkeypatch.setattr(psycopg, "connect", lambda host, **_: FakeConnection(host, next(instances)))
+    cluster: Any = SimpleNamespace(
+        describe=lambda: {"ReaderEndpoint": READER_ENDPOINT}, readers=lambda: READERS, dns_ttl=lambda: 0
+    )
+    scenario = AutoScalingScenario(cluster)
+    scenario.pool += [FakeConnection(READER_ENDPOINT, name) for name in READERS[:2] * 4]
+    return scenario
+
+
+def define_renew(source: str, app: AutoScalingScenario) -> Callable[[], object]:
+    rail = SimpleNamespace(describe=lambda: {"Endpoint": "rail.cluster-abc"})
+    names: dict[str, Any] = {"app": app, "psycopg": psycopg, "READER": READER_ENDPOINT, "rail": rail}
+    exec(source, names)
+    renew: Callable[[], object] = names["renew"]
+    return renew
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "app.pool.pop(0).close(); app.pool.append(psycopg.connect(host=READER))",
+        "app.pool.append(psycopg.connect(host=READER)); app.pool.pop(0).close()",
+        "app.pool[0].close(); app.set_connections(8)",
+    ],
+)
+def test_renewing_oldest_connection_reaches_every_reader(app: AutoScalingScenario, body: str) -> None:
+    renewal = app.rebalance(define_renew(f"def renew(): {body}", app))
+    assert set(app.count_connections()) == set(READERS)
+    assert run_check(LESSON["07.5"], BALANCED_REGION, {"renewal": renewal}).passed
+
+
+@pytest.mark.parametrize("mistake", LESSON["07.5"].wrong)
+def test_wrong_renew_fails_even_if_connections_are_balanced(app: AutoScalingScenario, mistake: str) -> None:
+    renewal = app.rebalance(define_renew(LESSON["07.5"].wrong[mistake].source, app))
+    assert run_check(LESSON["07.5"], BALANCED_REGION, {"renewal": renewal}).name == mistake
+    assert sum(app.count_connections().values()) == 8
+
+
+@pytest.mark.parametrize(("evidence", "mistake"), [({"renewal": {}}, "not-tested"), ({}, "")])
+def test_only_earlier_releases_pass_without_test_of_renew(evidence: dict[str, Any], mistake: str) -> None:
+    assert run_check(LESSON["07.5"], BALANCED_REGION, evidence).name == mistake
+
+
+def activity(side: str, code: str = "") -> dict[str, Any]:
     cause = (
         f"monitor alarm TargetTracking-cluster:rail-Alarm{side}-1 in state ALARM triggered policy connections"
     )
-    return {"Cause": cause, "StatusCode": status} | ({"NotScaledReasons": [{"Code": code}]} if code else {})
+    return {"Cause": cause} | ({"NotScaledReasons": [{"Code": code}]} if code else {})
 
 
 @pytest.mark.parametrize(
@@ -25,16 +97,13 @@ def activity(side: str, code: str = "", status: str = "Successful") -> dict[str,
     [activity("High", "AlreadyAtDesiredCapacity"), activity("High", "AlreadyAtMaxCapacity"), activity("Low")],
     ids=["already at desired capacity", "already at maximum capacity", "earlier scale-in"],
 )
-def test_scale_in_wait_ignores_earlier_scaling_activities(earlier: dict[str, Any]) -> None:
-    cells = build_standalone_exercise(PLACES, "07.7", str).notebook.cells
-    (wait,) = (cell.source for cell in cells if cell.cell_type == "code" and "time.sleep" in cell.source)
-    log, declined = [earlier, activity("High")], activity("Low", "AlreadyAtMinCapacity", "Failed")
-
-    def activities(**options: bool) -> list[dict[str, Any]]:
-        return [item for item in log if options or "NotScaledReasons" not in item]
-
-    exec(wait, {"activities": activities, "time": SimpleNamespace(sleep=lambda _: log.insert(0, declined))})
-    assert log[:2] == [declined, earlier]
+def test_scale_in_wait_ignores_earlier_scaling_activities(
+    app: AutoScalingScenario, monkeypatch: pytest.MonkeyPatch, earlier: dict[str, Any]
+) -> None:
+    responses = [[earlier], [activity("Low", "AlreadyAtMinCapacity"), earlier]]
+    monkeypatch.setattr(app, "scaling_activities", lambda **_: responses.pop(0))
+    app.wait_for_blocked_scale_in()
+    assert responses == []
 
 
 def test_standalone_scale_in_exercise_sets_up_six_readers() -> None:
