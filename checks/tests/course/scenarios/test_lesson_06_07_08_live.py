@@ -135,6 +135,6 @@ def test_serverless_scenario_scales_up_under_load_then_pauses(
     serverless.wait_until_paused(name)
     serverless.print_pause_events(name)
     output = capsys.readouterr().out
-    assert f"Asleep: {name}" in output
+    assert f"Paused: {name}" in output
     assert "Successfully paused the DB instance." in output
     ferry.delete()
