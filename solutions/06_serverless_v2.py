@@ -7,12 +7,11 @@
 #     title: Serverless v2
 #     minutes: 60
 #     objectives:
-#       - choose a range of ACUs, and understand the errors when one is refused
-#       - say how fast capacity grows, and read it from CloudWatch
-#       - say what depends on the maximum, which readers follow the writer, and what that costs
-#       - say when a cluster pauses, what wakes it, what keeps it awake, and how patient a client must be
-#       - calculate the bill as an area, and know when provisioned is cheaper
-#     when_late: Skip 06.3 and 06.6. Nothing else needs them.
+#       - choose a capacity range, and read an instance's capacity from CloudWatch
+#       - predict the connection limit, and which readers scale with the writer
+#       - explain when a cluster pauses and resumes, and choose a connection timeout
+#       - calculate when serverless is cheaper than a provisioned instance
+#     when_late: Skip 06.3 and 06.6. Nothing later depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -20,73 +19,56 @@
 # ---
 
 # %% [markdown] picture="06_the_curve.png"
-# ## Pay for the curve
+# ## Pay for the capacity that you use
 #
-# ![Capacity over a day: zero while paused, up at once when load arrives, down in steps, never above the maximum; the
-# area below is what is billed](attachment:06_the_curve.png)
+# ![Capacity over a day: zero while paused, rising quickly under load, falling in steps, and never above the maximum. The
+# area under the curve is billed](attachment:06_the_curve.png)
 #
-# A ferry sells tickets. Most of the day, nobody buys one; half an hour before it leaves, everyone does. An ordinary
-# instance class has one size, day and night. An instance with the class `db.serverless` is as large as its load
-# requires. Its capacity is measured in **ACUs** (Aurora capacity units), each with about 2 GiB of memory and matching
-# CPU [5.1].
+# A ferry company sells most of its tickets just before each departure. A **provisioned** instance has the same size all
+# day. A **serverless** instance grows and shrinks with its load. Its capacity is measured in **ACUs** (Aurora capacity
+# units). One ACU is about 2 GiB of memory, with matching CPU [5.1].
 #
-# AWS now calls it "Aurora serverless" [13.17]; in the API, it's `ServerlessV2`.
+# AWS now calls this "Aurora serverless" [13.17], but the API still says `ServerlessV2`.
+#
+# The first cell sets the database login. `app` simulates the ticket app's load.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 06.1 | 06.2 | 06.3 | 06.4 | 06.5 | 06.6 | 06.7 | 06.8 |
+# |---|---|---|---|---|---|---|---|---|
+# | minutes | 8 | 9 | 7 | 8 | 9 | 6 | 6 | 7 |
 
 # %%
 import os
 import time
-from datetime import UTC, datetime
-from itertools import pairwise
+from datetime import UTC, datetime, timedelta
 
 import boto3
-import matplotlib.pyplot as plt
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_06 import ServerlessScenario
 
 os.environ.update(PGUSER="purser", PGPASSWORD="gang-way-16", PGDATABASE="ferry")
 rds = boto3.client("rds")
-ferry = lab.cluster("ferry")  # the lab's tools for this cluster
-settle, curve, calm = ferry.settle, ferry.curve, ferry.calm
-diary, until_asleep = ferry.diary, ferry.until_asleep
-lab.clock(50)  # the last cells set it back
+cloudwatch = boto3.client("cloudwatch")
+ferry = lab.cluster("ferry")
+app = ServerlessScenario(ferry)
+
+lab.clock(50)  # time passes 50 times faster than on AWS
 MINUTE = lab.minute()
-print("Here, one AWS minute takes", MINUTE, "seconds.")
+print("One lab minute takes", MINUTE, "seconds.")
 
 # %% [markdown]
-# ## 1 · The range
+# ## 1 · The capacity range
 #
-# You set a minimum and a maximum capacity for the **cluster**, and each of its serverless instances moves within that
-# range on its own [5.1]. `try_range` tries to create a cluster, and prints the error if there is one.
-
-
-# %%
-def try_range(name, **scaling):
-    try:
-        made = rds.create_db_cluster(
-            DBClusterIdentifier=name,
-            Engine="aurora-postgresql",
-            DatabaseName="ferry",
-            MasterUsername="purser",
-            MasterUserPassword="gang-way-16",
-            ServerlessV2ScalingConfiguration=scaling,
-        )["DBCluster"]
-        print("created:", made["ServerlessV2ScalingConfiguration"], made["EngineMode"])
-        rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=name)
-    except rds.exceptions.ClientError as error:
-        print("refused:", error.response["Error"]["Message"])
-
-
-try_range("ferry", MinCapacity=0.3, MaxCapacity=8)
-try_range("ferry", MinCapacity=0.5, MaxCapacity=0.5)
-try_range("ferry", MinCapacity=8, MaxCapacity=4)
-
-# %% [markdown]
-# **Predict.** Next, you try `MinCapacity=0.5, MaxCapacity=32, SecondsUntilAutoPause=600`. What happens?
+# You set a minimum and a maximum for the **cluster**, in steps of 0.5 ACUs. Each of its serverless instances scales
+# within that range [5.1]. An idle instance can also **pause**.
 #
-# - **a** it's created, and will pause after 10 minutes without work
-# - **b** it's created, and the pause is ignored
-# - **c** it's refused
+# **Predict.** You ask for a range of 0.5 to 32 ACUs, and for a pause after 600 idle seconds. What happens?
+#
+# - **a** the cluster is created, and pauses after 10 idle minutes
+# - **b** the cluster is created, and the pause setting is ignored
+# - **c** the call is rejected
 
 # %% predict="06.1"
 choice = "?"
@@ -95,77 +77,95 @@ choice = "c"
 ### END SOLUTION
 lab.predict("06.1", choice)
 
+# %%
+try:
+    rds.create_db_cluster(
+        DBClusterIdentifier="ferry",
+        Engine="aurora-postgresql",
+        DatabaseName="ferry",
+        MasterUsername="purser",
+        MasterUserPassword="gang-way-16",
+        ServerlessV2ScalingConfiguration={
+            "MinCapacity": 0.5,
+            "MaxCapacity": 32,
+            "SecondsUntilAutoPause": 600,
+        },
+    )
+except rds.exceptions.ClientError as error:
+    print(error)
+lab.reveal("06.1")
+
 # %% [markdown]
 # ### 06.1 Choose a range
 #
-# 1. Try that range, with the name `ferry`, and read the result.
-# 2. Create the cluster `ferry` so that it **never pauses**, is **as small as possible** when nobody needs it, and can
-#    grow to **32 GiB** of memory.
+# Only a cluster with a minimum of 0 can pause [5.14].
 #
-# If you already created one with another range, delete it, and wait until it's gone:
-# `rds.delete_db_cluster(DBClusterIdentifier="ferry", SkipFinalSnapshot=True)`, and then
-# `rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="ferry")`.
+# 1. Copy the `create_db_cluster` call, and change its range. The cluster must **never pause**, be **as small as
+#    possible** when idle, and be able to grow to **32 GiB** of memory.
+# 2. Wait for it with `ferry.wait_until_available()`.
 
 # %% exercise="06.1"
 ### BEGIN SOLUTION
-try_range("ferry", MinCapacity=0.5, MaxCapacity=32, SecondsUntilAutoPause=600)
-try_range("ferry", MinCapacity=0.5, MaxCapacity=16)
+rds.create_db_cluster(
+    DBClusterIdentifier="ferry",
+    Engine="aurora-postgresql",
+    DatabaseName="ferry",
+    MasterUsername="purser",
+    MasterUserPassword="gang-way-16",
+    ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 16},
+)
+ferry.wait_until_available()
 ### END SOLUTION
 
 # %% check="06.1"
 lab.check("06.1")
 
 # %% [markdown]
-# To pause, a cluster needs a minimum of 0 [5.14].
-#
-# `try_range` also printed the engine mode, `provisioned`. The mode `serverless` was version 1, which is gone [5.1]
-# [5.23]. What makes an instance serverless is its **class**:
-
+# An instance is serverless if its class is `db.serverless`. Don't use `EngineMode="serverless"`: that was Serverless v1,
+# which AWS has retired [5.1] [5.23].
 
 # %%
-def add(name, tier=1):
-    """Create a serverless instance. If it's already there, change its tier."""
-    if name in ferry.instances():
-        about = {"DBInstanceIdentifier": name, "PromotionTier": tier}
-        rds.modify_db_instance(**about, ApplyImmediately=True)
-    else:
-        ferry.add(name, size="db.serverless", tier=tier)
-    settle()
-
-
-# This does nothing if you've solved 06.1.
+# The first line does nothing if you've solved 06.1.
 ferry.create(ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 16})
-add("ferry-1")
-cluster = rds.describe_db_clusters(DBClusterIdentifier="ferry")["DBClusters"][0]
-WRITER, READER = cluster["Endpoint"], cluster["ReaderEndpoint"]
+rds.create_db_instance(
+    DBInstanceIdentifier="ferry-1",
+    DBClusterIdentifier="ferry",
+    Engine="aurora-postgresql",
+    DBInstanceClass="db.serverless",
+)
+ferry.wait_until_available()
+WRITER = ferry.describe()["Endpoint"]
 lab.map()
 
 # %% [markdown]
-# ## 2 · A rush
+# ## 2 · Scaling under load
 #
-# `rush` sends two passengers who query the database as hard as they can, until an instance has grown. `calm` waits
-# until it's small again. `curve` asks CloudWatch for the capacity since a given time, and returns pairs: the seconds
-# since then, on your own clock, and the ACUs.
+# CloudWatch, AWS's monitoring service, records an instance's ACUs in the metric `ServerlessDatabaseCapacity` [5.21]. This
+# function reads a metric.
+
 
 # %%
-ferry.ask("""create table if not exists
-  rush (began timestamptz, ended timestamptz, asked text)""")
-
-
-def rush(host=None, seconds=5):
-    """Send passengers to the writer, or to another host. Returns the time they arrived."""
-    began = ferry.busy(host or WRITER, seconds)
-    ferry.ask("insert into rush values (%s, clock_timestamp(), %s)", began, host or WRITER)
-    return began
+def metric_values(instance, metric, since):
+    """Return a list with the metric's highest value in each minute."""
+    response = cloudwatch.get_metric_statistics(
+        Namespace="AWS/RDS",
+        MetricName=metric,
+        Dimensions=[{"Name": "DBInstanceIdentifier", "Value": instance}],
+        StartTime=since,
+        EndTime=datetime.now(UTC) + timedelta(seconds=2),
+        Period=1,  # use 60 on AWS
+        Statistics=["Maximum"],
+    )
+    return [point["Maximum"] for point in response["Datapoints"]]
 
 
 # %% [markdown]
-# **Predict.** The instance has 0.5 ACUs, the minimum. Now a load arrives that needs several times as much. When does it
-# get the capacity?
+# **Predict.** The instance is at its minimum of 0.5 ACUs. A load arrives that needs several times as much. When does the
+# instance scale up?
 #
-# - **a** within a second, while the queries run
-# - **b** in steps of 0.5, over minutes: that's the price of a low minimum
-# - **c** when the running queries have finished
+# - **a** within a second, while the queries are running
+# - **b** over several minutes, in steps of 0.5 ACUs
+# - **c** after the running queries have finished
 
 # %% predict="06.2"
 choice = "?"
@@ -175,73 +175,52 @@ choice = "a"
 lab.predict("06.2", choice)
 
 # %% [markdown]
-# ### 06.2 Measure it
+# ### 06.2 Measure the peak
 #
-# 1. `began = rush()`, then `calm("ferry-1")`.
-# 2. `peak`: the highest ACU value that `curve("ferry-1", began)` shows.
-# 3. `share`: what the metric `ACUUtilization` must have been at that peak, in percent. Decide **before** you look: is
-#    it a share of what the instance has, or of what it's allowed to have? The last lines plot the curve and print the
-#    metric.
+# 1. Run this code. It sends a burst of queries to the writer, and plots the capacity.
+#
+#    ```python
+#    began = app.run_load()
+#    app.wait_for_min_capacity()
+#    app.plot_capacity(began)
+#    ```
+#
+# 2. `peak`: the highest value in `metric_values("ferry-1", "ServerlessDatabaseCapacity", began)`.
+# 3. `share`: the highest value of the metric `ACUUtilization`. What is it a percentage of?
 
 # %% exercise="06.2"
-began = peak = share = ...
+peak = ...
+share = ...
 ### BEGIN SOLUTION
-began = rush()
-calm("ferry-1")
-peak = max(acus for _, acus in curve("ferry-1", began))
-share = 100 * peak / 16
+began = app.run_load()
+app.wait_for_min_capacity()
+app.plot_capacity(began)
+peak = max(metric_values("ferry-1", "ServerlessDatabaseCapacity", began))
+share = max(metric_values("ferry-1", "ACUUtilization", began))
 ### END SOLUTION
-if began is not ...:
-    ferry.draw(began, "ferry-1")
-    print("peak", peak, "share", share)
-    shares = [used for _, used in curve("ferry-1", began, metric="ACUUtilization")]
-    print("ACUUtilization was at most", max(shares))
+print("peak:", peak, "ACUs, utilization in percent:", share)
 
 # %% check="06.2"
 lab.check("06.2")
 
 # %% [markdown]
-# Capacity goes up at once [5.5], in place, and comes down gradually [5.6]. `ACUUtilization` is a share of the
-# **maximum** [5.21]: 100 % means the instance has everything the range allows.
+# Capacity rises quickly, without a restart, and falls gradually [5.6]. `ACUUtilization` is a percentage of the
+# **maximum** [5.21], so at 100%, the instance can't grow any further.
 #
-# "A low minimum means a slow ramp" was good advice until August 2026. A serverless cluster has a **platform version**,
-# and new clusters get the newest [5.4]. On versions 3 and 4, scaling up now starts with up to 16 ACUs within a second
-# [5.5]. On older ones, the step depends on the current capacity [5.6].
+# The speed depends on the cluster's **platform version**, the generation of AWS's infrastructure. New clusters get the
+# newest one [5.4]. Versions 3 and 4 add up to 16 ACUs within a second [5.5]. On older versions, a low minimum makes
+# scaling slower [5.6].
 
 # %% [markdown]
-# ## 3 · What doesn't scale
+# ## 3 · The connection limit
 #
-# The number of connections an instance accepts is set when it starts. It depends on the **maximum** [5.11]:
+# The limit on connections doesn't scale with the load. It depends on the **maximum** capacity [5.11]:
 #
-# | maximum, ACUs | 1 | 4 | 8 | 16 | 32 and above |
+# | maximum ACUs | 1 | 4 | 8 | 16 | 32 or more |
 # |---|---|---|---|---|---|
 # | `max_connections` | 189 | 823 | 1,669 | 3,360 | 5,000 |
-
-
-# %%
-def limit():
-    with psycopg.connect(host=WRITER) as desk:
-        return int(desk.execute("show max_connections").fetchone()[0])
-
-
-def give(minimum, maximum):
-    scaling = {"MinCapacity": minimum, "MaxCapacity": maximum}
-    rds.modify_db_cluster(
-        DBClusterIdentifier="ferry",
-        ServerlessV2ScalingConfiguration=scaling,
-        ApplyImmediately=True,
-    )
-    settle()
-
-
-def reboot():
-    rds.reboot_db_instance(DBInstanceIdentifier="ferry-1")
-    settle()
-
-
-# %% [markdown]
-# **Predict.** A new application will open up to 4,500 connections. You raise the maximum to 32 with `give(0.5, 32)`,
-# and then you reboot. What does `limit()` say?
+#
+# **Predict.** You change the range to 0.5 to 32 ACUs, and reboot the instance. What is `max_connections`?
 #
 # - **a** 5,000
 # - **b** 2,000
@@ -254,51 +233,64 @@ choice = "b"
 ### END SOLUTION
 lab.predict("06.3", choice)
 
+# %%
+rds.modify_db_cluster(
+    DBClusterIdentifier="ferry",
+    ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 32},
+    ApplyImmediately=True,
+)
+ferry.wait_until_available()
+rds.reboot_db_instance(DBInstanceIdentifier="ferry-1")
+ferry.wait_until_available()
+print(ferry.query("show max_connections"))
+lab.reveal("06.3")
+
 # %% [markdown]
-# ### 06.3 Forty-five hundred connections
+# ### 06.3 Allow 4,500 connections
 #
-# Find the smallest range where `limit()` is at least 4,500: the smallest maximum from the table, and the smallest
-# minimum that works with it. Use `give`, `reboot`, and `limit`.
-#
-# Look at `limit()` after every step, not just at the end.
+# A new application needs up to 4,500 connections. Set the cheapest range that allows them: the smallest suitable maximum
+# from the table, and the smallest minimum that works with it. Look at `max_connections` before and after you reboot.
 
 # %% exercise="06.3"
 ### BEGIN SOLUTION
-give(0.5, 32)
-reboot()
-print(limit(), "with a minimum of 0.5")
-give(1, 32)
-print(limit(), "with 1, before the reboot")
-reboot()
+rds.modify_db_cluster(
+    DBClusterIdentifier="ferry",
+    ServerlessV2ScalingConfiguration={"MinCapacity": 1, "MaxCapacity": 32},
+    ApplyImmediately=True,
+)
+ferry.wait_until_available()
+print(ferry.query("show max_connections"))
+rds.reboot_db_instance(DBInstanceIdentifier="ferry-1")
+ferry.wait_until_available()
 ### END SOLUTION
-print("max_connections:", limit())
+ferry.query("show max_connections")
 
 # %% check="06.3"
 lab.check("06.3")
 
 # %% [markdown]
-# There are two traps. With a minimum of 0 or 0.5, the limit is capped at 2,000. And the limit is static: it doesn't
-# change until you reboot [5.11]. The higher minimum also has a price: at 1 instead of 0.5, every quiet hour costs twice
-# as much.
-#
-# Now go back to the small range.
+# A new range applies immediately, but the connection limit changes only at the next reboot [5.11]. The higher minimum
+# also doubles the cost of each idle hour, so go back to the smaller range.
 
 # %%
-give(0.5, 16)
-reboot()
-print("max_connections:", limit())
+rds.modify_db_cluster(
+    DBClusterIdentifier="ferry",
+    ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 16},
+    ApplyImmediately=True,
+)
+ferry.wait_until_available()
 
 # %% [markdown]
-# ## 4 · Readers that follow
+# ## 4 · Serverless readers
 #
-# You're adding two readers. `ferry-2` keeps the API's default, tier 1 [4.11]; `ferry-3` will get tier 15. (The tier
-# says who takes over from the writer: the lowest number goes first.) Then passengers rush to the **writer**. Nobody
-# queries the readers.
+# A reader's **promotion tier** is its priority in a failover: the lowest tier takes over first. The API's default is
+# tier 1 [4.11].
 #
-# **Predict.** Which instances grow?
+# **Predict.** The reader `ferry-2` is in tier 1, and `ferry-3` is in tier 15. Only the writer, `ferry-1`, gets any load.
+# Which instances scale up?
 #
-# - **a** only `ferry-1`: each instance scales with its own load
-# - **b** all three: the range belongs to the cluster
+# - **a** only `ferry-1`
+# - **b** all three
 # - **c** `ferry-1` and `ferry-2`
 
 # %% predict="06.4"
@@ -309,56 +301,61 @@ choice = "c"
 lab.predict("06.4", choice)
 
 # %%
-FLEET = ("ferry-1", "ferry-2", "ferry-3")
-for name in FLEET[1:]:
-    add(name)
-calm(*FLEET)  # a new instance has work to do
+ferry.add_instance("ferry-2", size="db.serverless")
+ferry.add_instance("ferry-3", size="db.serverless")
+app.wait_for_min_capacity()
 
 # %% [markdown]
-# ### 06.4 Who follows whom?
+# ### 06.4 Compare two tiers
 #
-# 1. Both readers have tier 1 now. Use `add("ferry-3", tier=15)` to change `ferry-3`.
-# 2. Send a rush to the writer, and store its start time in `began`. Then `calm` all three.
-# 3. `peaks`: a dictionary with the highest ACU value of each of the three since then.
+# 1. Both readers are in tier 1 now. Move `ferry-3` to tier 15:
+#
+#    ```python
+#    rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=..., ApplyImmediately=True)
+#    ferry.wait_until_available()
+#    ```
+#
+# 2. Run the three lines from step 1 of 06.2 again.
+# 3. Store each instance's highest capacity in the dictionary `peaks`, as in `peaks["ferry-1"] = max(...)`.
 
 # %% exercise="06.4"
 peaks = {}
 ### BEGIN SOLUTION
-add("ferry-3", tier=15)
-began = rush()
-calm(*FLEET)
-peaks = {name: max(acus for _, acus in curve(name, began)) for name in FLEET}
+rds.modify_db_instance(
+    DBInstanceIdentifier="ferry-3", PromotionTier=15, ApplyImmediately=True
+)
+ferry.wait_until_available()
+began = app.run_load()
+app.wait_for_min_capacity()
+app.plot_capacity(began)
+for name in ["ferry-1", "ferry-2", "ferry-3"]:
+    peaks[name] = max(metric_values(name, "ServerlessDatabaseCapacity", began))
 ### END SOLUTION
-if peaks:
-    ferry.draw(began, *FLEET)
 print(peaks)
 
 # %% check="06.4"
 lab.check("06.4")
 
 # %% [markdown]
-# A reader in tier 0 or 1 has to be able to take over at once, so it's always at least as large as the writer [5.8]. The
-# default tier is 1, so if you add a reader without thinking about it, you pay twice [5.9]. A reader in tiers 2 to 15
-# follows its own load. It's cheaper, but if it's promoted, it has to grow first.
+# A reader in tier 0 or 1 must be ready to take over, so it's always at least as large as the writer [5.8]. With the
+# default tier, an idle reader therefore costs as much as the writer [5.9]. A reader in tiers 2 to 15 scales with its own
+# load. That's cheaper, but it has to scale up after a failover.
 
 # %% [markdown] tags=["instructor"]
-# **06.4, 6 minutes.** Ask who would put all readers in tier 15, and what that means for lesson 08: after a failover,
-# the new writer starts small. On platform versions 3 and 4, that matters less [5.5].
+# **06.4.** Ask who would put all readers in tier 15. After a failover, the new writer would start small. On platform
+# versions 3 and 4, that matters less [5.5].
 
 # %% [markdown]
-# ## 5 · Asleep
+# ## 5 · Pause and resume
 #
-# With a minimum of 0, an instance that nobody is connected to is **paused**, after 300 seconds unless you choose
-# another time [5.14]. While it's paused, its capacity is 0, and so is its price. You still pay for the volume [5.16].
+# With a minimum of 0, an instance pauses after 300 seconds without connections, by default [5.14]. While it's paused, you
+# pay only for storage and backups [5.16].
 #
-# `diary` shows what the event log says about pausing, and `until_asleep` waits until the instances have paused.
-
-# %% [markdown]
-# **Predict.** Everything is asleep. Someone tries to log in as `purser` with a **wrong password**. What happens?
+# **Predict.** The cluster is paused. A client tries to log in with a **wrong password**. What happens?
 #
-# - **a** it's refused at once, and everything stays asleep
-# - **b** the client waits until an instance has resumed, and is then refused
-# - **c** the connection times out: a paused instance can't check a password
+# - **a** the login fails immediately, and the cluster stays paused
+# - **b** the writer resumes, and then the login fails
+# - **c** the connection times out
 
 # %% predict="06.5"
 choice = "?"
@@ -367,92 +364,80 @@ choice = "b"
 ### END SOLUTION
 lab.predict("06.5", choice)
 
-# %% [markdown]
-# ### 06.5 Put it to sleep, and knock
-#
-# 1. Let the cluster pause: `give(0, 16)`, and `until_asleep(*FLEET)`.
-# 2. Create a snapshot of `ferry`: `rds.create_db_cluster_snapshot`, with `DBClusterIdentifier`, and with `"night"` as
-#    the `DBClusterSnapshotIdentifier`. Does that wake anything up?
-# 3. `said = knock("wrong")`, and `diary(*FLEET)`.
-
-
 # %%
-knocks = {}  # when you knocked, and the answer
+login_attempts = {}  # the time and result of each attempt, for the check
 
 
-def knock(password="gang-way-16"):
-    """Connect to the writer endpoint. Returns its answer."""
-    begun, answer = datetime.now(UTC), "welcome"
+def try_login(password):
+    """Connect to the cluster endpoint. Return "connected", or the error."""
+    started = datetime.now(UTC)
     try:
         psycopg.connect(host=WRITER, password=password).close()
+        result = "connected"
     except psycopg.Error as error:
-        answer = str(error).splitlines()[0].split("FATAL: ")[-1].strip()
-    print(f"after {(datetime.now(UTC) - begun).total_seconds():.1f} s: {answer}")
-    knocks[begun.isoformat()] = answer
-    return answer
+        result = str(error).splitlines()[0].split("FATAL: ")[-1].strip()
+    print(f"After {(datetime.now(UTC) - started).total_seconds():.1f} s: {result}")
+    login_attempts[started.isoformat()] = result
+    return result
 
+
+# %% [markdown]
+# ### 06.5 Find out what resumes a cluster
+#
+# 1. Change the range to 0 to 16 ACUs with `modify_db_cluster`, as in part 3. Then run `app.wait_until_paused()`.
+# 2. Take a snapshot, which is a backup:
+#    `rds.create_db_cluster_snapshot(DBClusterIdentifier="ferry", DBClusterSnapshotIdentifier="night")`.
+# 3. Run `login_result = try_login("wrong")`.
+#
+# The cell's last line prints the pause and resume events.
 
 # %% exercise="06.5"
-said = ...
+login_result = ...
 ### BEGIN SOLUTION
-give(0, 16)
-until_asleep(*FLEET)
-rds.create_db_cluster_snapshot(
-    DBClusterSnapshotIdentifier="night",
+rds.modify_db_cluster(
     DBClusterIdentifier="ferry",
+    ServerlessV2ScalingConfiguration={"MinCapacity": 0, "MaxCapacity": 16},
+    ApplyImmediately=True,
 )
-said = knock("wrong")
-diary(*FLEET)
+app.wait_until_paused()
+rds.create_db_cluster_snapshot(
+    DBClusterIdentifier="ferry", DBClusterSnapshotIdentifier="night"
+)
+login_result = try_login("wrong")
+ferry.wait_until_available()
 ### END SOLUTION
+app.print_pause_events()
 
 # %% check="06.5"
 lab.check("06.5")
 
 # %% [markdown]
-# Any connection attempt wakes a paused instance, even with a wrong password, because only the instance itself can say
-# no [5.17]. So a monitor that "only checks the connection" keeps a cluster awake. A snapshot doesn't wake it [5.17].
+# A snapshot doesn't resume an instance. Any connection attempt does, because only a running instance can check a password
+# [5.17]. So a frequent health check keeps a cluster from pausing.
 #
-# Who woke up? The writer and its tier 1 reader, together. `ferry-3` didn't: a reader in tiers 2 to 15 can stay paused
-# on its own. Waking **that one** would wake the writer first [5.19].
+# The writer and the tier 1 reader pause and resume together. A reader in tiers 2 to 15, like `ferry-3`, can stay paused
+# [5.19].
 #
-# ## 6 · Sleepless
+# ## 6 · What prevents a pause
 #
-# The ferry has three programs. Read them.
-
+# Three programs run their last query of the day.
 
 # %%
-def website():
-    with psycopg.connect(host=WRITER, application_name="website") as session:
-        return session.execute("select count(*) from rush").fetchone()
+with psycopg.connect(host=WRITER, application_name="website") as website:
+    website.execute("select 1")
 
+kiosk = psycopg.connect(host=WRITER, application_name="kiosk", autocommit=True)
+kiosk.execute("select 1")
 
-class Tills:
-    """The tills keep one connection, so that the next ticket is sold quickly."""
-
-    def __init__(self):
-        about = {"application_name": "tills", "autocommit": True}
-        self.session = psycopg.connect(host=WRITER, **about)
-        self.session.execute("select 1")
-
-    def close(self):
-        self.session.close()
-
-
-def report():
-    with psycopg.connect(host=WRITER, application_name="report") as session:
-        return session.execute("select max(ended) from rush").fetchone()
-
-
-tills = Tills()
-print(website(), report())
+with psycopg.connect(host=WRITER, application_name="report") as report:
+    report.execute("select 1")
 
 # %% [markdown]
-# **Predict.** It's evening. All three have run their last query, and nobody needs the database anymore. When does
-# `ferry-1` pause?
+# **Predict.** No more queries arrive tonight. When does `ferry-1` pause?
 #
 # - **a** 5 minutes after the last query
 # - **b** never
-# - **c** after 5 minutes, and the tills' connection is cut
+# - **c** after 5 minutes, and it closes any open connections
 
 # %% predict="06.6"
 choice = "?"
@@ -462,68 +447,48 @@ choice = "b"
 lab.predict("06.6", choice)
 
 # %%
+print("Waiting for 8 lab minutes ...")
 time.sleep(8 * MINUTE)
-diary("ferry-1")
-SESSIONS = """select application_name, state, query from pg_stat_activity
-  where backend_type = 'client backend' and usename = 'purser'"""
-with psycopg.connect(host=WRITER, application_name="me") as desk:
-    print(*desk.execute(SESSIONS), sep="\n")
+app.print_pause_events("ferry-1")
+lab.reveal("06.6")
 
 # %% [markdown]
-# ### 06.6 Let it sleep
+# ### 06.6 Let it pause
 #
-# Eight minutes have passed, and `ferry-1` is still awake.
-#
-# 1. `culprit`: the program that keeps it awake: `"website"`, `"tills"` or `"report"`.
-# 2. Close its connection, and wait until `ferry-1` is asleep. Don't change the pause delay.
+# 1. Run the answer cell. It lists the open connections from PostgreSQL's view `pg_stat_activity`.
+# 2. `culprit`: the name of the program that prevents the pause.
+# 3. Call `close()` on its connection, and run `app.wait_until_paused("ferry-1")`.
 
 # %% exercise="06.6"
+connections = ferry.query("""
+    select application_name, state from pg_stat_activity
+    where usename = 'purser' and pid <> pg_backend_pid()""")
+print(connections)
+
 culprit = ...
 ### BEGIN SOLUTION
-culprit = "tills"
-tills.close()
-until_asleep("ferry-1")
+culprit = "kiosk"
+kiosk.close()
+app.wait_until_paused("ferry-1")
 ### END SOLUTION
 
 # %% check="06.6"
 lab.check("06.6")
 
 # %% [markdown]
-# An open connection counts, even if it's idle. So do RDS Proxy (AWS's connection pool between clients and the cluster),
-# logical replication, membership in a global database (lesson 10), and zero-ETL (a copy for analytics that AWS keeps up
-# to date) [5.18]. A connection pool that keeps idle connections is a bad fit for a cluster that's supposed to pause.
+# A connection pool that keeps idle connections open prevents pausing. So do RDS Proxy (AWS's managed connection pool),
+# logical replication, and membership in a global database (lesson 10) [5.18].
 #
-# ## 7 · The first client of the morning
+# ## 7 · Connection timeouts
 #
-# On AWS, it takes about 15 seconds to resume, and 30 or more after a pause of over 24 hours [5.15]. The first client
-# has to wait that long, if it can. `hang_up` doesn't wait: it knocks, and leaves as soon as `ferry-1` starts to resume.
-# You don't need to read its code.
-
-
-# %%
-import asyncio
-
-
-async def hang_up():
-    """Knock, and leave when it starts to resume. Returns the time you knocked."""
-    moment, before = datetime.now(UTC), len(ferry.events("ferry-1"))
-    attempt = asyncio.create_task(psycopg.AsyncConnection.connect(host=WRITER))
-    while len(ferry.events("ferry-1")) == before and not attempt.done():
-        await asyncio.sleep(0.02)
-    if attempt.cancel():
-        print("gone before it was awake")
-    else:
-        await attempt.result().close()
-        print("it was awake sooner than expected")
-    return moment.isoformat()
-
-
-# %% [markdown]
-# **Predict.** The client gives up after 10 seconds, and nobody else knocks. Is the cluster awake two minutes later?
+# On AWS, resuming takes about 15 seconds. After a pause of more than 24 hours, it takes 30 seconds or more [5.15].
 #
-# - **a** no: nobody is waiting anymore, so the resume is canceled
+# **Predict.** A client connects to a paused cluster, and times out after 10 seconds. Is the cluster running two minutes
+# later?
+#
+# - **a** no, the resume is canceled
 # - **b** yes
-# - **c** no: after a failed connection, it stays paused until someone starts it
+# - **c** no, someone has to start it
 
 # %% predict="06.7"
 choice = "?"
@@ -533,24 +498,27 @@ choice = "b"
 lab.predict("06.7", choice)
 
 # %% [markdown]
-# ### 06.7 How patient must a client be?
+# ### 06.7 Choose a timeout
 #
-# 1. The instance has to be asleep first: `until_asleep("ferry-1")`. (Did you skip 06.6? Then run `tills.close()` before
-#    that.)
-# 2. `moment = await hang_up()`. Wait two AWS minutes: `time.sleep(2 * MINUTE)`. Look at the log: `diary("ferry-1")`.
-#    Then `knock()`.
-# 3. `timeout`: the smallest of the four `SETTINGS` (in seconds, on AWS) that lets the **first** attempt get through on
-#    a Monday, after a weekend without passengers.
+# 1. Run this code. It simulates a client that gives up before the instance has resumed.
+#
+#    ```python
+#    app.wait_until_paused("ferry-1")
+#    moment = app.connect_and_give_up()
+#    time.sleep(2 * MINUTE)
+#    app.print_pause_events("ferry-1")
+#    ```
+#
+# 2. `timeout`: which of 5, 10, 20 and 60 seconds is the shortest timeout that lets the **first** attempt succeed on AWS,
+#    after an idle weekend?
 
 # %% exercise="06.7"
-SETTINGS = (5, 10, 20, 60)
-moment = timeout = ...
+timeout = ...
 ### BEGIN SOLUTION
-until_asleep("ferry-1")
-moment = await hang_up()
+app.wait_until_paused("ferry-1")
+moment = app.connect_and_give_up()
 time.sleep(2 * MINUTE)
-diary("ferry-1")
-knock()
+app.print_pause_events("ferry-1")
 timeout = 60
 ### END SOLUTION
 
@@ -558,37 +526,19 @@ timeout = 60
 lab.check("06.7")
 
 # %% [markdown]
-# Even a client that gives up has woken the cluster, so the next attempt finds it awake. That makes two kinds of good
-# clients: patient ones, and ones that try again. In libpq and psycopg, the setting is `connect_timeout`, in seconds.
+# The instance resumes even if the client has given up, so a later attempt succeeds. Give your clients a long timeout and
+# a retry [5.15]. In psycopg, that's `psycopg.connect(..., connect_timeout=60)`.
 #
-# ## 8 · The bill
+# ## 8 · The cost
 #
-# You're billed for ACU-hours, by the second [5.21]: the area under the curve. An ACU-hour costs 0.12 dollars
-# (us-east-1, 2026-07) [8.3]. A `db.r6g.large` has 16 GiB, as much as 8 ACUs, for 0.26 dollars an hour (2026-07) [5.24].
-
-# %%
-DAYS = {  # starting hour: ACUs. The last one ends at hour 24
-    "office": [(0, 0.5), (8, 8), (17, 0.5)],
-    "night batch": [(0, 0.5), (2, 8), (4, 0.5)],
-    "always 2": [(0, 2)],
-    "always 2.5": [(0, 2.5)],
-    "sleeps": [(0, 0), (10, 8), (16, 0)],
-    "ferry": [(0, 0.5), (6, 2), (7, 6), (7.5, 1), (12, 6), (13, 1), (18, 0.5)],
-}
-figure, panels = plt.subplots(1, 6, figsize=(11, 2), sharey=True, layout="constrained")
-for panel, (name, steps) in zip(panels, DAYS.items(), strict=True):
-    begins, acus = zip(*[*steps, (24, steps[-1][1])], strict=True)
-    panel.fill_between(begins, acus, step="post", alpha=0.6)
-    panel.set(title=name, xticks=(0, 12, 24))
-panels[0].set_ylabel("ACUs")
-plt.show()
-
-# %% [markdown]
-# **Predict.** The office needs 8 ACUs from 8 a.m. to 5 p.m., and 0.5 for the other 15 hours. Which is cheaper?
+# You pay for **ACU-hours**: the area under the capacity curve [5.21]. One ACU-hour costs \$0.12 (us-east-1, 2026-07)
+# [8.3]. A provisioned `db.r6g.large` has as much memory as 8 ACUs, and costs \$0.26 an hour [5.24].
 #
-# - **a** serverless: for 15 hours a day, it costs next to nothing
-# - **b** a `db.r6g.large`, day and night
-# - **c** about the same
+# **Predict.** An office needs 8 ACUs from 8 a.m. to 5 p.m., and 0.5 ACUs for the other 15 hours. Which is cheaper?
+#
+# - **a** serverless
+# - **b** a `db.r6g.large` that runs all day
+# - **c** they cost about the same
 
 # %% predict="06.8"
 choice = "?"
@@ -597,27 +547,26 @@ choice = "b"
 ### END SOLUTION
 lab.predict("06.8", choice)
 
-# %% [markdown]
-# `acu_hours` computes the area under a day's steps:
-
-
 # %%
-def acu_hours(steps):
-    spans = pairwise([*steps, (24, 0)])
-    return sum(acus * (until - hour) for (hour, acus), (until, _) in spans)
-
-
-hours = {name: acu_hours(steps) for name, steps in DAYS.items()}
+DAYS = {  # each pair is the hour at which the capacity changes, and the new ACUs
+    "office": [(0, 0.5), (8, 8), (17, 0.5)],
+    "night batch": [(0, 0.5), (2, 8), (4, 0.5)],
+    "always 2": [(0, 2)],
+    "always 2.5": [(0, 2.5)],
+    "sleeps": [(0, 0), (10, 8), (16, 0)],
+    "ferry": [(0, 0.5), (6, 2), (7, 6), (7.5, 1), (12, 6), (13, 1), (18, 0.5)],
+}
+hours = app.plot_days(DAYS)  # the ACU-hours of each workload
 hours
 
 # %% [markdown]
-# ### 06.8 Which days are cheaper?
+# ### 06.8 Find where serverless is cheaper
 #
-# `cheaper`: the names of the days that cost less with serverless than a `db.r6g.large` costs in 24 hours. Look at the
-# pictures first, and guess. Then compare dollars.
+# `cheaper`: a list with the names of the workloads that cost less per day on serverless than on a `db.r6g.large`. Guess
+# from the plots first, and then calculate.
 
 # %% exercise="06.8"
-cheaper = []
+cheaper = ...
 ### BEGIN SOLUTION
 cheaper = [name for name in DAYS if 0.12 * hours[name] < 0.26 * 24]
 ### END SOLUTION
@@ -627,27 +576,24 @@ print(cheaper)
 lab.check("06.8")
 
 # %% [markdown]
-# Per GiB-hour, serverless costs 3.7 times as much as a `db.r6g.large`. So it's cheaper if the **average** stays under
-# 27 % of the instance you'd use otherwise: 2.2 of 8 ACUs [5.24]. (That compares memory. If the peak needs a larger
-# class, the comparison changes.)
+# For the same memory, serverless costs 3.7 times as much as a `db.r6g.large`. So it's cheaper only if its **average**
+# capacity is below 27% of that instance's size, or 2.2 of 8 ACUs [5.24]. Even an idle instance at 0.5 ACUs costs \$43.80
+# a month (2026-07) [8.58].
 #
-# And here's the bill for this cluster's whole life, in **lab hours**: AWS hours, as the lab's clock counts them. Which
-# line do you think is the largest?
+# Here's the bill for your cluster so far, with hours counted on the lab's clock.
 
 # %%
 lab.bill("ferry")
 
 # %% [markdown]
-# When you estimate, remember that CloudWatch averages hide short peaks [5.21]. Half an ACU that never sleeps costs
-# 43.80 dollars a month (2026-07), **per instance** [8.58]. With I/O-Optimized storage (lesson 09), an ACU-hour
-# costs 0.16 dollars on the price list (2026-07), and 0.156 in other AWS docs [8.3].
-#
 # ## Clean up
+#
+# This deletes your snapshots, and skips the final snapshot. In production, you would lose the data for good.
 
 # %%
 ferry.delete()
-made = rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]
-for snapshot in made:
+snapshots = rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]
+for snapshot in snapshots:
     if snapshot["DBClusterIdentifier"] == "ferry":
         name = snapshot["DBClusterSnapshotIdentifier"]
         rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
@@ -657,30 +603,65 @@ lab.clock(10)
 lab.progress()
 
 # %% [markdown]
+# ## Summary
+#
+# - A `db.serverless` instance scales within its cluster's range, without a restart [5.6].
+# - The range determines the connection limit, which changes only at a reboot [5.11].
+# - Readers in tiers 0 and 1 scale with the writer, and cost at least as much [5.8].
+# - With a minimum of 0, an instance without connections pauses. Any connection attempt resumes it [5.17].
+# - Serverless is cheaper only if the average load is far below the peak [5.24].
+
+# %% [markdown]
+# ## Commands for work
+#
+# ```sh
+# # Create a serverless writer, and a reader that scales on its own.
+# aws rds create-db-cluster --db-cluster-identifier ferry --engine aurora-postgresql \
+#   --master-username purser --manage-master-user-password \
+#   --serverless-v2-scaling-configuration MinCapacity=0.5,MaxCapacity=16
+# aws rds create-db-instance --db-instance-identifier ferry-1 --db-cluster-identifier ferry \
+#   --engine aurora-postgresql --db-instance-class db.serverless
+# aws rds wait db-instance-available --db-instance-identifier ferry-1
+# aws rds create-db-instance --db-instance-identifier ferry-2 --db-cluster-identifier ferry \
+#   --engine aurora-postgresql --db-instance-class db.serverless --promotion-tier 15
+# aws rds wait db-instance-available --db-instance-identifier ferry-2
+#
+# # Pause after 10 minutes without connections.
+# aws rds modify-db-cluster --db-cluster-identifier ferry --apply-immediately \
+#   --serverless-v2-scaling-configuration MinCapacity=0,MaxCapacity=16,SecondsUntilAutoPause=600
+#
+# # Show the last hour's capacity, and the pause and resume events.
+# now=$(date +%s)
+# aws cloudwatch get-metric-statistics --namespace AWS/RDS \
+#   --metric-name ServerlessDatabaseCapacity --dimensions Name=DBInstanceIdentifier,Value=ferry-1 \
+#   --start-time $((now - 3600)) --end-time "$now" --period 60 --statistics Maximum
+# aws rds describe-events --source-type db-instance --source-identifier ferry-1
+# ```
+
+# %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | the ranges that are refused | the wording of some errors | AWS's exact wording |
+# | which ranges are rejected | the wording of some errors | AWS's exact wording |
 # <!-- held by test_invalid_serverless_capacity_range_is_rejected | test_invalid_serverless_capacity_range_is_rejected -->
-# | CPU, memory, connections: measured | the sizes of the steps | steps that AWS doesn't publish |
+# | measured CPU, memory and connections | the size of each scaling step | unpublished step sizes |
 # <!-- held by test_capacity_follows_load_and_tier_1_reader_follows_writer, test_required_acus_is_maximum_of_cpu_memory_and_connection_demand | test_scale_up_step_depends_on_platform_version, test_idle_instance_scales_down_in_half_acu_steps_to_minimum -->
-# | limits on the containers | without them, an ACU is only a number | `shared_buffers` moves too [5.13] |
+# | resource limits in containers | otherwise, ACUs limit nothing | the cache is resized [5.13] |
 # <!-- held by test_resource_limits_apply_only_to_running_containers | test_resource_limits_apply_only_to_running_containers -->
-# | `max_connections`, and its reboot | | |
+# | `max_connections` changes at a reboot | | |
 # <!-- held by test_new_capacity_range_applies_at_once_but_max_connections_needs_reboot | -->
-# | a paused server is stopped; a client waits | the 5-minute wait and the 15-second resume, sped up | the deeper sleep after a day [5.15] |
+# | a paused server is stopped, and clients wait | shorter pause and resume times | a slower resume after a day [5.15] |
 # <!-- held by test_idle_instances_pause_and_resume_on_connection | test_idle_instances_pause_and_resume_on_connection, test_to_real_seconds_divides_by_scale -->
-# | an open connection keeps it awake | | RDS Proxy, zero-ETL [5.18] |
+# | an open connection prevents pausing | | so do RDS Proxy and zero-ETL [5.18] |
 # <!-- held by test_idle_instances_pause_and_resume_on_connection | -->
-# | CloudWatch's metrics | a point each lab minute | real minutes |
+# | CloudWatch metrics | one value per lab minute | real minutes |
 # <!-- held by test_capacity_follows_load_and_tier_1_reader_follows_writer | test_cloudwatch_statistics_sum_to_billed_acu_seconds -->
-# | ACU-hours, from the curve | one day's prices | the invoice |
+# | ACU-hours from the capacity curve | prices as of one date | the invoice |
 # <!-- held by test_acu_seconds_are_additive_over_adjacent_periods, test_bill_command_prints_cluster_bill_as_text_and_json | test_eight_acus_cost_3_7_times_provisioned_instance_with_same_memory -->
 
 # %% [markdown]
 # ## One more question
 #
-# A serverless instance grows up to the cluster's maximum. Then an even bigger rush comes, and nearly all of it is
-# **reads**. A larger writer won't help, but a second and a third reader would. Who adds them, how quickly, and do the
-# passengers who are already connected notice? That's lesson 07, auto-scaling readers.
+# Suppose that your load outgrows the maximum, and nearly all of it is **reads**. More readers would help. Who adds them,
+# how quickly, and what happens to open connections? That's lesson 07.

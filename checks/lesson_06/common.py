@@ -1,4 +1,4 @@
-"""Shared by the checks of lesson 06: serverless capacity, rushes, pauses and resumes."""
+"""Shared by the checks of lesson 06: serverless capacity, bursts of load, pauses and resumes."""
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -19,9 +19,18 @@ MIN_ACUS, MAX_ACUS = 0.5, 16.0
 """The lesson's capacity range. 16 ACUs are 32 GiB (FACTS 5.1)."""
 ABSOLUTE_TOLERANCE = 0.01
 CURVE_POINT_EXPLANATION = (
-    "`curve` returns (time, ACUs) pairs, so `max` finds the latest one, not the highest. Extract the ACUs first: "
-    "`max(acus for _, acus in curve(...))`."
+    "That's more than one value. Use `max(...)` on the ACU values to get the highest one."
 )
+UNDEFINED_TABLE = "42P01"
+
+
+def set_range_code(minimum: float, maximum: float, **settings: int) -> str:
+    """Return notebook code that changes the cluster's capacity range, and waits."""
+    scaling = {"MinCapacity": minimum, "MaxCapacity": maximum, **settings}
+    return (
+        f'rds.modify_db_cluster(DBClusterIdentifier="ferry", ServerlessV2ScalingConfiguration={scaling}, '
+        "ApplyImmediately=True)\nferry.wait_until_available()\n"
+    )
 
 
 def capacity_range(cluster: Document) -> tuple[float, float]:
@@ -32,7 +41,7 @@ def capacity_range(cluster: Document) -> tuple[float, float]:
             "no-range",
             f"The cluster `{CLUSTER}` has no capacity range.",
             "A ServerlessV2ScalingConfiguration.",
-            "Give it one, with `MinCapacity` and `MaxCapacity`.",
+            "Set one with `MinCapacity` and `MaxCapacity`.",
         )
     return float(scaling["MinCapacity"]), float(scaling["MaxCapacity"])
 
@@ -45,14 +54,14 @@ def require_instance(region: RegionView, name: str) -> Document:
             "no-instance",
             f"There is no DB instance `{name}`.",
             f"The instance `{name}`, available.",
-            f'`add("{name}")` creates it, and waits.',
+            f'Create it with `ferry.add_instance("{name}", size="db.serverless")`.',
         )
     if instance["DBInstanceStatus"] != "available":
         raise Mistake(
             "not-available",
             f"The DB instance `{name}` is {instance['DBInstanceStatus']}.",
             f"The instance `{name}`, available.",
-            "Run `settle()` to wait until it's available, then check again.",
+            "Run `ferry.wait_until_available()`, and check again.",
         )
     return instance
 
@@ -65,15 +74,15 @@ def query_writer(region: RegionView, query: str) -> list[tuple[Any, ...]]:
     except SqlError as error:
         raise Mistake(
             "no-answer-from-the-writer",
-            f"`{WRITER}` says: {error}",
-            "A writer that's awake, with the lesson's tables.",
-            "Run the cells above that create the tables. If the writer is paused, `knock()` wakes it.",
+            f"The query on `{WRITER}` failed: {error}",
+            "A running writer.",
+            "If the writer is paused, resume it with `ferry.query('select 1')`, and check again.",
         ) from error
 
 
 @dataclass(frozen=True, slots=True)
 class Rush:
-    """One burst of load from the notebook's `rush`, as recorded in its table. Times are seconds since the epoch."""
+    """One burst of load, as recorded in the table `rush`. Times are seconds since the epoch."""
 
     started_at: float
     ended_at: float
@@ -81,11 +90,17 @@ class Rush:
 
 
 def latest_rush(region: RegionView) -> Rush | None:
-    rows = query_writer(
-        region,
-        "select extract(epoch from began)::float8, extract(epoch from ended)::float8, asked"
-        " from rush order by ended desc limit 1",
-    )
+    """Return the latest burst of load, or None. The first one creates the table."""
+    try:
+        rows = query_writer(
+            region,
+            "select extract(epoch from began)::float8, extract(epoch from ended)::float8, asked"
+            " from rush order by ended desc limit 1",
+        )
+    except Mistake as mistake:
+        if isinstance(mistake.__cause__, SqlError) and mistake.__cause__.sqlstate == UNDEFINED_TABLE:
+            return None
+        raise
     return Rush(*rows[0]) if rows else None
 
 
@@ -155,7 +170,7 @@ def completed_resumes(region: RegionView, name: str) -> list[Resume]:
 
 
 def reject_curve_point(variable: str, value: Any) -> None:
-    """Raise Mistake if the value is a (time, ACUs) point instead of a number of ACUs."""
+    """Raise Mistake if the value is a list of values or a (time, ACUs) point, instead of one number."""
     if isinstance(value, list | tuple) and len(value) > 1:
         raise Mistake(
             "a-point", f"`{variable}` is {str(value)[:100]}.", "One number of ACUs.", CURVE_POINT_EXPLANATION

@@ -4,56 +4,46 @@ from aurora_lab.course.region_view import RegionView
 from ..common import require_available, require_cluster
 from .common import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range
 
-_DELETE_CLUSTER = """
-rds.delete_db_cluster(DBClusterIdentifier="ferry", SkipFinalSnapshot=True)
-rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="ferry")
-"""
-_RETRY_ADVICE = (
-    " If `try_range` says that the cluster already exists, it still has its old range: run "
-    '`lab.cluster("ferry").delete()` first.'
-)
+_DELETE_CLUSTER = "ferry.delete()\n"
+_RETRY_ADVICE = " The cluster already exists, so delete it with `ferry.delete()` before you create it again."
+
+
+def _create_code(minimum: float, maximum: float) -> str:
+    return f'ferry.create(ServerlessV2ScalingConfiguration={{"MinCapacity": {minimum}, "MaxCapacity": {maximum}}})\n'
 
 
 @exercise(
     "06.1",
     "Choose a range",
-    leaves="""
-ferry.create(ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 16})
-add("ferry-1")
-""",
+    leaves=_create_code(0.5, 16) + 'ferry.add_instance("ferry-1", size="db.serverless")\n',
     hints=[
-        (
-            "The three requirements come down to two numbers: how far the cluster can shrink, and how far it can "
-            "grow. Only one minimum lets it pause."
-        ),
-        "An ACU has about 2 GiB. For a cluster that never pauses, the smallest possible minimum is one step above 0.",
-        'Nearly all of it: `try_range("ferry", MinCapacity=0.5, MaxCapacity=...)`, where the dots are 32 GiB in ACUs.',
+        "You need two numbers, both in ACUs. Leave out `SecondsUntilAutoPause`.",
+        "One ACU is about 2 GiB. The smallest minimum that never pauses is one step above 0.",
+        'Use `ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": ...}`, with 32 GiB in ACUs.',
     ],
     wrong={
         "may-pause": Wrong(
-            'try_range("ferry", MinCapacity=0, MaxCapacity=16)\n',
-            "A minimum of 0 means auto-pause: once it has paused, the next ticket waits about 15 seconds. The "
-            "smallest minimum that never pauses is one step higher." + _RETRY_ADVICE,
+            _create_code(0, 16),
+            "With a minimum of 0, the cluster pauses when it's idle. Use the next step up." + _RETRY_ADVICE,
             _DELETE_CLUSTER,
         ),
         "gib-for-acus": Wrong(
-            'try_range("ferry", MinCapacity=0.5, MaxCapacity=32)\n',
-            "32 ACUs are 64 GiB. The range is in ACUs, with about 2 GiB each." + _RETRY_ADVICE,
+            _create_code(0.5, 32),
+            "The range is in ACUs of about 2 GiB each, so 32 ACUs are 64 GiB." + _RETRY_ADVICE,
             _DELETE_CLUSTER,
         ),
         "not-the-smallest": Wrong(
-            'try_range("ferry", MinCapacity=1, MaxCapacity=16)\n',
-            "Capacity goes in steps of 0.5, and in quiet hours, you pay for the minimum. One step above 0 is enough."
-            + _RETRY_ADVICE,
+            _create_code(1, 16),
+            "You pay for the minimum in every idle hour. One step of 0.5 above 0 is enough." + _RETRY_ADVICE,
             _DELETE_CLUSTER,
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "SecondsUntilAutoPause can only be specified when the minimum is 0; the error says so [5.14].",
-        tempting="**b**. Many settings are simply ignored where they make no sense.",
-        ask="Which setting in your own systems do you believe is active, without having checked?",
+        "`SecondsUntilAutoPause` is allowed only with a minimum of 0 [5.14].",
+        tempting="**b**. Many systems ignore settings that don't apply.",
+        ask="Which setting in your own systems do you assume is active, without having checked?",
         question="You create a Serverless v2 cluster with `MinCapacity=0.5, MaxCapacity=32, "
         "SecondsUntilAutoPause=600`. What happens?",
     ),
@@ -61,7 +51,7 @@ add("ferry-1")
 def check_capacity_range(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the cluster's range is 0.5 to 16 ACUs."""
     cluster = require_available(
-        require_cluster(region, CLUSTER, "Create it with `try_range`. If that's refused, it prints why.")
+        require_cluster(region, CLUSTER, "Create it with `rds.create_db_cluster(...)`.")
     )
     min_acus, max_acus = capacity_range(cluster)
     seen = f"`ferry` has {min_acus:g} to {max_acus:g} ACUs."
@@ -70,7 +60,7 @@ def check_capacity_range(region: RegionView, _evidence: Evidence) -> Passed:
     if max_acus == 2 * MAX_ACUS:
         raise Mistake("gib-for-acus", seen, "A maximum of 32 GiB.")
     if min_acus > MIN_ACUS:
-        raise Mistake("not-the-smallest", seen, "As small as possible when nobody needs it.")
+        raise Mistake("not-the-smallest", seen, "The smallest minimum that never pauses.")
     if max_acus != MAX_ACUS:
         raise Mistake(
             "other-maximum", seen, "A maximum of 32 GiB.", "An ACU is about 2 GiB [5.1]." + _RETRY_ADVICE

@@ -2,51 +2,46 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import require_available, require_cluster
-from .common import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range, query_writer
+from .common import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range, query_writer, set_range_code
 
 REQUIRED_CONNECTIONS = 4500
 
 
 @exercise(
     "06.3",
-    "Forty-five hundred connections",
+    "Allow 4,500 connections",
     leaves="",
     hints=[
-        (
-            "Look at the table: what's the first maximum that allows at least 4,500 connections? Set it, and see "
-            "what `limit()` says."
-        ),
-        "With a minimum of 0 or 0.5, the limit stays at 2,000. The range has steps of half an ACU: which one comes "
-        "next? And nothing changes without a reboot.",
-        "Nearly all of it:\ngive(1, ...)\nreboot()",
+        "Start from the code in the cell above. Its maximum is already large enough.",
+        "A minimum of 0 or 0.5 caps the limit at 2,000. Capacity comes in steps of 0.5, so which minimum is next?",
+        'Use `"MinCapacity": 1`, and keep the reboot.',
     ],
     wrong={
         "maximum-too-small": Wrong(
-            "give(1, 16)\n",
-            "In the table, 16 ACUs only allow 3,360 connections. Take the first maximum there with at least 4,500.",
+            set_range_code(1, 16),
+            "That maximum allows too few connections. Use the first one in the table that allows at least 4,500.",
         ),
         "maximum-too-large": Wrong(
-            "give(1, 64)\n",
-            "A larger maximum allows no more connections, and it raises the cap on your bill: one bad query can "
-            "use all of it. A smaller one from the table will do.",
+            set_range_code(1, 64),
+            "Above 32 ACUs, you get no more connections, but a bad query can cost you more. Use a smaller maximum.",
         ),
         "capped": Wrong(
-            "give(0.5, 32)\n",
-            "With a minimum of 0 or 0.5, you never get more than 2,000, even after a reboot. Choose a larger minimum.",
+            set_range_code(0.5, 32),
+            "A minimum of 0 or 0.5 caps the limit at 2,000, even after a reboot. Choose a larger minimum.",
         ),
         "not-rebooted": Wrong(
-            "give(1, 32)\n",
-            "The range is right. But the server started with the old value and keeps it until you reboot.",
+            set_range_code(1, 32),
+            "The range is right, but the instance keeps its old limit until you reboot it.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "A maximum of 32 would allow 5,000, but with a minimum of 0 or 0.5, the limit is capped at 2,000 [5.11].",
-        tempting="**a**. You raised the maximum and restarted, as the documentation says. The minimum matters, too.",
-        ask="How many connections does your database accept today, before it refuses the next one?",
-        question="A new application will open up to 4,500 connections. You give a serverless cluster a range "
-        "of 0.5 to 32 ACUs, and reboot the instance. How many connections does it allow?",
+        "A maximum of 32 would allow 5,000, but a minimum of 0 or 0.5 caps the limit at 2,000 [5.11].",
+        tempting="**a**. That's what the table says. But the minimum matters, too.",
+        ask="What is the connection limit of your own database?",
+        question="You give a serverless cluster a range of 0.5 to 32 ACUs, and reboot its instance. How many "
+        "connections does it allow?",
     ),
 )
 def check_max_connections(region: RegionView, _evidence: Evidence) -> Passed:
@@ -76,7 +71,7 @@ def check_max_connections(region: RegionView, _evidence: Evidence) -> Passed:
             "minimum-too-large",
             seen,
             "The smallest minimum that works.",
-            "Only 0 and 0.5 are capped [5.11]. The steps above them, half an ACU each, aren't.",
+            "Only a minimum of 0 or 0.5 caps the limit [5.11]. The next step up is enough.",
         )
     if max_connections < REQUIRED_CONNECTIONS:
         raise Mistake("not-rebooted", seen, f"At least {REQUIRED_CONNECTIONS:,} connections.")

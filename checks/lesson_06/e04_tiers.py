@@ -19,71 +19,70 @@ from .common import (
 
 FLEET = (WRITER, FOLLOWING_READER, INDEPENDENT_READER)
 
-_ADD_TIER_15_READER = 'add("ferry-3", tier=15)\n'
-_GUESS_PEAKS = 'peaks = {"ferry-1": 6, "ferry-2": 6, "ferry-3": 0.5}\n'
+_CONSTANT_PEAKS = 'peaks = {"ferry-1": 6, "ferry-2": 6, "ferry-3": 0.5}\n'
+_WAIT = "app.wait_for_min_capacity()\n"
+
+
+def _set_tier_code(instance: str, tier: int) -> str:
+    return (
+        f'rds.modify_db_instance(DBInstanceIdentifier="{instance}", PromotionTier={tier}, ApplyImmediately=True)\n'
+        "ferry.wait_until_available()\n"
+    )
 
 
 @exercise(
     "06.4",
-    "Who follows whom?",
+    "Compare two tiers",
     leaves="""
-for name, tier in (("ferry-2", 1), ("ferry-3", 15)):
-    add(name, tier)
+ferry.add_instance("ferry-2", size="db.serverless", tier=1)
+ferry.add_instance("ferry-3", size="db.serverless", tier=15)
 """,
     hints=[
-        "`add` can also change the tier of an existing instance. Run `calm` after the rush: CloudWatch is a minute "
-        "behind.",
-        "`rush()` queries the writer. `peaks` is a dictionary with three entries: `{name: ... for name in FLEET}`, "
-        "each like `peak` in 06.2.",
-        "Nearly all of it:\n"
-        'add("ferry-3", tier=...)\n'
-        "began = rush()\n"
-        "calm(*FLEET)\n"
-        "peaks = {name: max(acus for _, acus in curve(name, ...)) for name in FLEET}",
+        "The order matters: change the tier, run the load, wait for the minimum, and then read the metrics.",
+        "`peaks` needs three entries. Calculate each one like `peak` in 06.2.",
+        "After the load:\n"
+        'for name in ["ferry-1", "ferry-2", "ferry-3"]:\n'
+        '    peaks[name] = max(metric_values(name, "...", began))',
     ],
     wrong={
         "both-follow": Wrong(
-            'add("ferry-3")\n' + _GUESS_PEAKS,
-            "In tier 0 or 1, the default, both readers follow the writer, and the bill is three times as high. "
-            '`add("ferry-3", tier=15)` changes that.',
+            _CONSTANT_PEAKS,
+            "In tier 0 or 1, both readers scale with the writer. Move `ferry-3` to tier 15 with `modify_db_instance`.",
         ),
-        "no-new-rush": Wrong(
-            _ADD_TIER_15_READER + _GUESS_PEAKS,
-            (
-                "The readers can only follow a rush that starts after they've been added. Send in the passengers: "
-                "`began = rush()`."
-            ),
+        "skipped-load": Wrong(
+            _set_tier_code("ferry-3", 15) + _CONSTANT_PEAKS,
+            "The readers didn't exist during the earlier load. Run a new one with `began = app.run_load()`.",
         ),
         "nobody-follows": Wrong(
-            'add("ferry-2", tier=15)\nadd("ferry-3", tier=15)\n' + _GUESS_PEAKS,
-            "Now no reader follows the writer. That's cheap, but after a failover, the new writer starts small. Keep "
-            "`ferry-2` at the default tier, 1.",
-            'add("ferry-2", tier=1)',
+            _set_tier_code("ferry-2", 15) + _CONSTANT_PEAKS,
+            "With both readers in high tiers, there's nothing to compare. Move `ferry-2` back to tier 1.",
+            _set_tier_code("ferry-2", 1),
         ),
         "asked-the-readers": Wrong(
-            _ADD_TIER_15_READER + "began = rush(READER, seconds=1)\n" + _GUESS_PEAKS,
-            "These passengers went to a reader, so it grew because of its own load. Send them only to the writer: "
-            "`rush()`.",
-            "calm(*FLEET)",
+            'began = app.run_load(ferry.describe()["ReaderEndpoint"], seconds=1)\n' + _CONSTANT_PEAKS,
+            "This load went to a reader. Call `app.run_load()` without arguments, so that only the writer gets load.",
+            _WAIT,
         ),
         "rush-before-the-change": Wrong(
-            'add("ferry-3", tier=1)\nbegan = rush(seconds=1)\n' + _ADD_TIER_15_READER + _GUESS_PEAKS,
-            "The tiers are right now, but the curves still show what the old ones did. Run `calm(*FLEET)`, then send "
-            "a new rush: `began = rush()`.",
-            "calm(*FLEET)",
+            _set_tier_code("ferry-3", 1)
+            + "began = app.run_load(seconds=1)\n"
+            + _set_tier_code("ferry-3", 15)
+            + _CONSTANT_PEAKS,
+            "The tiers are right now, but the load ran with the old ones. Run `app.wait_for_min_capacity()`, and "
+            "then the load again.",
+            _WAIT,
         ),
     },
     variables=("peaks",),
     prediction=Prediction(
         "abc",
         "c",
-        "A reader in tier 0 or 1 is always at least as large as the writer; one in tiers 2 to 15 follows its own "
-        "load [5.8]. The default is 1 [5.9].",
-        tempting="**a**. Each instance has its own load, so it should have its own size.",
-        ask="What should a reader be able to do one second after the writer fails?",
-        question="A serverless cluster has the writer `ferry-1` and two readers: `ferry-2` in tier 1, and "
-        "`ferry-3` in tier 15. (The tier says who takes over from the writer: the lowest number goes first.) A "
-        "load arrives at the **writer**, and nobody queries the readers. Which instances grow?",
+        "A reader in tier 0 or 1 is always at least as large as the writer. One in tiers 2 to 15 scales with its own "
+        "load [5.8].",
+        tempting="**a**. People expect each instance to scale only with its own load.",
+        ask="What must a reader be able to handle right after a failover?",
+        question="A serverless cluster has the writer `ferry-1`, the reader `ferry-2` in promotion tier 1, and the "
+        "reader `ferry-3` in tier 15. Only the writer gets any load. Which instances scale up?",
     ),
 )
 def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
@@ -100,7 +99,7 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
             "swapped",
             seen,
             f"Tier 1 for `{FOLLOWING_READER}`, and tier 15 for `{INDEPENDENT_READER}`.",
-            f'Swap them: `add("{FOLLOWING_READER}", tier=1)`, and `add("{INDEPENDENT_READER}", tier=15)`.',
+            "Swap the two tiers with `rds.modify_db_instance(...)`.",
         )
     if tiers[INDEPENDENT_READER] < 2:
         raise Mistake("both-follow", seen, f"Tier 15 for `{INDEPENDENT_READER}`.")
@@ -112,7 +111,7 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
     )
     if rush is None or rush.started_at < last_created_at:
         raise Mistake(
-            "no-new-rush", "There hasn't been a rush since the readers were added.", "A rush to the writer."
+            "skipped-load", "No load has been run since the readers were added.", "Load on the writer."
         )
     if rush.host not in (cluster["Endpoint"], instances[WRITER]["Endpoint"]["Address"]):
         reader_hosts = (
@@ -121,14 +120,14 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
         )
         raise Mistake(
             "asked-the-readers" if rush.host in reader_hosts else "other-host",
-            f"The latest rush went to {rush.host}.",
-            "A rush to the writer.",
-            "`rush` takes a host name. Without one, it uses the writer endpoint: `began = rush()`.",
+            f"The latest load went to {rush.host}.",
+            "Load on the writer.",
+            "Without arguments, `app.run_load()` uses the cluster endpoint.",
         )
     actual_peaks = {name: peak_acus(region, name, rush.started_at) for name in FLEET}
     seen = ", ".join(f"{name} {actual_peak:g}" for name, actual_peak in actual_peaks.items())
     if not actual_peaks[INDEPENDENT_READER] < actual_peaks[WRITER] <= actual_peaks[FOLLOWING_READER]:
-        raise _inconclusive_rush_mistake(region, rush.started_at, f"Since the latest rush: {seen}.")
+        raise _inconclusive_rush_mistake(region, rush.started_at, f"Peaks during the latest load: {seen}.")
     for name, peak in read_dict(evidence, "peaks", *FLEET).items():
         reject_curve_point(f'peaks["{name}"]', peak)
     peaks = read_number_dict(evidence, "peaks", *FLEET)
@@ -136,13 +135,9 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
     if mismatched:
         raise Mistake(
             "other-peaks",
-            f"`peaks` has {peaks[mismatched[0]]:g} for `{mismatched[0]}`. Since the latest rush: {seen}.",
-            "The highest ACU value of each since the rush began.",
-            (
-                "Did you take `max` of the (time, ACUs) pairs? That finds the latest one, so extract the ACUs first: "
-                "`max(acus for _, acus in curve(name, began))`. If you did that: is `began` from the latest rush, "
-                "and did `calm(*FLEET)` run before you read the curves?"
-            ),
+            f"`peaks` has {peaks[mismatched[0]]:g} for `{mismatched[0]}`. Peaks during the latest load: {seen}.",
+            "Each instance's highest capacity since the load began.",
+            "Use `began` from the latest load, and read the metrics after `app.wait_for_min_capacity()`.",
         )
     usage = {name: _billed_acu_seconds(region, name, rush.started_at, rush.ended_at + 5) for name in FLEET}
     billed = ", ".join(f"{name} {value / 3600:.2f}" for name, value in usage.items())
@@ -160,14 +155,13 @@ def _inconclusive_rush_mistake(region: RegionView, rush_started_at: float, seen:
             and changed_at
             and datetime.fromisoformat(changed_at).timestamp() > rush_started_at
         ):
-            seen = f"{seen} `{entry['id']}` only got its tier after that rush began."
+            seen = f"{seen} `{entry['id']}` changed its tier after that load began."
             return Mistake("rush-before-the-change", seen, expected)
     return Mistake(
         "not-calm-before",
         seen,
         expected,
-        "Was an instance still large from an earlier load, or still starting up? Run `calm(*FLEET)`, then send a new "
-        "rush.",
+        "All instances have to start at the minimum. Run `app.wait_for_min_capacity()`, and then the load again.",
     )
 
 

@@ -3,7 +3,7 @@ from datetime import datetime, timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..common import read_dict, require_available, require_cluster
+from ..common import read_dict, require_available, require_cluster, variable_name
 from .common import (
     CLUSTER,
     PAUSING_EVENT,
@@ -14,73 +14,63 @@ from .common import (
     instance_events,
     is_paused,
     require_instance,
+    set_range_code,
 )
+
+_WAIT = "app.wait_until_paused()\n"
+_WRONG_LOGIN = 'login_result = try_login("wrong")\n'
+_RIGHT_LOGIN = 'login_result = try_login("gang-way-16")\n'
+_RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_login("wrong")`.'
 
 
 @exercise(
     "06.5",
-    "Put it to sleep, and knock",
-    leaves="""
-give(0, 16)
-""",
+    "Find out what resumes a cluster",
+    leaves=set_range_code(0, 16),
     hints=[
-        (
-            "Set the range, wait for the pause, take the snapshot, and then knock. Any connection in between starts "
-            "the five minutes over."
-        ),
-        "A minimum of 0 lets it pause. `until_asleep(*FLEET)` returns when all three are paused.",
-        "Nearly all of it:\n"
-        "give(0, 16)\n"
-        "until_asleep(*FLEET)\n"
-        '... the snapshot "night"\n'
-        'said = knock("...")\n'
-        "diary(*FLEET)",
+        "Follow the steps in order. Any connection before the pause restarts the five-minute timer.",
+        'Copy the `modify_db_cluster` call from part 3, and use `"MinCapacity": 0`.',
+        "After changing the range:\n"
+        "app.wait_until_paused()\n"
+        "rds.create_db_cluster_snapshot(...)\n"
+        'login_result = try_login("...")',
     ],
     wrong={
         "never-pauses": Wrong(
-            'said = knock("wrong")\n',
-            "With a minimum above 0, it never pauses, so there's nothing to wake. Run `give(0, 16)`, and wait.",
+            _WRONG_LOGIN,
+            "With a minimum above 0, the cluster never pauses. Set the minimum to 0 with `modify_db_cluster`.",
         ),
-        "nobody-knocked": Wrong(
-            'give(0, 16)\nuntil_asleep(*FLEET)\nsaid = "?"\n',
-            "It will stay asleep until someone connects. Knock at the writer endpoint with a wrong password.",
+        "skipped-login": Wrong(
+            set_range_code(0, 16) + _WAIT + 'login_result = "password authentication failed"\n',
+            'The cluster stays paused until a client connects. Run `login_result = try_login("wrong")`.',
         ),
-        "let-in": Wrong(
-            "until_asleep(*FLEET)\nsaid = knock()\n",
-            "That was the right password. Does a wrong one wake it, too? Wait until everything is asleep, and try it.",
-        ),
+        "let-in": Wrong(_WAIT + _RIGHT_LOGIN, f"That was the right password. {_RETRY_ADVICE}"),
         "already-awake": Wrong(
-            'until_asleep(*FLEET)\nknock()\nsaid = knock("wrong")\n',
-            (
-                "The cluster was already awake, so this doesn't show whether a wrong password wakes it. Run "
-                '`until_asleep(*FLEET)`, and let `said = knock("wrong")` be the first connection after that.'
-            ),
+            _WAIT + _RIGHT_LOGIN + _WRONG_LOGIN,
+            f"The wrong password has to be the first attempt after the pause. {_RETRY_ADVICE}",
         ),
         "no-snapshot": Wrong(
-            'until_asleep(*FLEET)\nsaid = knock("wrong")\n',
-            "You've seen what wakes it. Now see what doesn't: wait until everything is asleep, and take the snapshot "
-            "from step 2 before you knock.",
+            _WAIT + _WRONG_LOGIN,
+            "Step 2 is missing. Run `app.wait_until_paused()`, and take the snapshot while the cluster is paused.",
         ),
         "snapshot-awake": Wrong(
-            'knock()\nrds.create_db_cluster_snapshot(DBClusterIdentifier="ferry", '
-            'DBClusterSnapshotIdentifier="night")\n'
-            'until_asleep(*FLEET)\nsaid = knock("wrong")\n',
-            (
-                "The cluster was awake, so you can't tell whether a snapshot wakes it. Wait until everything is "
-                "asleep, and take another one. It needs a new name."
-            ),
+            _RIGHT_LOGIN
+            + 'rds.create_db_cluster_snapshot(DBClusterIdentifier="ferry", DBClusterSnapshotIdentifier="night")\n'
+            + _WAIT
+            + _WRONG_LOGIN,
+            "That doesn't show whether a snapshot resumes the cluster. Run `app.wait_until_paused()`, and take "
+            "another snapshot, with a new name.",
             'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="night")',
         ),
     },
-    variables=("said", "knocks"),
+    variables=("login_result", "login_attempts", "said", "knocks"),
     prediction=Prediction(
         "abc",
         "b",
-        "Any connection attempt wakes it, even with a wrong password [5.17]: only the instance can check that.",
-        tempting="**a**. A wrong password is no reason to wake anyone. But who knows that it's wrong?",
-        ask="What else knocks on a database at night, without wanting anything?",
-        question="A serverless cluster is paused. Someone tries to log in with a **wrong password**. What "
-        "happens?",
+        "Any connection attempt resumes the instance [5.17], because only the instance can check the password.",
+        tempting="**a**. People assume that something in front of the instance checks the password.",
+        ask="What connects to your databases at night, apart from users?",
+        question="A serverless cluster is paused. A client tries to log in with a **wrong password**. What happens?",
     ),
 )
 def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
@@ -95,30 +85,30 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("never-pauses", f"The minimum is {min_acus:g} ACUs.", "A cluster that can pause.")
     resumes = completed_resumes(region, WRITER)
     if not resumes:
-        expected = "The writer pauses, and then someone wakes it."
+        expected = "The writer pauses, and then a client resumes it."
         if is_paused(region, WRITER):
-            raise Mistake("nobody-knocked", f"`{WRITER}` is paused.", expected)
+            raise Mistake("skipped-login", f"`{WRITER}` is paused.", expected)
         raise Mistake(
             "not-asleep-yet",
-            f"`{WRITER}` hasn't slept and woken up yet.",
+            f"`{WRITER}` hasn't paused and resumed yet.",
             expected,
-            "Wait with `until_asleep(*FLEET)` before you knock: any connection starts the five minutes over.",
+            _RETRY_ADVICE,
         )
     if not any(_was_resumed_by_client(region, cluster, item) for item in resumes):
         raise Mistake(
             "woken-by-a-change",
-            f"`{WRITER}` has resumed, but nobody had tried to connect to the writer endpoint.",
-            "A client that wakes it through the writer endpoint, as `knock` does.",
-            "Did you connect to another endpoint, or change the cluster? Many changes wake it, too, and then it stays "
-            "up for at least 20 minutes [5.17]. Wait until everything is asleep again, and use `knock`.",
+            f"`{WRITER}` has resumed, but not because of a connection to the cluster endpoint.",
+            "A client that resumes it through the cluster endpoint.",
+            f"Other endpoints and many configuration changes resume it, too [5.17]. {_RETRY_ADVICE}",
         )
-    reply = str(need(evidence, "said"))
+    name = variable_name(evidence, "login_result", "said")
+    reply = str(need(evidence, name))
     if "password authentication failed" not in reply:
         raise Mistake(
-            "let-in" if reply == "welcome" else "other-answer",
-            f"`said` holds: {reply[:200]}",
-            "The answer you get for a wrong password.",
-            'Wait until everything is asleep, and keep what `knock` returns: `said = knock("wrong")`.',
+            "let-in" if reply in ("connected", "welcome") else "other-answer",
+            f"`{name}` holds: {reply[:200]}",
+            "The error for a wrong password.",
+            _RETRY_ADVICE,
         )
     resume = _find_triggered_resume(reply, evidence, resumes)
     # Ignore snapshots of an earlier cluster with the same name.
@@ -128,7 +118,7 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
         if item["ClusterCreateTime"] == cluster["ClusterCreateTime"]
     ]
     if not snapshot_times:
-        raise Mistake("no-snapshot", "There's no snapshot of this cluster.", "One taken while it was asleep.")
+        raise Mistake("no-snapshot", "There's no snapshot of this cluster.", "One taken while it was paused.")
     pauses = [(item.pause_started_at, item.started_at) for item in resumes]
     if is_paused(region, WRITER):
         pauses.append(
@@ -140,37 +130,36 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
     if not any(since <= at <= until for since, until in pauses for at in snapshot_times):
         raise Mistake(
             "snapshot-awake",
-            f"`{WRITER}` was awake when you took the snapshot.",
-            "One taken while it was asleep.",
+            f"`{WRITER}` was running when you took the snapshot.",
+            "One taken while it was paused.",
         )
     if resume is None:
-        return Passed(
-            f"`{WRITER}` was asleep, and a client woke it. A wrong password got the answer: {reply}."
-        )
+        return Passed(f"`{WRITER}` was paused, and a client resumed it. The login failed: {reply}.")
     resume_seconds = (resume.completed_at - resume.started_at).total_seconds()
-    return Passed(f"`{WRITER}` was asleep, and took {resume_seconds:.1f} s to resume, just to say: {reply}.")
+    return Passed(f"`{WRITER}` took {resume_seconds:.1f} s to resume. Only then did the login fail: {reply}.")
 
 
 def _find_triggered_resume(reply: str, evidence: Evidence, resumes: list[Resume]) -> Resume | None:
-    """Return the latest resume triggered by a `knock` that got this reply. Raise Mistake `already-awake`.
+    """Return the latest resume triggered by a login attempt that got this reply. Raise Mistake `already-awake`.
 
-    Return None if `knock` didn't record the reply, because it came from another client or from a notebook of an
+    Return None if the notebook didn't record the reply, because it came from another client or from a notebook of an
     earlier release.
     """
-    knocks = read_dict(evidence, "knocks") if evidence.get("knocks") else {}
-    attempt_times = [datetime.fromisoformat(at) for at, answer in knocks.items() if answer == reply]
+    name = variable_name(evidence, "login_attempts", "knocks")
+    attempts = read_dict(evidence, name) if evidence.get(name) else {}
+    attempt_times = [datetime.fromisoformat(at) for at, answer in attempts.items() if answer == reply]
     triggered = [resume for resume in resumes if any(map(resume.was_triggered_at, attempt_times))]
     if attempt_times and not triggered:
         raise Mistake(
             "already-awake",
-            f"`{WRITER}` wasn't asleep when you knocked with a wrong password.",
-            "A knock with a wrong password while the writer is asleep.",
+            f"`{WRITER}` wasn't paused when you tried the wrong password.",
+            "A login with a wrong password while the writer is paused.",
         )
     return triggered[-1] if triggered else None
 
 
 def _was_resumed_by_client(region: RegionView, cluster: Document, resume: Resume) -> bool:
-    """Return whether a client connected to the writer endpoint between the pause and the start of the resume."""
+    """Return whether a client connected to the cluster endpoint between the pause and the start of the resume."""
     slack = timedelta(seconds=1)
     connection_times = [connection.at for connection in region.connections(cluster["Endpoint"])]
     return any(resume.pause_started_at <= at <= resume.started_at + slack for at in connection_times)

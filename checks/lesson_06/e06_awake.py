@@ -2,59 +2,48 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Pred
 from aurora_lab.course.region_view import RegionView
 
 from ..common import require_available, require_cluster
-from .common import CLUSTER, PAUSING_EVENT, WRITER, instance_events, is_paused, query_writer
+from .common import CLUSTER, PAUSING_EVENT, WRITER, instance_events, is_paused, query_writer, set_range_code
 
 DEFAULT_AUTO_PAUSE_SECONDS = 300
 """The default of `SecondsUntilAutoPause` (FACTS 5.14)."""
-CULPRIT = "tills"
-PROGRAMS = ("website", CULPRIT, "report")
+CULPRITS = ("kiosk", "tills")
+"""The program with the idle connection. Notebooks of earlier releases use the second name."""
+PROGRAMS = ("website", *CULPRITS, "report")
 
 
 @exercise(
     "06.6",
-    "Let it sleep",
+    "Let it pause",
     hints=[
-        "Who's in the list of connections, besides you? And which of the three programs never closes what it opens?",
-        "`with psycopg.connect(...)` closes the connection at the end of the block. One program doesn't use `with`, "
-        "but its object has a method to close the connection.",
-        'Nearly all of it:\nculprit = "..."\ntills.close()\nuntil_asleep(...)',
+        "The query shows which program is still connected.",
+        "`with psycopg.connect(...)` closes the connection at the end of the block. One program doesn't use `with`.",
+        'culprit = "..."\nkiosk.close()\napp.wait_until_paused(...)',
     ],
     wrong={
         "still-open": Wrong(
-            'culprit = "tills"\n',
-            "You found the culprit, but its connection is still open. Close it with `tills.close()`, then wait. If "
-            "you've done that: is there a second `Tills()` in another variable?",
+            'culprit = "kiosk"\n',
+            "That's the right program, but it's still connected. Call `close()` on its connection, and wait.",
         ),
         "other-wait": Wrong(
-            """
-scaling = {"MinCapacity": 0, "MaxCapacity": 16, "SecondsUntilAutoPause": 3600}
-rds.modify_db_cluster(DBClusterIdentifier="ferry", ServerlessV2ScalingConfiguration=scaling)
-settle()
-culprit = "tills"
-""",
-            "The time until the pause isn't the problem: while a connection is open, the timer never starts. Set "
-            "it back to 300, and close the connection.",
-            """
-scaling = {"MinCapacity": 0, "MaxCapacity": 16, "SecondsUntilAutoPause": 300}
-rds.modify_db_cluster(DBClusterIdentifier="ferry", ServerlessV2ScalingConfiguration=scaling)
-settle()
-""",
+            set_range_code(0, 16, SecondsUntilAutoPause=3600) + 'culprit = "kiosk"\n',
+            "The timer doesn't start while a connection is open. Set `SecondsUntilAutoPause` back to 300, and close "
+            "the connection.",
+            set_range_code(0, 16, SecondsUntilAutoPause=300),
         ),
         "other-program": Wrong(
-            'culprit = "website"\ntills.close()\nuntil_asleep("ferry-1")\n',
-            "That program uses `with`, which closes the connection at the end. Which one was connected the whole time?",
-            "tills = Tills()\n",
+            'culprit = "website"\n',
+            "That program uses `with`, which closes its connection. Look for the one that stays connected.",
         ),
     },
     variables=("culprit",),
     prediction=Prediction(
         "abc",
         "b",
-        "Any open user connection prevents the pause, even an idle one [5.18].",
-        tempting="**a**. Nobody is working, so it should sleep.",
-        ask="Which program of yours holds a connection open all night? What would that cost?",
-        question="A serverless instance, `ferry-1`, may pause after 5 minutes. Every program has run its last "
-        "query for today, but one of them, the tills, still has an idle connection to it. When does `ferry-1` pause?",
+        "One program has left its connection open. Even an idle connection prevents the pause [5.18].",
+        tempting="**a**. No queries are running, so the instance looks idle.",
+        ask="Which of your programs keeps a connection open all night? What would that cost?",
+        question="The serverless instance `ferry-1` is set to pause after 5 minutes. No more queries arrive, but one "
+        "program keeps an idle connection open. When does `ferry-1` pause?",
     ),
 )
 def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Passed:
@@ -66,7 +55,7 @@ def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Pass
             "minimum-above-0",
             "The minimum is above 0, so the cluster never pauses.",
             "A minimum of 0.",
-            "Set it back: `give(0, 16)`.",
+            "Set the minimum to 0 with `modify_db_cluster`, as in 06.5.",
         )
     if auto_pause_seconds != DEFAULT_AUTO_PAUSE_SECONDS:
         raise Mistake(
@@ -76,12 +65,12 @@ def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Pass
         )
     culprit = str(need(evidence, "culprit")).strip()
     named_programs = [name for name in PROGRAMS if name.removesuffix("s") in culprit.lower()]
-    if named_programs != [CULPRIT]:
+    if len(named_programs) != 1 or named_programs[0] not in CULPRITS:
         raise Mistake(
             "other-program" if len(named_programs) == 1 else "no-program",
             f"`culprit` is {culprit[:100]}.",
-            "The program that kept the writer awake.",
-            f"Name one of the three: {', '.join(PROGRAMS)}.",
+            "The program that kept the writer from pausing.",
+            "Name one of the three programs, as in its `application_name`.",
         )
     if not is_paused(region, WRITER):
         if [text for _, text in instance_events(region, WRITER)[-1:]] == [PAUSING_EVENT]:
@@ -96,17 +85,16 @@ def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Pass
         client_names = ", ".join(str(name) for (name,) in clients)
         if client_names:
             raise Mistake(
-                "still-open" if (CULPRIT,) in clients else "other-connection",
-                f"`{WRITER}` is awake. Connected: {client_names}.",
+                "still-open" if any(name in CULPRITS for (name,) in clients) else "other-connection",
+                f"`{WRITER}` is running. Connected: {client_names}.",
                 "It's paused.",
-                "The tills are gone, but any connection keeps it awake. Is this one of yours, in a cell or a terminal? "
-                "Close it, then wait.",
+                "Any open connection prevents the pause, including one from a cell or a terminal. Close it, and wait.",
             )
         raise Pending(
             "not-yet",
-            f"`{WRITER}` is awake, and `purser` has no connection to it.",
+            f"`{WRITER}` is running, and `purser` has no connection to it.",
             "It's paused.",
-            'That takes at least 300 AWS seconds without a connection. `until_asleep("ferry-1")` waits for it. If it '
-            "stays awake: is another user connected, or is someone connected to a reader?",
+            'Wait with `app.wait_until_paused("ferry-1")`. Connections of other users, or to a reader, also prevent '
+            "the pause.",
         )
-    return Passed(f"With the connection from the {CULPRIT} closed, `{WRITER}` has paused.")
+    return Passed(f"The idle connection is closed, and `{WRITER}` has paused.")

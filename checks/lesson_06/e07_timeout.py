@@ -13,47 +13,38 @@ RESUME_SECONDS, DEEP_RESUME_SECONDS = 15, 30
 
 @exercise(
     "06.7",
-    "How patient must a client be?",
+    "Choose a timeout",
     cell_seconds=180,  # a learner who waits two real minutes needs 120 s
     leaves="",
     hints=[
-        "You need two numbers from the text: how long it takes to resume, and how long after a weekend.",
-        "After more than 24 hours, it takes 30 seconds or more, so the setting must be above 30. `hang_up` needs "
-        "`await`.",
-        "Nearly all of it:\n"
-        'until_asleep("ferry-1")\n'
-        "moment = await hang_up()\n"
-        "time.sleep(2 * MINUTE)\n"
-        'diary("ferry-1")\n'
-        "knock()\n"
-        "timeout = ...  # the first of SETTINGS above 30",
+        "Copy the four lines from step 1 into the answer cell. Then reread the first paragraph of this part.",
+        "A weekend is longer than 24 hours. How long does resuming take after that?",
+        "It takes 30 seconds or more, so `timeout` is the first of the four values above 30.",
     ],
     wrong={
         "less-than-a-resume": Wrong(
-            "timeout = 10\nmoment = datetime.now(UTC).isoformat()\n",
-            "It takes about 15 seconds to resume. Whenever this client finds the cluster paused, it gives up, and "
-            "only gets in on a later attempt.",
+            "timeout = 10\n",
+            "Resuming takes about 15 seconds even after a short pause, so the first attempt would time out.",
         ),
         "not-on-monday": Wrong(
-            "timeout = 20\nmoment = datetime.now(UTC).isoformat()\n",
-            "That's enough after one night. After more than 24 hours, the sleep is deeper, and it takes 30 seconds "
-            "or more to resume.",
+            "timeout = 20\n",
+            "That's enough after one night. After more than 24 hours, resuming takes 30 seconds or more.",
         ),
-        "nobody-hung-up": Wrong(
+        "skipped-attempt": Wrong(
             "timeout = 60\nmoment = datetime.now(UTC).isoformat()\n",
-            'The setting is right. Was the instance asleep when you hung up? Run `until_asleep("ferry-1")`, then '
-            "`moment = await hang_up()`, and wait two AWS minutes.",
+            "The timeout is right. The writer has to be paused before the attempt, and has to finish resuming. Run "
+            "all four lines from step 1.",
         ),
     },
     variables=("moment", "timeout"),
     prediction=Prediction(
         "abc",
         "b",
-        "The attempt woke it [5.17]. It resumes whether or not the client is still waiting.",
-        tempting="**a**. In a store, nobody serves you once you've left the line.",
-        ask="What's the longest your own clients wait for a connection?",
-        question="A serverless cluster is paused. A client connects, and gives up after 10 seconds. Nobody "
-        "else knocks. Is the cluster awake two minutes later?",
+        "The attempt triggers the resume [5.17], which continues after the client has given up.",
+        tempting="**a**. People expect the request to end with the connection.",
+        ask="Which connection timeout do your own clients use?",
+        question="A client connects to a paused serverless cluster, and times out after 10 seconds. Is the cluster "
+        "running two minutes later?",
     ),
 )
 def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
@@ -68,25 +59,25 @@ def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "no-setting",
             seen,
-            "One of `SETTINGS`.",
+            "One of the four values in the task.",
             f"Which of {', '.join(map(str, TIMEOUT_CHOICES))} is the smallest that's long enough?",
         )
     if timeout < RESUME_SECONDS:
-        raise Mistake("less-than-a-resume", seen, "A first attempt that gets through on Monday.")
+        raise Mistake("less-than-a-resume", seen, "A timeout that is long enough after an idle weekend.")
     if timeout <= DEEP_RESUME_SECONDS:
-        raise Mistake("not-on-monday", seen, "A first attempt that gets through on Monday.")
+        raise Mistake("not-on-monday", seen, "A timeout that is long enough after an idle weekend.")
     attempt_at = _read_attempt_time(evidence)
     resumes = [resume for resume in completed_resumes(region, WRITER) if resume.was_triggered_at(attempt_at)]
     if not resumes:
         raise Mistake(
-            "nobody-hung-up",
-            f"`{WRITER}` hasn't resumed for a knock at `moment`.",
-            "It resumes, even though the client has left.",
+            "skipped-attempt",
+            f"`{WRITER}` hasn't resumed for a connection attempt at `moment`.",
+            "It resumes, even though the client has given up.",
         )
     resume_seconds = (resumes[0].completed_at - resumes[0].started_at).total_seconds()
     return Passed(
-        f"`{WRITER}` was asleep when you knocked, and resumed in {resume_seconds:.1f} s. Of the four settings, "
-        f"only {timeout:g} seconds allows for the {DEEP_RESUME_SECONDS} or more that a resume takes after a day asleep."
+        f"`{WRITER}` resumed in {resume_seconds:.1f} s, although the client gave up. A timeout of {timeout:g} seconds "
+        f"allows for the {DEEP_RESUME_SECONDS} or more that AWS needs after a long pause."
     )
 
 
@@ -98,6 +89,6 @@ def _read_attempt_time(evidence: Evidence) -> datetime:
         raise Mistake(
             "no-moment",
             f"`moment` holds {str(value)[:100]}.",
-            "The value that `hang_up` returns.",
-            "Write `moment = await hang_up()`, with `await`.",
+            "The value that `connect_and_give_up` returns.",
+            "Write `moment = app.connect_and_give_up()`.",
         ) from None

@@ -24,37 +24,34 @@ def _select_days_code(condition: str) -> str:
 
 @exercise(
     "06.8",
-    "Which days are cheaper?",
+    "Find where serverless is cheaper",
     hints=[
-        "What does a `db.r6g.large` cost in a day? And how many ACU-hours would that buy?",
-        "`hours` has each day's ACU-hours. Compare 0.12 times those with 0.26 times 24.",
-        "Nearly all of it:\ncheaper = [name for name in DAYS if 0.12 * hours[name] < ...]",
+        "What does a `db.r6g.large` cost per day? How many ACU-hours would that buy?",
+        "`hours` has each workload's ACU-hours. Multiply them by 0.12, and compare the result with 24 × 0.26.",
+        "cheaper = [name for name in DAYS if 0.12 * hours[name] < ...]",
     ],
     wrong={
         "the-peak": Wrong(
             _select_days_code("0.12 * 24 * max(acus for _, acus in DAYS[name]) < 0.26 * 24"),
-            "Did you price each day's peak, around the clock? With serverless, each second costs only what the "
-            "instance has at that moment. Use the area, `hours`.",
+            "That one is cheaper, but so are others. You pay for the ACU-hours in `hours`, not for the peak.",
         ),
         "the-other-way": Wrong(
             _select_days_code("0.12 * hours[name] > 0.26 * 24"),
-            "Those are the days on which serverless costs more. Is your comparison backwards?",
+            "Those are the workloads that cost more on serverless. List the other ones.",
         ),
         "less-than-8-acus": Wrong(
             _select_days_code("hours[name] / 24 < 8"),
-            "That's all of them. Did you compare with the instance's size? 8 ACUs cost 3.7 times as much as that "
-            "instance. Compare dollars, for one day on both sides: the ACU-hours times 0.12, and 24 times 0.26.",
+            "That's all of them, but some cost more. Compare the daily costs: ACU-hours × 0.12, and 24 × 0.26.",
         ),
     },
     variables=("hours", "cheaper"),
     prediction=Prediction(
         "abc",
         "b",
-        "The average is 3.3 ACUs, which is 41 % of the 8 that match a db.r6g.large in memory. Serverless wins "
-        "below 27 % [5.24].",
-        tempting="**a**. Fifteen quiet hours a day look like a bargain. The other nine cost more than you save.",
-        ask="Sketch the load of one of your databases over a day. Which would be cheaper for it?",
-        question="An office's database needs 8 ACUs from 8 a.m. to 5 p.m., and 0.5 for the other 15 hours. A "
+        "The office averages 3.3 ACUs, which is 41% of 8. Serverless is cheaper only below 27% [5.24].",
+        tempting="**a**. Fifteen idle hours look like a big saving, but the other nine cost more than they save.",
+        ask="Sketch the daily load of one of your databases. Which option would be cheaper?",
+        question="An office needs 8 ACUs from 8 a.m. to 5 p.m., and 0.5 ACUs for the other 15 hours. A "
         "`db.r6g.large` has as much memory as 8 ACUs. Which is cheaper?",
     ),
 )
@@ -99,11 +96,11 @@ def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             next((name for name, days in wrong_answers.items() if days == chosen), "other-days"),
             f"You chose {format_names(chosen)}.",
-            f"The days that cost less than {provisioned_cost:.2f} dollars.",
-            "Multiply each day's ACU-hours by 0.12, and compare the result with 24 times 0.26.",
+            f"The workloads that cost less than {provisioned_cost:.2f} dollars a day.",
+            "Multiply each workload's ACU-hours by 0.12, and compare the result with 24 times 0.26.",
         )
     costs = ", ".join(f"{name} {acu_price * area:.2f}" for name, area in areas.items())
-    return Passed(f"In dollars: {costs}; a `db.r6g.large`: {provisioned_cost:.2f}.")
+    return Passed(f"Dollars per day: {costs}; a `db.r6g.large`: {provisioned_cost:.2f}.")
 
 
 def _read_chosen_days(evidence: Evidence) -> set[str]:

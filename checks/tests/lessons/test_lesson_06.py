@@ -104,10 +104,10 @@ def test_rush_check_tells_wrong_host_tiers_and_timing_apart(
     ("exercise", "answer"),
     [("06.2", {"peak": 2, "share": 12.5}), ("06.4", {"peaks": dict.fromkeys(FLEET, 0.5)})],
 )
-def test_wrong_peak_card_suggests_max_of_curve(exercise: str, answer: dict[str, Any]) -> None:
+def test_wrong_peak_card_says_when_to_read_metric(exercise: str, answer: dict[str, Any]) -> None:
     with pytest.raises(Mistake) as raised:
         LESSON[exercise].check(region_after_rush((1, 1, 15), RUSH - 5, ENDPOINT, (8, 8, 0.5)), answer)
-    assert "max(acus for _, acus in curve(" in LESSON[exercise].explain_mistake(raised.value)
+    assert "after `app.wait_for_min_capacity()`" in LESSON[exercise].explain_mistake(raised.value)
 
 
 @pytest.mark.parametrize(
@@ -117,7 +117,7 @@ def test_wrong_peak_card_suggests_max_of_curve(exercise: str, answer: dict[str, 
         (PAUSE + RESUME + PAUSE, 55, REFUSED, ""),
         (PAUSE + RESUME + PAUSE, 35, REFUSED, "snapshot-awake"),
         ((), 15, REFUSED, "not-asleep-yet"),
-        (PAUSE, 15, REFUSED, "nobody-knocked"),
+        (PAUSE, 15, REFUSED, "skipped-login"),
         (PAUSE + RESUME, 15, "welcome", "let-in"),
         (PAUSE + RESUME, 15, "wrong", "other-answer"),
     ],
@@ -136,16 +136,17 @@ def test_snapshot_check_needs_any_pause_and_refused_login(
 @pytest.mark.parametrize(
     ("logins", "mistake", "seen"),
     [
-        ({19.9: REFUSED}, "", "just to say"),
-        ({19.9: REFUSED, 30.1: "welcome", 31: REFUSED}, "", "just to say"),
-        ({19.9: "welcome", 29.99: REFUSED}, "already-awake", "wasn't asleep"),
-        ({-5: REFUSED, 19.9: "welcome"}, "already-awake", "wasn't asleep"),
-        ({}, "", "a client woke it"),
-        ({19.9: "welcome"}, "", "a client woke it"),
+        ({19.9: REFUSED}, "", "Only then"),
+        ({19.9: REFUSED, 30.1: "welcome", 31: REFUSED}, "", "Only then"),
+        ({19.9: "welcome", 29.99: REFUSED}, "already-awake", "wasn't paused"),
+        ({-5: REFUSED, 19.9: "welcome"}, "already-awake", "wasn't paused"),
+        ({}, "", "a client resumed it"),
+        ({19.9: "welcome"}, "", "a client resumed it"),
     ],
 )
+@pytest.mark.parametrize("variables", [("login_result", "login_attempts"), ("said", "knocks")])
 def test_wrong_password_login_must_arrive_while_paused(
-    logins: dict[float, str], mistake: str, seen: str
+    logins: dict[float, str], mistake: str, seen: str, variables: tuple[str, str]
 ) -> None:
     """If the refused login wasn't recorded, the card doesn't say who resumed the instance."""
     view = fake_region(
@@ -153,7 +154,10 @@ def test_wrong_password_login_must_arrive_while_paused(
         connections=lambda _: [SimpleNamespace(at=at(20))],
         snapshots=lambda: {"night": {"SnapshotCreateTime": at(15), "ClusterCreateTime": START}},
     )
-    evidence = {"said": REFUSED, "knocks": {at(when).isoformat(): reply for when, reply in logins.items()}}
+    evidence = {
+        variables[0]: REFUSED,
+        variables[1]: {at(when).isoformat(): reply for when, reply in logins.items()},
+    }
     verdict = run_check(LESSON["06.5"], view, evidence)
     assert (verdict.name, seen in verdict.seen) == (mistake, True)
 
@@ -164,8 +168,8 @@ def test_wrong_password_login_must_arrive_while_paused(
         (19.9, 60, ""),
         (20.0004, "60 s", ""),
         (19.9, "60 min", "not-a-number"),
-        (20.5, 60, "nobody-hung-up"),
-        (-5, 60, "nobody-hung-up"),
+        (20.5, 60, "skipped-attempt"),
+        (-5, 60, "skipped-attempt"),
     ],
 )
 def test_resume_must_follow_disconnected_client_and_timeout_be_seconds(
@@ -196,6 +200,8 @@ def test_peak_and_share_accept_only_matching_units(peak: Any, share: str, mistak
     [
         ("the Tills", PAUSE, "", ""),
         (["tills"], PAUSE, "", ""),
+        ("kiosk", PAUSE, "", ""),
+        ("kiosk", (), "kiosk", "still-open"),
         ("report", PAUSE, "", "other-program"),
         ("me", PAUSE, "", "no-program"),
         ("website, tills, report", PAUSE, "", "no-program"),
