@@ -7,10 +7,10 @@
 #     title: The cost model
 #     minutes: 60
 #     objectives:
-#       - name every line on an Aurora bill, and say what makes it grow
-#       - measure what a piece of SQL costs in page reads and log writes
-#       - compute when I/O-Optimized gets cheaper than Standard, and say what moves that point
-#     when_late: Skip 09.4. Nothing else depends on it.
+#       - name the main items on an Aurora bill, and what drives each
+#       - measure the page reads and log writes of a SQL statement
+#       - calculate when I/O-Optimized is cheaper than Standard
+#     when_late: Skip 09.4. Nothing later depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -18,73 +18,41 @@
 # ---
 
 # %% [markdown] picture="09_four_meters.png"
-# ## Four meters
+# ## What you pay for
 #
-# ![A writer and a reader above one volume. Meters hang on it: instance hours, GB of storage, I/Os between instances
-# and volume, GB of backups](attachment:09_four_meters.png)
+# ![A writer and a reader share one volume. Four things are metered: instance hours, I/Os between the instances and the
+# volume, storage, and backups](attachment:09_four_meters.png)
 #
-# Picture a parcel service. At the end of the month the bill comes, and it's higher than anyone expected. Which query,
-# which index, which setting was it? In this lesson, you'll read each meter before and after you do something.
+# A parcel service gets a higher bill than it expected. Which query, index or setting caused it? Aurora charges for
+# instances, storage, backups and **I/Os**: reads from and writes to the cluster's storage.
 #
-# Nothing here costs money. The lab counts what its servers really did, and multiplies that by Aurora's prices.
+# Nothing here costs money. The lab measures what its servers do, and applies Aurora's prices.
+#
+# The first cell sets the database login, and creates a cluster with a writer and a reader.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 09.1 | 09.2 | 09.3 | 09.4 | 09.5 | 09.6 | 09.7 | 09.8 | 09.9 | 09.10 |
+# |---|---|---|---|---|---|---|---|---|---|---|
+# | minutes | 9 | 9 | 9 | 7 | 7 | 8 | 11 | 5 | 8 | 9 |
 
 # %%
 import os
-import time
-
-import boto3
-import matplotlib.pyplot as plt
-import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_09 import CostScenario, plot_break_even, price_plan
 
 os.environ.update(PGUSER="clerk", PGPASSWORD="brown-paper-9", PGDATABASE="parcels")
-rds = boto3.client("rds")
-
-# %%
-rds.create_db_cluster(
-    DBClusterIdentifier="parcels",
-    Engine="aurora-postgresql",
-    DatabaseName="parcels",
-    MasterUsername="clerk",
-    MasterUserPassword="brown-paper-9",
-)
 parcels = lab.cluster("parcels")
-add, remove = parcels.add, parcels.remove  # an instance; each waits until it is done
-add("parcels-1", size="db.r6g.large")
-add("parcels-2", size="db.r6g.large")
+meter = CostScenario(parcels)  # measures what the cluster is billed for
+
+parcels.create()
+parcels.add_instance("parcels-1", size="db.r6g.large")
+parcels.add_instance("parcels-2", size="db.r6g.large")
 
 # %% [markdown]
-# Here's your first meter. `billed` runs SQL on the writer, and returns what it costs: page reads and log writes. Both
-# come from PostgreSQL's own statistics. Each call opens a new connection.
-
-# %%
-cluster = rds.describe_db_clusters(DBClusterIdentifier="parcels")["DBClusters"][0]
-WRITER = cluster["Endpoint"]
-METERS = """select sum(blks_read)::bigint, max(wal_write), max(wal_bytes)::bigint
-  from pg_stat_database, pg_stat_wal where datname = current_database()"""
-
-
-def billed(*statements):
-    """Run statements on the writer. Returns their page reads and log writes."""
-    with psycopg.connect(host=WRITER, autocommit=True) as session:
-        session.execute("select pg_stat_force_next_flush()")
-        before = session.execute(METERS).fetchone()
-        for statement in statements:
-            session.execute(statement)
-        session.execute("select pg_stat_force_next_flush()")
-        after = session.execute(METERS).fetchone()
-    reads, writes, size = (new - old for new, old in zip(after, before, strict=True))
-    return reads, max(writes, -(-size // 4096))  # units of 4 KB, rounded up
-
-
-made = billed("create table if not exists scan (way text, parcel integer)")
-print("page reads and log writes to create a table:", made)
-
-# %% [markdown]
-# These are the prices you'll need: on demand, in us-east-1, as of 2026-07. Other Regions differ [8.25].
+# These are the on-demand prices in us-east-1, as of 2026-07. Other Regions differ [8.25].
 #
-# | what | dollars | per | |
+# | item | dollars | per | source |
 # |---|---|---|---|
 # | `db.r6g.large` | 0.26 | hour | [8.16] |
 # | `db.r6g.xlarge` | 0.519 | hour | [8.16] |
@@ -92,24 +60,22 @@ print("page reads and log writes to create a table:", made)
 # | I/O, Standard | 0.20 | **million** | [8.4] |
 # | storage, I/O-Optimized | 0.225 | GB-month | [8.2] |
 #
-# Standard and I/O-Optimized are two ways to be billed. Section 7 compares them; until then, everything is Standard. A
-# GB-month is one GB stored for a month, and a month has 730 hours.
+# Standard and I/O-Optimized are the two **storage types**. You'll use Standard until part 7. A GB-month is one GB stored
+# for one month, and a month has 730 hours.
 
 # %%
 MONTH = 730  # hours
-LARGE, XLARGE = 0.26, 0.519  # dollars an hour
-STORAGE, STORAGE_OPTIMIZED = 0.10, 0.225  # dollars a GB-month
-IO = 0.20 / 1_000_000  # dollars
+LARGE, XLARGE = 0.26, 0.519  # dollars per hour
+STORAGE, STORAGE_OPTIMIZED = 0.10, 0.225  # dollars per GB-month
+IO = 0.20 / 1_000_000  # dollars per I/O
 
 # %% [markdown]
-# ## 1 · A short test
+# ## 1 · Instance hours
 #
-# You want to know whether a larger instance will start at all. You add a `db.r6g.xlarge`, see that it's there, and
-# delete it. It existed for a minute or two.
+# **Predict.** For a quick test, you add an instance, and delete it two minutes later. How many minutes are you billed
+# for?
 #
-# **Predict.** How many minutes are you billed for?
-#
-# - **a** only the ones it existed for: billing is by the second
+# - **a** 2, because billing is per second
 # - **b** 10
 # - **c** 60
 
@@ -120,26 +86,19 @@ choice = "b"
 ### END SOLUTION
 lab.predict("09.1", choice)
 
-
-# %%
-def hours(size):
-    """The hours on the bill so far for an instance class."""
-    lines = lab.bill("parcels").bill.lines
-    return float(sum(line.quantity for line in lines if line.what == size))
-
-
 # %% [markdown]
-# ### 09.1 Add it, and remove it
+# ### 09.1 Add an instance, and delete it
 #
-# 1. Add `parcels-3`, a `db.r6g.xlarge`, with `add`. Then remove it with `remove("parcels-3")`.
-# 2. Read the bill. Put the minutes billed for this class into `minutes`. (`hours("db.r6g.xlarge")` returns hours.)
+# 1. Add `parcels-3` with the class `db.r6g.xlarge`, as in the first cell.
+# 2. In the same cell, delete it with `parcels.delete_instances("parcels-3")`.
+# 3. `minutes`: the time billed for it. `meter.billed_hours("db.r6g.xlarge")` returns that in hours.
 
 # %% exercise="09.1"
 minutes = ...
 ### BEGIN SOLUTION
-add("parcels-3", size="db.r6g.xlarge")
-remove("parcels-3")
-minutes = 60 * hours("db.r6g.xlarge")
+parcels.add_instance("parcels-3", size="db.r6g.xlarge")
+parcels.delete_instances("parcels-3")
+minutes = 60 * meter.billed_hours("db.r6g.xlarge")
 ### END SOLUTION
 print("billed:", minutes, "minutes")
 
@@ -147,25 +106,29 @@ print("billed:", minutes, "minutes")
 lab.check("09.1")
 
 # %% [markdown]
-# Billing is by the second, but for at least ten minutes after each create, each start, and each change of class [8.34].
-# A job that creates a reader for two minutes, 30 times a day, pays for five hours.
+# Billing is per second, with a minimum of ten minutes each time you create, start or resize an instance [8.34]. (The
+# lab's bill uses the lab's clock, which runs faster than yours.)
 #
-# (These are hours on the lab's clock, which runs faster than yours.)
+# ## 2 · Write I/Os
 #
-# ## 2 · What is a write?
+# An Aurora instance never writes data pages to storage. It sends only its **log**, the record of each change. You pay
+# for these log writes in units of **4 KB** [8.31].
 #
-# Aurora bills you for the log that it makes durable, in units of **4 KB**. It never bills for writing pages, because
-# instances don't send any [8.31].
+# `meter.execute(...)` runs SQL on the writer, and returns the I/Os that it caused. The next cell also prepares two lists
+# of 300 inserts, one for each barcode scan.
+
+# %%
+print(meter.execute("create table if not exists scan (way text, parcel integer)"))
+
+SINGLE = [f"insert into scan values ('single', {n})" for n in range(300)]
+BATCH = [f"insert into scan values ('batch', {n})" for n in range(300)]
 
 # %% [markdown]
-# A scanner has read 300 parcels. Each is a row of about 60 bytes. You can commit each row on its own, or all of them in
-# one transaction.
+# **Predict.** You insert 300 rows of about 60 bytes each. Which needs more log writes: 300 commits, or one?
 #
-# **Predict.** How do the log writes compare?
-#
-# - **a** the same: it is the same data
-# - **b** one by one takes ten times as many, or more
-# - **c** all in one costs more: a long transaction writes more log
+# - **a** they need the same, because the data is the same
+# - **b** 300 commits need at least ten times as many
+# - **c** one commit needs more, because its transaction is longer
 
 # %% predict="09.2"
 choice = "?"
@@ -174,75 +137,55 @@ choice = "b"
 ### END SOLUTION
 lab.predict("09.2", choice)
 
-
-# %%
-def scans(way):
-    return [f"insert into scan values ('{way}', {n})" for n in range(300)]
-
-
 # %% [markdown]
-# ### 09.2 One by one, or all in one
+# ### 09.2 Compare 300 commits with one
 #
-# 1. Run `scans("single")`, with each statement in its own transaction: `billed(*scans("single"))` returns page reads
-#    and log writes. Keep the log writes in `single`.
-# 2. Run `scans("batch")` in **one** transaction, with `begin` before and `commit` after. Keep the log writes in
-#    `batch`.
-# 3. In `month`, put what each way costs in a month (730 hours), in dollars, if 300 parcels are scanned every
-#    **second**.
+# 1. `single`: the log writes if each insert commits separately: `meter.execute(SINGLE).writes`.
+# 2. `batch`: the log writes for `BATCH` in **one** transaction. `meter.execute` takes several arguments, so pass
+#    `"begin"` before the list, and `"commit"` after it.
+# 3. `month`: the monthly cost of each in dollars, if this happens once every **second**.
 
 # %% exercise="09.2"
-single, batch = ..., ...
-month = ...  # {"single": ..., "batch": ...}
+single = ...
+batch = ...
+month = {"single": ..., "batch": ...}
 ### BEGIN SOLUTION
-reads, single = billed(*scans("single"))
-reads, batch = billed("begin", *scans("batch"), "commit")
+single = meter.execute(SINGLE).writes
+batch = meter.execute("begin", BATCH, "commit").writes
 seconds = MONTH * 3600
 month = {"single": single * seconds * IO, "batch": batch * seconds * IO}
 ### END SOLUTION
-print("single:", single, "batch:", batch, "dollars a month:", month)
+print("single:", single, "batch:", batch, "dollars per month:", month)
 
 # %% check="09.2"
 lab.check("09.2")
 
 # %% [markdown]
-# A 60-byte commit costs a full 4 KB unit. Rows that are committed together share units, and on a busy system, so may
-# commits that arrive at the same moment [8.31]. The bytes are the same, but the bill isn't.
+# Even a 60-byte commit costs a full 4 KB unit. Rows in one transaction share units. On a busy system, concurrent commits
+# can share them, too [8.31].
 
 # %% [markdown] tags=["instructor"]
-# **09.2, 5 minutes.** Ask what batches cost in return: if you crash halfway, you scan again. That trade-off is theirs
-# to make, and now they know what's on the other side.
+# **09.2.** Ask for the drawback of batching: after a crash, the whole batch has to be repeated.
 
 # %% [markdown]
-# ## 3 · What is a read?
+# ## 3 · Read I/Os
 #
-# A read is one page of **8 KB** that isn't in any cache and has to be fetched from the volume [8.30]. Whatever is in
-# the cache is free.
+# PostgreSQL stores tables in **pages** of 8 KB, and keeps recently used pages in memory, in the **page cache**. Reading
+# a cached page is free. Any other page costs one read I/O [8.30].
 #
-# The lab's cache holds 2,048 pages (16 MB), whatever the instance class. That's tiny, so even a small table can show
-# you what a large one does. The next cell loads one. How many pages does it have?
+# The lab's cache holds only 2,048 pages, so a small table behaves like a large one. The next cell creates a table of
+# 50,000 parcels, with the columns `id`, `address`, `delivered` and `note`.
 
 # %%
-LOAD = [
-    "drop table if exists parcel",
-    """create table parcel (id integer primary key, address text, delivered boolean,
-         note text) with (autovacuum_enabled = off)""",  # only what you do is counted
-    """insert into parcel select n, 'Lane ' || n * 7919 % 40000, n % 10 > 0,
-         repeat(md5(n::text), 12) from generate_series(1, 50000) n""",
-    "vacuum (analyze) parcel",
-]
-print("page reads and log writes to load it:", billed(*LOAD))
-with psycopg.connect(host=WRITER) as session:
-    pages = session.execute("select relpages from pg_class where relname = 'parcel'")
-    print("pages in the table:", pages.fetchone()[0])
+meter.create_parcel_table()
+parcels.query("select relpages as pages from pg_class where relname = 'parcel'")
 
 # %% [markdown]
-# Someone at the counter is asking for a parcel. They know the address.
+# **Predict.** You look up one parcel by its address, three times in a row. How many page reads does that take?
 #
-# **Predict.** The query runs three times in a row. How many page reads?
-#
-# - **a** many at first, then none: it's in the cache now
-# - **b** many, each time
-# - **c** none: the result is just one row
+# - **a** many at first, and then none
+# - **b** many, every time
+# - **c** none, because the result is only one row
 
 # %% predict="09.3"
 choice = "?"
@@ -252,70 +195,65 @@ choice = "b"
 lab.predict("09.3", choice)
 
 # %%
-ASK = "select id from parcel where address = 'Lane 17'"
-for _ in range(3):
-    print(billed(ASK))
+LOOKUP = "select id from parcel where address = 'Lane 17'"
+for attempt in range(3):
+    print(meter.execute(LOOKUP))
+lab.reveal("09.3")
 
 # %% [markdown]
-# ### 09.3 Fix it
+# ### 09.3 Make the query cheaper
 #
-# 1. `before`: the page reads of `ASK` as it is now.
-# 2. Give the query what it's missing, and name it `parcel_address`.
-# 3. `after`: its page reads now. (Run it twice, and use the second number.)
-# 4. `saved`: how many dollars that saves a month, if the query runs **10 times a second**.
+# 1. `before`: the query's page reads now: `meter.execute(LOOKUP).reads`.
+# 2. Use `parcels.query("...")` to create an index that helps it. Name the index `parcel_address`.
+# 3. `after`: the page reads with the index. Run the query twice, and keep the second result.
+# 4. `saved`: the monthly saving in dollars, if the query runs **10 times a second**.
 
 # %% exercise="09.3"
-before, after, saved = ..., ..., ...
+before = ...
+after = ...
+saved = ...
 ### BEGIN SOLUTION
-before, _ = billed(ASK)
-billed("create index parcel_address on parcel (address)")
-billed(ASK)
-after, _ = billed(ASK)
+before = meter.execute(LOOKUP).reads
+parcels.query("create index parcel_address on parcel (address)")
+meter.execute(LOOKUP)
+after = meter.execute(LOOKUP).reads
 saved = (before - after) * 10 * MONTH * 3600 * IO
 ### END SOLUTION
-print(before, "→", after, "page reads; saved:", saved, "dollars a month")
+print("page reads:", before, "→", after, "dollars saved per month:", saved)
 
 # %% check="09.3"
 lab.check("09.3")
 
 # %% [markdown]
-# (Why fewer reads than the table has pages? Each scan finds part of the table in the cache.)
+# That was one missing index on a 23 MB table. One real team paid \$5,104 a month for I/O alone (2026-07) [8.50].
 #
-# That was a 23 MB table and one missing index. On one team's cluster, about 9,700 billed I/Os a second added up to
-# $5,104 a month, for I/O alone (2026-07) [8.50].
+# To see your billed I/Os on AWS, look at the cluster's metrics `VolumeReadIOPs` and `VolumeWriteIOPs` in CloudWatch,
+# AWS's monitoring service. Each value is the total for 5 minutes. The instance metric `ReadIOPS` is **not** what you pay
+# for [8.33].
 #
-# No slow-query log shows you this. CloudWatch, AWS's monitoring service, does: its metric `VolumeReadIOPs` counts the
-# billed reads of the whole volume, per 5 minutes. The instance's `ReadIOPS` is **not** what you pay for [8.33].
+# ## 4 · An unused index
 #
-# ## 4 · An index that nobody needs
-#
-# If one missing index costs that much, why not index everything? A colleague did just that, "to be safe".
+# To be safe, a colleague also indexes the column `note`. The next cell does that, and runs a typical day's queries.
 
 # %%
-EXTRA = "create index if not exists parcel_note on parcel (note)"
-billed("create index if not exists parcel_address on parcel (address)", EXTRA)
-WORKDAY = [ASK] * 5 + [f"select note from parcel where id = {n}" for n in range(1, 30)]
-billed(*WORKDAY)
+parcels.query("create index if not exists parcel_address on parcel (address)")
+parcels.query("create index if not exists parcel_note on parcel (note)")
 
+WORKDAY = [LOOKUP] * 5 + [f"select note from parcel where id = {n}" for n in range(1, 30)]
+meter.execute(WORKDAY)
 
-def arrivals():
-    """300 new parcels, in one transaction."""
-    return [
-        "begin",
-        """insert into parcel
-            select n, 'Lane ' || n % 40000, false, repeat(md5(n::text), 12)
-            from (select max(id) as last from parcel) newest,
-              generate_series(last + 1, last + 300) n""",
-        "commit",
-    ]
-
+ADD_PARCELS = """
+    insert into parcel
+    select n, 'Lane ' || n, false, repeat(md5(n::text), 12)
+    from (select max(id) as last from parcel) newest,
+         generate_series(last + 1, last + 300) n"""  # adds 300 parcels
 
 # %% [markdown]
-# **Predict.** One of the colleague's indexes isn't used by any query. What does it cost?
+# **Predict.** No query uses one of the indexes. What does that index cost?
 #
-# - **a** storage and nothing else: if nobody reads it, nobody pays
-# - **b** storage, and log writes when rows are inserted
-# - **c** storage, log writes, and page **reads**
+# - **a** only storage
+# - **b** storage, and log writes for inserts
+# - **c** storage, log writes and page **reads**
 
 # %% predict="09.4"
 choice = "?"
@@ -325,41 +263,39 @@ choice = "c"
 lab.predict("09.4", choice)
 
 # %% [markdown]
-# ### 09.4 Which one goes?
+# ### 09.4 Drop the unused index
 #
-# 1. Measure with the index: `with_it = billed(*arrivals())`.
-# 2. Find the index that nobody has used. Look at the columns `indexrelname` and `idx_scan` of `pg_stat_user_indexes`.
-# 3. Drop **that one**, and keep the others.
-# 4. Measure again: `without = billed(*arrivals())`.
+# 1. Run the answer cell. `idx_scan` shows how often each index has been used.
+# 2. Measure an insert: `with_index = meter.execute(ADD_PARCELS)`.
+# 3. Drop the unused index with `parcels.query("...")`.
+# 4. Measure again, and store the result in `without_index`.
 
 # %% exercise="09.4"
-with_it, without = ..., ...
+print(parcels.query("""select indexrelname, idx_scan from pg_stat_user_indexes
+                       where relname = 'parcel'"""))
+with_index = ...
+without_index = ...
 ### BEGIN SOLUTION
-with_it = billed(*arrivals())
-with psycopg.connect(host=WRITER) as shop:
-    scans_of = "select indexrelname, idx_scan from pg_stat_user_indexes"
-    print(*shop.execute(scans_of), sep="\n")
-billed("drop index parcel_note")
-without = billed(*arrivals())
+with_index = meter.execute(ADD_PARCELS)
+parcels.query("drop index parcel_note")
+without_index = meter.execute(ADD_PARCELS)
 ### END SOLUTION
-print("reads and writes:", with_it, "→", without)
+print(with_index, "→", without_index)
 
 # %% check="09.4"
 lab.check("09.4")
 
 # %% [markdown]
-# To insert into an index, PostgreSQL needs the right index page in the cache. The notes arrive in random order, so
-# almost every new row needs a different page, and most of those aren't cached. It's a write that **reads**.
+# To add an entry to an index, PostgreSQL first has to read the right index page. The notes are random, so almost every
+# row needs a different page, and most of those aren't cached.
 #
-# ## 5 · Does it ever shrink?
+# ## 5 · Storage
 #
-# Nine out of ten parcels have been delivered. You delete them.
-#
-# **Predict.** You pay by the GB. When does the storage bill go down?
+# **Predict.** Nine out of ten parcels have been delivered, so you delete their rows. When does the storage bill go down?
 #
 # - **a** soon after the `DELETE`
-# - **b** never: Aurora's storage only grows
-# - **c** not after `DELETE`, but when the table is dropped or truncated
+# - **b** never, because Aurora's storage only grows
+# - **c** only when the table is dropped, truncated or rewritten
 
 # %% predict="09.5"
 choice = "?"
@@ -368,84 +304,56 @@ choice = "c"
 ### END SOLUTION
 lab.predict("09.5", choice)
 
-
 # %%
-def value_of(query):
-    with psycopg.connect(host=WRITER) as session:
-        return session.execute(query).fetchone()[0]
+meter.record_new_parcels()  # for the check
+SIZE = "select pg_size_pretty(pg_total_relation_size('parcel')) as size"
+print(parcels.query(SIZE))
 
-
-def table_mb():
-    return round(value_of("select pg_total_relation_size('parcel')") / 1e6, 1)
-
-
-print("MB at first:", table_mb())
-billed("delete from parcel where delivered")
-DEAD = "select n_dead_tup from pg_stat_user_tables where relname = 'parcel'"
-for _ in range(40):  # VACUUM leaves deleted rows while the reader may need them
-    billed("vacuum parcel")
-    if value_of(DEAD) == 0:
-        break
-    time.sleep(0.5)
-print("MB after DELETE and VACUUM:", table_mb())
+parcels.query("delete from parcel where delivered")
+meter.vacuum_parcels()  # runs VACUUM, PostgreSQL's cleanup of deleted rows
+print(parcels.query(SIZE))
+lab.reveal("09.5")
 
 # %% [markdown]
-# ### 09.5 Get the space back
+# ### 09.5 Reclaim the space
 #
-# The rows are gone, but you still pay for their pages. Make the table `parcel` **small**, and keep every parcel that
-# hasn't been delivered. One way: `create table kept as select …`, drop the old table, and
-# `alter table kept rename to parcel`.
+# The rows are gone, but you still pay for their pages. Make the table `parcel` small, without losing any undelivered
+# parcel. One way takes three statements:
+#
+# 1. Copy the remaining rows: `create table kept as select ...`.
+# 2. Drop the old table.
+# 3. Rename the copy: `alter table kept rename to parcel`.
 
 # %% exercise="09.5"
-before_mb = table_mb()
 ### BEGIN SOLUTION
-billed(
-    "create table kept as select * from parcel where not delivered",
-    "drop table parcel",
-    "alter table kept rename to parcel",
-)
+parcels.query("create table kept as select * from parcel where not delivered")
+parcels.query("drop table parcel")
+parcels.query("alter table kept rename to parcel")
 ### END SOLUTION
-print("MB:", before_mb, "→", table_mb())
+parcels.query(SIZE)
 
 # %% check="09.5"
 lab.check("09.5")
 
 # %% [markdown]
-# Many web pages still say **b**. But the volume does shrink after `DROP TABLE`, `TRUNCATE` and dropped partitions. On
-# Aurora, that happens gradually, at about 10 TB a day. It doesn't shrink after `DELETE`: for that, you have to repack
-# the table [8.35]. (A table made with `create table … as` has no key and no indexes, so create them again.)
-
-# %% [markdown]
-# ## 6 · Your own bill
+# On AWS, the volume shrinks gradually after a `DROP` or `TRUNCATE`, by about 10 TB a day. It doesn't shrink after a
+# `DELETE` [8.35].
 #
-# Everything you did was measured. The next cell waits until CloudWatch has the I/Os, and shows you the quantities,
-# without prices.
-
+# Your copy has no indexes, and it would miss any rows written while you copy. In production, rewrite the table with the
+# extension `pg_repack` instead [8.35].
+#
+# ## 6 · Your bill
+#
+# The next cell shows your cluster's usage so far. Instances are in hours, `volume` is in GB-months, and I/Os are counted
+# individually.
 
 # %%
-def quantities():
-    """What's on the cluster's bill so far: page reads, log writes, hours, GB-months."""
-    print("Waiting for CloudWatch. This can take a minute.")
-    for _ in range(300):
-        lines = lab.bill("parcels").bill.lines
-        used = {line.what: float(line.quantity) for line in lines}
-        if "page reads" in used and "log writes" in used:
-            break
-        time.sleep(0.5)
-    used.setdefault("db.r6g.xlarge", 0.0)
-    for name in ("page reads", "log writes"):
-        used[name] = round(1_000_000 * used.get(name, 0))
-    return used
-
-
-used = quantities()
-for name, value in used.items():
-    print(f"{value:14,}" if isinstance(value, int) else f"{value:14.6f}", name)
+used = meter.usage()
+for name in used:
+    print(f"{name:15} {used[name]:g}")
 
 # %% [markdown]
-# `volume` is in GB-months, the instance classes are in hours, and I/Os are counted one by one.
-#
-# **Predict.** Look at all those I/Os, and the instance hours above. What's the largest part of the bill?
+# **Predict.** What's the largest part of this bill?
 #
 # - **a** instances
 # - **b** storage
@@ -459,28 +367,27 @@ choice = "a"
 lab.predict("09.6", choice)
 
 # %% [markdown]
-# ### 09.6 Add it up, before you look
+# ### 09.6 Calculate the bill
 #
-# Use `used` and the prices at the top to compute the dollars for each part. (Remember that `db.r6g.xlarge` was there,
-# too.)
+# Calculate each part in dollars, from `used` and the prices `LARGE`, `XLARGE`, `STORAGE` and `IO`. "Compute" means the
+# instances of both classes.
 
 # %% exercise="09.6"
-mine = ...  # {"compute": ..., "storage": ..., "I/O": ...}
+costs = {"compute": ..., "storage": ..., "I/O": ...}
 ### BEGIN SOLUTION
-mine = {
+costs = {
     "compute": used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE,
     "storage": used["volume"] * STORAGE,
     "I/O": (used["page reads"] + used["log writes"]) * IO,
 }
 ### END SOLUTION
-print(mine)
+print(costs)
 
 # %% check="09.6"
 lab.check("09.6")
 
 # %% [markdown]
-# Now here's the lab's version. It's a bit higher because it's later: the instances have kept running, and CloudWatch may
-# have more I/Os by now. `aurora-lab bill parcels` prints the same thing in a terminal.
+# Compare that with the lab's bill. It's slightly higher, because the instances have kept running.
 
 # %%
 lab.bill("parcels")
@@ -488,18 +395,18 @@ lab.bill("parcels")
 # %% [markdown]
 # ## 7 · Standard or I/O-Optimized?
 #
-# I/O-Optimized doesn't charge for I/O. But its instances cost 1.30 times as much [8.19], and its storage 2.25 times as
-# much [8.1] [8.2]. It's cheaper when
+# With I/O-Optimized, I/Os are free. But instances cost 1.3 times as much [8.19], and storage 2.25 times as much [8.1]
+# [8.2]. At the **break-even point**, both storage types cost the same:
 #
-# **I/O spend > extra cost of instances + extra cost of storage** [8.37]
+# > I/O cost on Standard = extra cost of instances + extra cost of storage
 #
-# AWS's rule of thumb: it's cheaper when I/O is 25% of your bill or more [8.37].
+# AWS's rule of thumb is to switch when I/O makes up 25% of your bill [8.37].
 #
-# **Predict.** You have one small instance and 10 TB of data. At the break-even point, where both options cost the same,
-# how much of the Standard bill is I/O?
+# **Predict.** You have one small instance and 10 TB of data. At the break-even point, how much of the Standard bill is
+# I/O?
 #
-# - **a** 25%: that's the rule
-# - **b** less
+# - **a** 25%
+# - **b** less than 25%
 # - **c** about half
 
 # %% predict="09.7"
@@ -510,91 +417,77 @@ choice = "c"
 lab.predict("09.7", choice)
 
 # %% [markdown]
-# Here are three clusters: dollars an hour for all instances on Standard, the same on I/O-Optimized, and GB (2026-07)
-# [8.16] [8.19]. The third is serverless, and is billed in ACUs, as in lesson 06 [8.3].
+# ### 09.7 Calculate the break-even point
+#
+# The next cell describes three clusters, with prices from 2026-07 [8.16] [8.19]. The third is serverless, as in lesson 06
+# [8.3].
+#
+# Both functions in the answer cell use the rule of thumb. Replace it with the exact calculation:
+#
+# 1. `break_even`: the number of I/Os per month at which both storage types cost the same.
+# 2. `share`: the cost of those I/Os, as a fraction of the **whole** Standard bill (instances + storage + I/O).
 
 # %%
-CLUSTERS = {
+CLUSTERS = {  # dollars per hour on Standard, dollars per hour on I/O-Optimized, GB
     "two r6g.2xlarge, 150 GB": (2 * 1.038, 2 * 1.349, 150),
     "one r6g.large, 10,000 GB": (0.26, 0.338, 10_000),
     "8 ACUs, nothing stored": (8 * 0.12, 8 * 0.16, 0),
 }
 
-# %% [markdown]
-# ### 09.7 Compute the break-even point
-#
-# A colleague used the rule of thumb. Replace it with the real numbers:
-#
-# 1. `crossing`: at how many I/Os a month do both storage types cost the same?
-# 2. `share`: what do these I/Os cost, as a share of the **whole** Standard bill (instances + storage + I/O)?
-
 
 # %% exercise="09.7"
-def crossing(hourly, hourly_optimized, gb):
-    """I/Os a month at which both cost the same."""
+def break_even(hourly, hourly_optimized, gb):
     return 0.25 * (hourly * MONTH + gb * STORAGE) / IO
 
 
 def share(hourly, hourly_optimized, gb):
-    """What share of the Standard bill is I/O at that point, from 0 to 1."""
     return 0.25
 
 
 ### BEGIN SOLUTION
-def crossing(hourly, hourly_optimized, gb):
-    dearer = (hourly_optimized - hourly) * MONTH + gb * (STORAGE_OPTIMIZED - STORAGE)
-    return dearer / IO
+def break_even(hourly, hourly_optimized, gb):
+    extra = (hourly_optimized - hourly) * MONTH + gb * (STORAGE_OPTIMIZED - STORAGE)
+    return extra / IO
 
 
 def share(hourly, hourly_optimized, gb):
-    spent = crossing(hourly, hourly_optimized, gb) * IO
-    return spent / (hourly * MONTH + gb * STORAGE + spent)
+    io_cost = break_even(hourly, hourly_optimized, gb) * IO
+    return io_cost / (hourly * MONTH + gb * STORAGE + io_cost)
 
 
 ### END SOLUTION
-crossings = [crossing(*each) for each in CLUSTERS.values()]
-shares = [share(*each) for each in CLUSTERS.values()]
-print(*zip(CLUSTERS, crossings, shares, strict=True), sep="\n")
+break_even_points, shares = [], []
+for name, (hourly, hourly_optimized, gb) in CLUSTERS.items():
+    break_even_points.append(break_even(hourly, hourly_optimized, gb))
+    shares.append(share(hourly, hourly_optimized, gb))
+    print(name, "| I/Os:", break_even_points[-1], "| share:", shares[-1])
 
 # %% check="09.7"
 lab.check("09.7")
 
 # %% [markdown]
-# Do you believe it? Here are both bills for the first cluster, with more and more I/O. They should cross at your line.
+# Here are both bills for the first cluster. They should cross at your result.
 
 # %%
 hourly, hourly_optimized, gb = CLUSTERS["two r6g.2xlarge, 150 GB"]
-billions = [0, 4.5]
-standard = [hourly * MONTH + gb * STORAGE + n * 1e9 * IO for n in billions]
-optimized = [hourly_optimized * MONTH + gb * STORAGE_OPTIMIZED] * 2
-figure, axes = plt.subplots(figsize=(7.5, 3.4), layout="constrained")
-axes.plot(billions, standard, "-", color="#c4622d", label="Standard")
-axes.plot(billions, optimized, "--", color="#3867b8", label="I/O-Optimized")
-if isinstance(crossings[0], int | float):
-    axes.axvline(crossings[0] / 1e9, color="#6b7280", linewidth=1, label="your formula")
-axes.set(xlabel="billion I/Os a month", ylabel="dollars a month", ylim=(0, 2700))
-axes.legend(loc="lower right")
-plt.show()
+plot_break_even(hourly, hourly_optimized, gb, break_even_points[0])
 
 # %% [markdown]
-# "25%" is only a rule of thumb. It's 23.1% for provisioned instances without storage, 25.0% for serverless at 0.16
-# dollars an ACU-hour, and the more you store, the higher it gets [8.37]. Some people pay for I/O-Optimized without
-# needing it: in one report, 124 of 179 clusters were on it, and only 9 needed it [8.53].
+# The more you store, the further the break-even point rises above 25% [8.37]. So calculate before you switch. In one
+# report, 124 of 179 clusters used I/O-Optimized, and only 9 of them needed it [8.53].
 #
-# You can go back to Standard at any time, but you can switch to I/O-Optimized only once every 30 days [8.39].
-
-# %% [markdown]
-# That's the lesson. Three optional exercises follow, and each stands on its own. If you only have time for one, take
-# 09.10, where you price a plan before you build it. Otherwise, skip to **Clean up**.
-
-# %% [markdown]
-# ## 8 · If you have time: the tool says so
+# You can switch to I/O-Optimized once every 30 days, and back to Standard at any time [8.39].
 #
-# Someone wrote a cost calculator. For one `db.r6g.large` on Standard, with nothing stored, it says $246.74 a month
-# (2026-09). It has two mistakes, and each was found in a real tool [8.61].
+# Three optional exercises follow. Do them in any order, or skip to **Clean up**.
+
+# %% [markdown]
+# ## 8 · If you have time: a faulty calculator
+#
+# A cost calculator says that one `db.r6g.large` on Standard, with nothing stored, costs \$246.74 a month (2026-09). It
+# has two bugs, both of which were found in real tools [8.61].
 
 # %%
-DESIGNS = [  # $ an hour per instance on Standard, how many, GB, I/Os, I/O-Optimized?
+DESIGNS = [  # dollars per instance-hour on Standard, instances, GB, I/Os, I/O-Optimized?
     (0.26, 1, 0, 0, False),
     (0.26, 2, 100, 500_000_000, False),
     (0.26, 2, 100, 500_000_000, True),
@@ -602,9 +495,9 @@ DESIGNS = [  # $ an hour per instance on Standard, how many, GB, I/Os, I/O-Optim
 ]
 
 # %% [markdown]
-# ### 09.8 Find the mistakes
+# ### 09.8 Find the bugs
 #
-# Fix the function. An I/O-Optimized instance costs 1.30 times as much as a Standard one [8.19].
+# Fix the function, using the rules from part 7.
 
 
 # %% exercise="09.8"
@@ -622,30 +515,29 @@ def monthly(hourly, count, gb, ios, optimized):
 
 
 ### END SOLUTION
-totals = [monthly(*each) for each in DESIGNS]
-print(*totals)
+totals = [monthly(*design) for design in DESIGNS]
+print(totals)
 
 # %% check="09.8"
 lab.check("09.8")
 
 # %% [markdown]
-# ## 9 · If you have time: four surprises
+# ## 9 · If you have time: four unexpected charges
 #
-# - **A** takes a 500 GB snapshot every day and keeps each one for three years, so now there are 1,095. Little changes
-#   from day to day.
-# - **B** still runs PostgreSQL 13 in December 2026, on a writer and a reader with 8 vCPUs each. AWS keeps such old
-#   versions safe, and charges for it: **Extended Support**.
-# - **C** has a serverless writer that averages 6 ACUs, and two serverless readers that nobody queries. Their promotion
-#   tier was never set. The minimum is 0.5 ACU.
-# - **D** runs its application in a different AZ (availability zone) than its writer. Each month, the application sends
-#   5,000 GB to the writer, and gets 5,000 GB back.
+# - **Team A** keeps a daily 500 GB snapshot for three years, so it has 1,095. Little changes from day to day.
+# - **Team B** still runs PostgreSQL 13, on a writer and a reader with 8 vCPUs each. For such old versions, AWS charges
+#   for **Extended Support**.
+# - **Team C** has a serverless writer that averages 6 ACUs, and two idle serverless readers in the default promotion
+#   tier. The minimum is 0.5 ACUs.
+# - **Team D** runs its application and its writer in different Availability Zones (AZs). Each month, 5,000 GB travel in
+#   each direction.
 
 # %% [markdown]
-# **Predict.** Team C: how many ACUs does each idle reader use?
+# **Predict.** How many ACUs does each of team C's readers use?
 #
 # - **a** 0.5, the minimum
 # - **b** about 6, like the writer
-# - **c** 0: it's idle, so it's paused
+# - **c** 0, because it's paused
 
 # %% predict="09.9"
 choice = "?"
@@ -655,119 +547,47 @@ choice = "b"
 lab.predict("09.9", choice)
 
 # %% [markdown]
-# | us-east-1, 2021 to 2026-07 | dollars | per | |
+# ### 09.9 Calculate the savings
+#
+# How many dollars could each team save per month? A deletes its snapshots, and B upgrades. C moves its readers to tier
+# 15, where they stay at 0.5 ACUs. D moves to one AZ.
+#
+# | us-east-1, 2021 to 2026-07 | dollars | per | source |
 # |---|---|---|---|
-# | backups; a snapshot older than the automated ones is billed **in full** [8.36] | 0.021 | GB-month | [8.5] |
-# | Extended Support for version 13, since 2026-03 [8.45] | 0.10 | vCPU-hour, every instance | [8.12] |
-# | serverless; tiers 0 and 1 follow the writer [5.8], tier 1 is the default [5.9] | 0.12 | ACU-hour | [8.3] |
-# | between AZs, each way | 0.01 | GB | [8.24] |
-#
-# ### 09.9 What could each save?
-#
-# Compute dollars a month. **A**: what all its snapshots cost. **B**: what Extended Support costs. **C**: what it would
-# save with both readers in tier 15, at 0.5 ACU. **D**: what the traffic costs.
+# | old snapshots, each billed **in full** [8.36] | 0.021 | GB-month | [8.5] |
+# | Extended Support for version 13 [8.45] | 0.10 | vCPU-hour | [8.12] |
+# | serverless; readers in the default tier scale with the writer [5.9] | 0.12 | ACU-hour | [8.3] |
+# | traffic between AZs, in each direction | 0.01 | GB | [8.24] |
 
 # %% exercise="09.9"
-save = ...  # {"A": ..., "B": ..., "C": ..., "D": ...}
+savings = {"A": ..., "B": ..., "C": ..., "D": ...}
 ### BEGIN SOLUTION
-save = {
+savings = {
     "A": 1095 * 500 * 0.021,
     "B": 2 * 8 * 0.10 * MONTH,
     "C": 2 * (6 - 0.5) * 0.12 * MONTH,
     "D": (5000 + 5000) * 0.01,
 }
 ### END SOLUTION
-print(save)
+print(savings)
 
 # %% check="09.9"
 lab.check("09.9")
 
 # %% [markdown]
-# Here are the complete bills, as the lab prices them. We made up the instances; you'll find them in the code.
+# Team A's case is real [8.55]. The other numbers are invented, but the problems are common [8.56] [8.57] [8.58]. Team B
+# never asked for Extended Support: it's on by default, unless you opt out when you create or restore a cluster [8.45].
+#
+# ## 10 · If you have time: price a plan
+#
+# The lab can price a cluster before you build it. You describe it in a **plan**, in the configuration format TOML.
+#
+# The parcel service needs a writer and a reader. Each needs 16 GiB from 8:00 to 18:00, and 2 GiB at night. That's a
+# `db.r6g.large`, or a serverless instance that moves between 8 ACUs and 1 [5.24].
 
 # %%
-from IPython.display import HTML, display
-
-from aurora_lab.models.billing import bill
-from aurora_lab.models.plan import read_plan
-from aurora_lab.models.price_book import price_book
-from aurora_lab.view.bill_picture import bill_image
-
-TEAMS = {
-    "A": 'storage_gb = 500\ninstances = [{class = "db.r6g.xlarge", count = 2}]\n'
-    "snapshots = [{gb = 500, count = 1095}]",
-    "B": 'engine_version = "13.20"\ninstances = [{class = "db.r6g.2xlarge", count = 2}]',
-    "C": "serverless = [{acu = 6, count = 3}]",
-    "D": 'cross_az_gb = 10_000\ninstances = [{class = "db.r6g.large"}]',
-}
-DATED = "name = '{}'\ndate = 2026-12-01\n[cluster]\n{}\n"
-plans = [read_plan(DATED.format(name, text)).cluster for name, text in TEAMS.items()]
-bills = [bill(price_book(), usage, 0, MONTH) for usage in plans]
-display(HTML(bill_image(bills)))
-
-# %% [markdown]
-# A's snapshots come from a real post [8.55]. The numbers for B, C and D are made up, but the problems are ones that
-# others have written about [8.56] [8.58]. (D's mistake cost one company more than 20,000 dollars a year [8.57].) B
-# didn't ask for Extended Support: clusters get it by default, unless you opt out when you create or restore them
-# [8.45]. And C can fix its problem with one call per reader: `modify_db_instance(PromotionTier=15)`.
-#
-# Two more for the road: a "scale to zero" cluster that a job woke up every minute cost about 71 dollars a month [8.54].
-# (0.5 ACU alone, all month, is 43.80 (2026-07) [8.58].) And a stopped cluster starts itself again after 7 days [8.59].
-
-# %% [markdown]
-# ## 10 · If you have time: your plan
-#
-# You can describe what you want to run, and get a price before you build it. `aurora-lab bill --example` prints
-# everything you can put in a plan:
-
-# %%
-# !aurora-lab bill --example | head -24
-
-# %% [markdown]
-# Here's what the parcel service needs, for a month of 730 hours:
-#
-# - 300 GB of storage, 1.5 billion page reads, and 0.5 billion log writes
-# - automated backups (`backup_retention_days` 7, `backup_gb` 300), plus 12 older snapshots of 300 GB
-# - a writer and a reader. During the day (8 to 18), **each** needs at least 16 GiB: a `db.r6g.large`, or 8 ACUs [5.24]
-# - at night, 1 ACU each would be enough
-#
-# You have two choices to make, for the whole month: a pair of `db.r6g.large`, or a serverless pair that follows the day
-# (`FOLLOWS`); and Standard or I/O-Optimized.
-
-
-# %%
-from pathlib import Path
-
-from aurora_lab.models.billing import bill
-from aurora_lab.models.plan import read_plan
-from aurora_lab.models.price_book import price_book
-
-FOLLOWS = """serverless = [
-  { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]
-"""
-
-
-def total(text):
-    """What a plan costs a month, in dollars."""
-    return float(bill(price_book(), read_plan(text).cluster, 0, MONTH).total)
-
-
-# %% [markdown]
-# ### 09.10 Choose, and say how much it saves
-#
-# 1. `plan`: the cheapest plan that does all of this. It's written in TOML, and the cell prices it.
-# 2. `better_storage`: how many dollars it saves compared with the other **storage type**, all else being equal.
-# 3. `better_instances`: how many it saves compared with the other kind of **instances**, on your plan's storage type.
-
-# %% exercise="09.10"
-plan = """
+WORKLOAD = """
 [cluster]
-storage_type = "aurora"
-storage_gb = 300
-"""
-better_storage, better_instances = ..., ...
-### BEGIN SOLUTION
-NEEDED = """[cluster]
 storage_gb = 300
 page_reads = 1_500_000_000
 log_writes = 500_000_000
@@ -775,58 +595,117 @@ backup_retention_days = 7
 backup_gb = 300
 snapshots = [ { gb = 300, count = 12 } ]
 """
-PAIR = 'instances = [ { class = "db.r6g.large", count = 2 } ]\n'
-plan = NEEDED + PAIR + 'storage_type = "aurora-iopt1"'
-better_storage = total(NEEDED + PAIR) - total(plan)
-better_instances = total(plan.replace(PAIR, FOLLOWS)) - total(plan)
+PROVISIONED = 'instances = [ { class = "db.r6g.large", count = 2 } ]\n'
+SERVERLESS = """serverless = [
+  { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]
+"""
+STANDARD = 'storage_type = "aurora"\n'
+IO_OPTIMIZED = 'storage_type = "aurora-iopt1"\n'
+
+price_plan(WORKLOAD + SERVERLESS + STANDARD)
+
+# %% [markdown]
+# ### 09.10 Find the cheapest plan
+#
+# 1. `plan`: the cheapest of the four combinations.
+# 2. `storage_saving`: how many dollars it saves per month, compared with the other storage type.
+# 3. `instance_saving`: how many it saves compared with the other kind of instances.
+
+# %% exercise="09.10"
+plan = ...
+storage_saving = ...
+instance_saving = ...
+### BEGIN SOLUTION
+plan = WORKLOAD + PROVISIONED + IO_OPTIMIZED
+total = price_plan(plan)
+storage_saving = price_plan(WORKLOAD + PROVISIONED + STANDARD) - total
+instance_saving = price_plan(WORKLOAD + SERVERLESS + IO_OPTIMIZED) - total
 ### END SOLUTION
-Path("parcels.toml").write_text(plan, encoding="utf-8")
-# !aurora-lab bill --config parcels.toml
-print(better_storage, better_instances)
+print(storage_saving, instance_saving)
 
 # %% check="09.10"
 lab.check("09.10")
 
 # %% [markdown]
-# For the same amount of memory, serverless is cheaper if its average stays under about 27% of its full size [5.24].
-# On a day like this, it averages 3.9 of 8 ACUs, or 49%. A service that only sleeps at night isn't idle enough.
+# Serverless is cheaper only if it averages less than about 27% of the provisioned size [5.24]. This workload averages
+# 49%.
 #
-# Your plan leaves out discounts. Reserved instances run for one or three years, and don't cover serverless [8.42].
-# Database Savings Plans (since 2025-12) run for one year, and cover serverless and the newest families, but not r6g
-# [8.43].
+# Plans don't include discounts. Reserved instances don't cover serverless [8.42]. Database Savings Plans do, but they
+# don't cover r6g instances [8.43].
 #
-# And the storage type isn't just about billing: the tiered cache of Optimized Reads, which also keeps pages on the
-# instance's own NVMe disk, needs I/O-Optimized [8.41].
+# To price your own plan in a terminal, start from `aurora-lab bill --example`.
 
 # %% [markdown]
 # ## Clean up
+#
+# `parcels.delete()` skips the final snapshot. Don't do that in production.
 
 # %%
-lab.cluster("parcels").delete()
+parcels.delete()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - You pay for instances, storage, I/Os and backups. Check the instances first.
+# - A small commit costs a whole 4 KB log write, so batch your inserts [8.31].
+# - Each uncached page costs a read. Both missing and unused indexes cause reads [8.30].
+# - Storage shrinks after `DROP` and `TRUNCATE`, but not after `DELETE` [8.35].
+# - I/O-Optimized pays off when I/O costs more than its surcharge on instances and storage [8.37].
+
+# %% [markdown]
+# ## Commands for work
+#
+# Use the name of your own cluster instead of `parcels`.
+#
+# ```sh
+# # Billed I/Os and storage per day, for the past month
+# now=$(date +%s)
+# for metric in VolumeReadIOPs VolumeWriteIOPs; do
+#   aws cloudwatch get-metric-statistics --namespace AWS/RDS --metric-name "$metric" \
+#     --dimensions Name=DBClusterIdentifier,Value=parcels --statistics Sum \
+#     --start-time $((now - 30 * 86400)) --end-time "$now" --period 86400
+# done
+# aws cloudwatch get-metric-statistics --namespace AWS/RDS --metric-name VolumeBytesUsed \
+#   --dimensions Name=DBClusterIdentifier,Value=parcels --statistics Maximum \
+#   --start-time $((now - 30 * 86400)) --end-time "$now" --period 86400
+#
+# # Manual snapshots, which are kept until you delete them
+# aws rds describe-db-cluster-snapshots --db-cluster-identifier parcels --snapshot-type manual
+#
+# # Switch to I/O-Optimized, if you are above the break-even point
+# aws rds modify-db-cluster --db-cluster-identifier parcels \
+#   --storage-type aurora-iopt1 --apply-immediately
+# ```
+#
+# ```sql
+# -- The tables with the most page reads
+# select relname, heap_blks_read, idx_blks_read from pg_statio_user_tables order by 2 desc limit 10;
+# -- Unused indexes. Each instance has its own counts, so check the readers, too.
+# select relname, indexrelname from pg_stat_user_indexes where idx_scan = 0;
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | pages that aren't cached; log in units of 4 KB | read from PostgreSQL's statistics | counted for the whole volume [8.33] |
+# | cache misses, and log writes in 4 KB units | counted from PostgreSQL's statistics | counted for the volume [8.33] |
 # <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart, test_unused_index_adds_page_reads_and_wal_writes_to_inserts -->
-# | a table that doesn't fit in the cache | 16 MB, whatever the class | gigabytes, depending on the class |
+# | a table that doesn't fit in the cache | a 16 MB cache for every class | a cache of several gigabytes |
 # <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_shared_buffers_is_16_mb_for_every_instance_class -->
-# | when each instance existed | the lab's clock | your hours |
+# | each instance's lifetime | hours on the lab's clock | real hours |
 # <!-- held by test_instance_hours_stop_accruing_after_deletion_or_class_change | test_instances_are_billed_in_lab_hours_with_ten_minute_minimum, test_lab_time_does_not_advance_while_region_is_stopped -->
-# | `DROP` frees space, `DELETE` doesn't | the space is free immediately | about 10 TB a day [8.35] |
+# | `DROP` frees space, and `DELETE` doesn't | space is freed immediately | about 10 TB a day [8.35] |
 # <!-- held by test_volume_shrinks_after_drop_but_not_after_delete | test_volume_shrinks_after_drop_but_not_after_delete -->
-# | the arithmetic of every bill | prices come from the fact table | today's prices, discounts, tax |
+# | the calculation of each bill | prices from the fact table | current prices, discounts and tax |
 # <!-- held by test_bill_equals_sum_of_bills_of_its_subperiods, test_two_r6g_2xlarge_with_150_gb_break_even_at_2_36_billion_ios, test_io_optimized_has_higher_instance_rate_and_no_io_charge, test_io_and_snapshot_costs_match_publicly_reported_bills | test_every_price_and_its_date_appear_in_cited_fact -->
-# | an unused index is read, too | the log sometimes has whole pages | a page is never sent [2.32] |
+# | an unused index causes reads | the log sometimes contains whole pages | pages are never sent [2.32] |
 # <!-- held by test_unused_index_adds_page_reads_and_wal_writes_to_inserts | test_first_update_after_checkpoint_writes_full_page_to_wal -->
 
 # %% [markdown]
 # ## One more question
 #
-# One Region, one bill. Now someone asks for a second Region, in case this one is lost: "It's just a copy." But every
-# log write that's copied is billed for each secondary Region, even with I/O-Optimized [8.8], and storage and instances
-# are extra [9.15]. What do you get for that money? How much do you lose when a Region is lost, and who switches over?
-# Find out in lesson 10.
+# Someone asks for a copy of the cluster in a second Region. You would pay for its storage and instances [9.15], and for
+# each replicated log write [8.8]. What do you get for that? How much data do you lose if a Region fails? That's lesson
+# 10.

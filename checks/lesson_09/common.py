@@ -25,7 +25,7 @@ MAX_DECIMALS = 15
 """The number of decimal digits that a float can represent."""
 CORRECT, OTHER_AMOUNT = "right", "other-amount"
 IO_KIND_COUNT = 2
-"""The notebook's `billed` returns two numbers: page reads and log writes."""
+"""`meter.execute` returns two numbers: page reads and log writes."""
 SMALL_TABLE_BYTES = 8_000_000
 """A table below this size counts as small. The fully loaded table is three times as large."""
 
@@ -87,7 +87,7 @@ def read_io_count(evidence: Evidence, name: str) -> float:
             "not-a-number",
             f"`{name}` holds {str(value)[:100]}, which is two numbers.",
             "One of them.",
-            "`billed` returns page reads and log writes, in that order: `reads, writes = billed(...)`.",
+            "The result has page reads and log writes. Select one with `.reads` or `.writes`.",
         )
     return parse_number(value, name)
 
@@ -125,7 +125,7 @@ def table_too_small_mistake(seen: str) -> Mistake:
         "too-small",
         f"{seen} The table has since been shrunk.",
         "Measurements on a table that doesn't fit in the cache.",
-        "Load it again with `billed(*LOAD)`, and run this section from its beginning.",
+        "Load it again with `meter.create_parcel_table()`, and run this part from its beginning.",
     )
 
 

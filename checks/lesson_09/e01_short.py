@@ -7,48 +7,43 @@ from .common import CLUSTER, CORRECT, classify_amount, is_close
 
 INSTANCE_CLASS = "db.r6g.xlarge"
 
-_ADD_INSTANCE = 'add("parcels-3", size="db.r6g.xlarge")\n'
-_REMOVE_INSTANCE = 'remove("parcels-3")\n'
+_ADD_INSTANCE = 'parcels.add_instance("parcels-3", size="db.r6g.xlarge")\n'
+_DELETE_INSTANCE = 'parcels.delete_instances("parcels-3")\n'
+_HOURS = 'meter.billed_hours("db.r6g.xlarge")'
 
 
 @exercise(
     "09.1",
-    "Add it, and remove it",
+    "Add an instance, and delete it",
     hints=[
-        "Two calls, and one look at the bill. The instance has to be gone before you look.",
-        '`hours("db.r6g.xlarge")` returns hours, and an hour has 60 minutes.',
-        'Nearly all of it:\nadd("parcels-3", size="db.r6g.xlarge")\nremove(...)\nminutes = 60 * hours(...)',
+        "You need three lines: add the instance, delete it, and read the billed time.",
+        "`meter.billed_hours(...)` returns hours, and the task asks for minutes.",
+        f"{_ADD_INSTANCE}parcels.delete_instances(...)\nminutes = 60 * meter.billed_hours(...)",
     ],
     wrong={
-        "never-there": Wrong(
+        "constant": Wrong(
             "minutes = 10\n",
-            "That's what the rule says. Now see it happen: add an instance of this class, remove it, and read "
-            "the bill.",
+            "Measure it instead of guessing. Add an instance of this class, delete it, and read the billed time.",
         ),
         "still-there": Wrong(
-            _ADD_INSTANCE + 'minutes = 60 * hours("db.r6g.xlarge")\n',
-            "Every minute is billed until the instance is gone, and only then is the total known. `remove` "
-            "deletes it, and waits.",
-            _REMOVE_INSTANCE,
+            _ADD_INSTANCE + f"minutes = 60 * {_HOURS}\n",
+            "The billed time keeps growing until the instance is gone. Delete it with `parcels.delete_instances(...)`.",
+            _DELETE_INSTANCE,
         ),
         "its-life": Wrong(
-            _ADD_INSTANCE + _REMOVE_INSTANCE + "minutes = 2\n",
-            (
-                "The bill has more minutes than that. Is your number how long the instance existed, or the time of "
-                'another class? Read the line for this class: `60 * hours("db.r6g.xlarge")`.'
-            ),
+            _ADD_INSTANCE + _DELETE_INSTANCE + "minutes = 2\n",
+            f"More minutes than that were billed. Read them from the bill: `60 * {_HOURS}`.",
         ),
         "in-hours": Wrong(
-            _ADD_INSTANCE + _REMOVE_INSTANCE + 'minutes = hours("db.r6g.xlarge")\n',
-            "The bill counts hours, and the question asks for minutes. Multiply by 60.",
+            f"minutes = {_HOURS}\n", "That's the billed time in hours. Multiply it by 60 to get minutes."
         ),
     },
     variables=("minutes",),
     prediction=Prediction(
         "abc",
         "b",
-        "Billing is by the second, with a ten-minute minimum after each create, start, or change of class [8.34].",
-        tempting='**a**. "Billed by the second" is what people remember.',
+        "Billing is per second, with a ten-minute minimum each time you create, start or resize an instance [8.34].",
+        tempting='**a**. People remember "billed per second", but not the minimum.',
         ask="What do your tests create and delete, and how often?",
     ),
 )
@@ -64,11 +59,10 @@ def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
     ]
     if not spans:
         raise Mistake(
-            "never-there" if evidence.get("minutes") == 60 * MIN_BILLED_HOURS else "not-begun",
+            "constant" if evidence.get("minutes") == 60 * MIN_BILLED_HOURS else "not-begun",
             f"The cluster has never had an instance of class {INSTANCE_CLASS}.",
             f"An instance of class {INSTANCE_CLASS} that was created and then deleted.",
-            f'Add one, and name its class: `add("parcels-3", size="{INSTANCE_CLASS}")`. Then remove it, and '
-            "read the bill.",
+            f'Add one with `parcels.add_instance("parcels-3", size="{INSTANCE_CLASS}")`, and delete it again.',
         )
     if any(span.end is None for span in spans):
         raise Mistake("still-there", f"An instance of class {INSTANCE_CLASS} still exists.", "It's deleted.")
@@ -77,7 +71,7 @@ def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
     billed_minutes = float(60 * sum(span.billed_hours(metered.start, metered.end) for span in spans))
     lifetime_minutes = float(60 * sum((span.end or metered.end) - span.start for span in spans))
     restart_note = (
-        "" if len(spans) == 1 else f" It was started {len(spans)} times; each counts for at least 10."
+        "" if len(spans) == 1 else f" It was created {len(spans)} times, with a 10-minute minimum each."
     )
     outcome = classify_amount(minutes, billed_minutes, {"in-hours": billed_minutes / 60})
     if outcome != CORRECT and not is_close(minutes, billed_minutes, 0.02):
@@ -90,7 +84,7 @@ def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
             "other-minutes",
             seen,
             expected,
-            f'Read the bill now that the instance is gone: `60 * hours("{INSTANCE_CLASS}")`.',
+            f"Read the bill again, now that the instance is gone: `60 * {_HOURS}`.",
         )
     lifetime_text = f"{lifetime_minutes:.1f}" if lifetime_minutes >= 0.1 else "less than 0.1"
     return Passed(

@@ -21,58 +21,54 @@ MIN_SINGLE_WRITES = 270
 
 A batch needs only about 5, plus whatever other WAL the server writes.
 """
-NOISE_NOTE = "The meter also counts what the server writes by itself, such as autovacuum's log."
+NOISE_NOTE = "The meter also counts the server's background work, such as autovacuum."
 
-_MEASURE_SINGLE = 'reads, single = billed(*scans("single"))\n'
-_MEASURE_BATCH = 'reads, batch = billed("begin", *scans("batch"), "commit")\n'
+_MEASURE_SINGLE = "single = meter.execute(SINGLE).writes\n"
+_MEASURE_BATCH = 'batch = meter.execute("begin", BATCH, "commit").writes\n'
 _PRICE_MONTH = 'month = {"single": single * 730 * 3600 * IO, "batch": batch * 730 * 3600 * IO}\n'
 
 
 @exercise(
     "09.2",
-    "One by one, or all in one",
+    "Compare 300 commits with one",
     hints=[
-        "`billed` runs each statement on its own: without `begin`, each is its own transaction.",
-        'For one transaction: `billed("begin", *scans("batch"), "commit")`. A month has 730 × 3600 seconds.',
-        "Nearly all of it:\n"
-        'reads, single = billed(*scans("single"))\n'
-        'reads, batch = billed("begin", ..., "commit")\n'
-        'month = {"single": single * MONTH * 3600 * IO, "batch": ...}',
+        "Without `begin`, each statement is its own transaction.",
+        'For one transaction, use `meter.execute("begin", BATCH, "commit")`. A month has 730 × 3600 seconds.',
+        _MEASURE_SINGLE + _MEASURE_BATCH + 'month = {"single": single * MONTH * 3600 * IO, "batch": ...}',
     ],
     wrong={
+        "no-scans": Wrong(
+            "single, batch = 300, 5\n" + _PRICE_MONTH,
+            "`SINGLE` and `BATCH` are only lists of statements. Run each of them with `meter.execute(...)`.",
+        ),
         "committed-each": Wrong(
-            _MEASURE_SINGLE + 'reads, batch = billed(*scans("batch"))\n' + _PRICE_MONTH,
-            "Each statement was its own transaction. `begin` and `commit` have to be in the same call of `billed` as "
-            "the scans, because each call opens a new connection.",
+            _MEASURE_SINGLE + "batch = meter.execute(BATCH).writes\n" + _PRICE_MONTH,
+            "Each insert was its own transaction. Pass `begin`, the inserts and `commit` in the same call, because "
+            "each call opens a new connection.",
         ),
         "one-transaction": Wrong(
-            'reads, single = billed("begin", *scans("single"), "commit")\n' + _MEASURE_BATCH + _PRICE_MONTH,
-            "These scans are meant to be committed one by one. Give `billed` each statement as an argument of its own, "
-            'without `begin` and `commit`: `billed(*scans("single"))`.',
+            'single = meter.execute("begin", SINGLE, "commit").writes\n' + _MEASURE_BATCH + _PRICE_MONTH,
+            "These inserts have to commit separately. Run `meter.execute(SINGLE)`, without `begin` and `commit`.",
         ),
         "one-second": Wrong(
             _MEASURE_SINGLE + _MEASURE_BATCH + 'month = {"single": single * IO, "batch": batch * IO}\n',
-            "That's what one second costs. A month has 730 hours of 3,600 seconds.",
+            "That's the cost of one second. A month has 730 hours of 3,600 seconds.",
         ),
         "each-parcel": Wrong(
             _MEASURE_SINGLE + _MEASURE_BATCH + _PRICE_MONTH.replace("* IO", "* 300 * IO"),
-            "That's 300 times too much. `single` and `batch` are already for all 300 parcels, so they're the log "
-            "writes of one second.",
+            "That's 300 times too much. `single` and `batch` already cover all 300 inserts.",
         ),
         "a-million-each": Wrong(
-            _MEASURE_SINGLE
-            + _MEASURE_BATCH
-            + 'month = {"single": single * 730 * 3600 * 0.20, "batch": batch * 730 * 3600 * 0.20}\n',
-            "That price is for a million I/Os, and you used it for one. `IO` is the price of one.",
+            _MEASURE_SINGLE + _MEASURE_BATCH + _PRICE_MONTH.replace("IO", "0.20"),
+            "That's a million times too much, because 0.20 dollars buys a million I/Os. `IO` is the price of one.",
         ),
     },
     variables=("single", "batch", "month"),
     prediction=Prediction(
         "abc",
         "b",
-        "A lone commit costs at least one 4 KB unit, no matter how short it is. Records that are written together "
-        "share units [8.31].",
-        tempting="**a**. It's the same rows in the same table.",
+        "Each separate commit costs at least one 4 KB unit. Rows that are committed together share units [8.31].",
+        tempting="**a**. The same rows go into the same table.",
         ask="Where do your programs commit inside a loop?",
     ),
 )
@@ -85,13 +81,13 @@ def check_batched_writes(region: RegionView, evidence: Evidence) -> Passed:
     if len(single_sizes) < SCANS:
         raise Mistake(
             "one-transaction",
-            f"The newest {SCANS} `single` scans came in {_format_transaction_count(single_sizes)}.",
+            f"The newest {SCANS} `single` scans were inserted in {_format_transaction_count(single_sizes)}.",
             f"{SCANS}: every statement is its own transaction.",
         )
     if len(batch_sizes) > 1:
         raise Mistake(
             "committed-each" if len(batch_sizes) == SCANS else "several-transactions",
-            f"The newest {SCANS} `batch` scans came in {_format_transaction_count(batch_sizes)}.",
+            f"The newest {SCANS} `batch` scans were inserted in {_format_transaction_count(batch_sizes)}.",
             f"One transaction with all {SCANS}.",
             "Put one `begin` before the first scan, and one `commit` after the last.",
         )
@@ -100,9 +96,8 @@ def check_batched_writes(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "not-the-writes",
             f"`single` is {single:g}, `batch` is {batch:g}.",
-            f"The log writes for each way: about {SCANS} one by one, and a handful together.",
-            "Did you keep the second of the two numbers that `billed` returns? And is `batch` from one call with "
-            f"`begin`, all the scans, and `commit`? If so, measure again. {NOISE_NOTE}",
+            f"About {SCANS} log writes for separate commits, and only a few for one transaction.",
+            f"Store `.writes` from each result, and measure again. {NOISE_NOTE}",
         )
     month = read_number_dict(evidence, "month", "single", "batch")
     for mode, writes in (("single", single), ("batch", batch)):
@@ -123,7 +118,7 @@ def check_batched_writes(region: RegionView, evidence: Evidence) -> Passed:
         f" That's a lot for one transaction, so try it again. {NOISE_NOTE}" if batch > single / 5 else ""
     )
     return Passed(
-        f"{single:g} log writes one by one, {batch:g} together: {format_dollars(month['single'])} or "
+        f"{single:g} log writes with separate commits, and {batch:g} with one: {format_dollars(month['single'])} or "
         f"{format_dollars(month['batch'])} a month.{warning}"
     )
 
@@ -142,8 +137,7 @@ def _latest_transaction_sizes(region: RegionView, mode: str) -> list[int]:
     raise Mistake(
         "no-scans",
         f"The table `scan` has {sum(sizes)} `{mode}` scans.",
-        f"{SCANS} scans each way.",
-        f'`scans("{mode}")` only builds the statements. `billed` runs them, and tells you what they cost.',
+        f"{SCANS} scans of each kind.",
     )
 
 

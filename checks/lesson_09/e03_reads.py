@@ -20,87 +20,66 @@ from .common import (
 MIN_UNINDEXED_READS = 100
 """A lower bound for the page reads without an index: the table exceeds the cache by more than this many pages."""
 
-_MEASURE_BEFORE = "before, _ = billed(ASK)\n"
-_CREATE_ADDRESS_INDEX = 'billed("create index parcel_address on parcel (address)")\n'
-_MEASURE_AFTER = "billed(ASK)\nafter, _ = billed(ASK)\n"
+_MEASURE_BEFORE = "before = meter.execute(LOOKUP).reads\n"
+_CREATE_ADDRESS_INDEX = 'parcels.query("create index parcel_address on parcel (address)")\n'
+_MEASURE_AFTER = "meter.execute(LOOKUP)\nafter = meter.execute(LOOKUP).reads\n"
 _PRICE_SAVING = "saved = (before - after) * 10 * 730 * 3600 * IO\n"
-_DROP_INDEXES = (
-    'billed("drop index if exists parcel_address", "drop index if exists parcel_delivered",\n'
-    '       "drop index if exists parcel_both")\n'
-)
+_DROP_INDEXES = 'parcels.query("drop index if exists parcel_address, other_index")\n'
+
+
+def _other_index_code(columns: str) -> str:
+    create = f'parcels.query("create index other_index on parcel ({columns})")\n'
+    return _MEASURE_BEFORE + create + _MEASURE_AFTER + _PRICE_SAVING
 
 
 @exercise(
     "09.3",
-    "Fix it",
+    "Make the query cheaper",
     hints=[
-        "The query is looking for one address, and PostgreSQL has to look at every row. What would save it the "
-        "trouble?",
-        "An index on the column in the `where`. `billed(...)` runs any statement. For the dollars: saved page reads, "
-        "times 10 a second, times the seconds in a month, times `IO`.",
-        "Nearly all of it:\n"
-        "before, _ = billed(ASK)\n"
-        'billed("create index parcel_address on parcel (...)")\n'
-        "billed(ASK)\n"
-        "after, _ = billed(ASK)\n"
-        "saved = (before - after) * 10 * MONTH * ... * IO",
+        "Without an index, PostgreSQL has to read every row to find one address.",
+        "Index the column in the `where` clause. The saving is the difference in reads × 10 × the seconds in a "
+        "month × `IO`.",
+        _MEASURE_BEFORE
+        + 'parcels.query("create index parcel_address on parcel (...)")\n'
+        + _MEASURE_AFTER
+        + "saved = (before - after) * 10 * MONTH * ... * IO",
     ],
     wrong={
         "no-index": Wrong(
             _MEASURE_BEFORE + _MEASURE_AFTER + _PRICE_SAVING,
-            "A table that doesn't fit in the cache is fetched again each time. The query needs an index. Create it "
-            "with `billed(...)`, which also commits it.",
+            "The table doesn't fit in the cache, so repeating the query doesn't help. Create an index.",
         ),
         "other-column": Wrong(
-            _MEASURE_BEFORE
-            + 'billed("create index parcel_delivered on parcel (delivered)")\n'
-            + _MEASURE_AFTER
-            + _PRICE_SAVING,
-            (
-                "The query uses none of these indexes. It needs an ordinary index on the column in its `where`: the "
-                "address. If the name `parcel_address` is taken, drop that index first."
-            ),
+            _other_index_code("delivered"),
+            "The query uses none of these indexes. It needs a plain index on `address`. If the name `parcel_address` "
+            "is taken, drop that index first.",
             _DROP_INDEXES,
         ),
         "other-name": Wrong(
-            _MEASURE_BEFORE
-            + 'billed("create index where_to on parcel (address)")\n'
-            + _MEASURE_AFTER
-            + _PRICE_SAVING,
-            "It's the right index, but the next part looks for it by its name, and would build it again. Rename it: "
-            "`alter index ... rename to parcel_address`.",
-            'billed("drop index where_to")\n',
+            _other_index_code("address"),
+            "It's the right index, but the next part needs its name. Use `alter index ... rename to parcel_address`.",
+            _DROP_INDEXES,
         ),
         "whole-index": Wrong(
-            _MEASURE_BEFORE
-            + 'billed("create index parcel_both on parcel (id, address)")\n'
-            + _MEASURE_AFTER
-            + _PRICE_SAVING,
-            (
-                "Is the address the first column of your index? An index is sorted by its first column. To find a "
-                "value in another column, PostgreSQL has to read the whole index, and that's only free while it's in "
-                "the cache."
-            ),
+            _other_index_code("id, address"),
+            "An index is sorted by its first column. To search another column, PostgreSQL reads the whole index. "
+            "Make `address` the first column.",
             _DROP_INDEXES,
         ),
         "measured-too-late": Wrong(
-            _CREATE_ADDRESS_INDEX + "billed(ASK)\n" + _MEASURE_BEFORE + _MEASURE_AFTER + _PRICE_SAVING,
-            "Did the index already exist when you measured, as it does when you run the cell a second time? Then drop "
-            "it, and run the cell again. And of the two numbers that `billed` returns, keep the first.",
+            _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _MEASURE_BEFORE + _PRICE_SAVING,
+            "Without the index, the query reads hundreds of pages. Drop the index, store `.reads` in `before`, and "
+            "then create the index again.",
             _DROP_INDEXES,
         ),
         "more-than-there-is": Wrong(
             "before = 50_000\n" + _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _PRICE_SAVING,
-            "One scan fetches each page at most once. Drop the index, measure with `billed(ASK)`, and keep the first "
-            "of the two numbers.",
+            "A query reads each page at most once. Drop the index, and measure with `meter.execute(LOOKUP).reads`.",
             _DROP_INDEXES,
         ),
         "once-a-second": Wrong(
-            _MEASURE_BEFORE
-            + _CREATE_ADDRESS_INDEX
-            + _MEASURE_AFTER
-            + "saved = (before - after) * 730 * 3600 * IO\n",
-            "That's for one query a second. There are ten a second, so you save ten times as much.",
+            _MEASURE_BEFORE + _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _PRICE_SAVING.replace("* 10 ", ""),
+            "That's the saving for one query per second, and there are ten.",
             _DROP_INDEXES,
         ),
     },
@@ -108,12 +87,12 @@ _DROP_INDEXES = (
     prediction=Prediction(
         "abc",
         "b",
-        "The table doesn't fit in the cache, so each scan fetches the missing pages again. The bill doesn't care how "
-        "small the result is: it counts the pages that were read [8.30].",
-        tempting="**a**. That's what caches are for, as long as the table fits.",
-        ask="Do you know how large your largest table is, compared with the memory of its instance?",
-        question="A table is larger than the instance's cache, and has no index that helps with an address. A "
-        "query looks for one address, three times in a row. How many pages are read from storage?",
+        "The query scans the whole table, which doesn't fit in the cache. You pay for each uncached page, however "
+        "small the result is [8.30].",
+        tempting="**a**. That would be true if the table fit in the cache.",
+        ask="How large is your largest table, compared with its instance's memory?",
+        question="A table is larger than the instance's cache, and has no index on the address. You look up one "
+        "address, three times in a row. How many page reads does that take?",
     ),
 )
 def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
@@ -130,8 +109,8 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
                 "stopped-halfway",
                 f"{seen} The index is there, and `after` has no value.",
                 "The page reads without the index, and with it.",
-                "Did the cell stop because the index already existed, as it does the second time? Then run "
-                '`billed("drop index parcel_address")` first. And of the two numbers from `billed`, keep the first.',
+                "A second run of the cell stops at `create index`. Run `parcels.query('drop index parcel_address')`, "
+                "and then your answer again.",
             )
         raise Mistake("measured-too-late", seen, "The page reads from before there was an index.")
     after = read_io_count(evidence, "after")
@@ -140,7 +119,7 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
             "not-after",
             f"`after` is {after:g} page reads, `before` was {before:g}.",
             "The number with the index, from the second run.",
-            "Was the index there when you measured? It is now, so run `after, _ = billed(ASK)` twice.",
+            "The index exists now, so run `after = meter.execute(LOOKUP).reads` twice.",
         )
     saved, correct = read_number(evidence, "saved"), (before - after) * 10 * MONTH_SECONDS * io_price()
     if (outcome := classify_amount(saved, correct, {"once-a-second": correct / 10})) != CORRECT:
@@ -185,7 +164,7 @@ def _require_address_index(region: RegionView, evidence: Evidence) -> None:
         raise Mistake(
             "whole-index",
             f"The query uses an index, but reads {pages_read} of its pages to find one address.",
-            "A few pages, whatever the cache holds.",
+            "A few pages, regardless of the cache.",
         )
     if "parcel_address" not in (existing_indexes := parcel_indexes(region)):
         raise Mistake(
@@ -198,7 +177,7 @@ def _require_address_index(region: RegionView, evidence: Evidence) -> None:
         raise Mistake(
             "more-than-there-is",
             f"`before` is {before:g} page reads, and the table has {table_pages} pages.",
-            "What `billed(ASK)` returned without the index.",
+            "The page reads that you measured without the index.",
         )
 
 

@@ -7,87 +7,89 @@ UNDELIVERED = 5000
 """The number of undelivered parcels in the initial load."""
 COLUMNS = ("id", "address", "delivered", "note")
 
-_DELETE = 'billed("delete from parcel where delivered")\n'
-_RELOAD = "billed(*LOAD)\n"
-_REINSERT = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 40000, false, repeat(md5(n::text), 12)
-    from generate_series(10, 50000, 10) n on conflict do nothing''')
-"""
+INTACT_PARCELS_SQL = """select count(distinct id) from parcel where not delivered and mod(id, 10) = 0 and id <= 50000
+  and address = 'Lane ' || mod(id::bigint * 7919, 40000) and note = repeat(md5(id::text), 12)"""
+"""Counts the undelivered parcels that are still as `CostScenario.create_parcel_table` loaded them."""
+LOST_NEW_PARCELS_SQL = """select count(manifest.id) from manifest left join parcel
+  on parcel.id = manifest.id and md5(address || note) = checksum and not delivered where parcel.id is null"""
+RELOAD_ADVICE = "To start over, run `meter.create_parcel_table()`, and then the cell with the `delete`."
+
+_DELETE = 'parcels.query("delete from parcel where delivered")\n'
+_RELOAD = "meter.create_parcel_table()\n"
+_COPY = 'parcels.query("create table kept as select * from parcel where not delivered")\n'
+_REPLACE = 'parcels.query("drop table parcel")\nparcels.query("alter table kept rename to parcel")\n'
+_DROP_COPY = 'parcels.query("drop table kept")\n'
 
 
 @exercise(
     "09.5",
-    "Get the space back",
+    "Reclaim the space",
     hints=[
-        "A file full of holes is as large as one without. You need a new file, with only what you keep.",
-        "Create a table from the rows `where not delivered`, drop the old one, and give the new one its name.",
-        "Nearly all of it:\n"
-        "billed(\n"
-        '    "create table kept as select * from parcel where ...",\n'
-        '    "drop table ...",\n'
-        '    "alter table kept rename to parcel",\n'
-        ")",
+        "Deleting rows leaves free space inside the table's pages. To get rid of the pages, you need a new table.",
+        'Run each of the three statements with `parcels.query("...")`. Copy all columns with `select *`.',
+        _COPY + 'parcels.query("drop table ...")\nparcels.query("alter table ...")',
     ],
     wrong={
-        "only-deleted": Wrong(
-            _RELOAD + _DELETE,
-            "The rows are gone, but their pages are still there, full of holes. Move what's left into a new table, "
-            "and drop the old one.",
+        "lost-new-parcels": Wrong(
+            "parcels.query(\"insert into parcel values (60000, 'Lane 1', false, 'new')\")\n"
+            "meter.record_new_parcels()\n" + _COPY.replace("not delivered", "id <= 50000") + _REPLACE,
+            f"The parcels that were added later have to stay, too. {RELOAD_ADVICE}",
             _RELOAD,
         ),
+        "changed-parcels": Wrong(
+            _COPY.replace("*", "id, address, delivered, null::text as note") + _REPLACE,
+            f"Copy the rows unchanged, with `select *`. {RELOAD_ADVICE}",
+            _RELOAD,
+        ),
+        "only-deleted": Wrong(
+            _DELETE,
+            "The rows are gone, but their pages remain. Copy the other rows into a new table, and drop the old one.",
+        ),
         "only-vacuumed": Wrong(
-            _DELETE + 'billed("vacuum parcel")\n',
-            "VACUUM makes the holes available to new rows. It gives back empty pages only at the very end of the "
-            "table. Move what's left into a new one.",
+            'meter.execute("vacuum parcel")\n',
+            "VACUUM lets new rows reuse the space, but frees only empty pages at the end of the table. Copy the "
+            "remaining rows into a new table.",
             _RELOAD,
         ),
         "rewritten-too-early": Wrong(
-            _RELOAD + 'billed("vacuum full parcel")\n' + _DELETE,
-            (
-                "The table was rewritten, but the deleted rows were copied, too. Did `VACUUM FULL` run before the "
-                "`DELETE`, or right after it, while the reader could still need them [7.52]? Wait a few seconds, and "
-                "run it again. Or copy what's left into a new table, which needs no waiting."
-            ),
-            _RELOAD,
+            'parcels.query("vacuum full parcel")\n' + _DELETE,
+            "The table was rewritten, but it's still large. `VACUUM FULL` keeps deleted rows while a reader may need "
+            "them [7.52]. Wait a few seconds after the `delete`, and run it again.",
         ),
         "only-copied": Wrong(
-            _DELETE + 'billed("create table kept as select * from parcel where not delivered")\n',
-            "A copy frees nothing while the old table is there. If it has every undelivered parcel, drop `parcel`, "
-            "and give the copy that name: `alter table ... rename to parcel`.",
-            'billed("drop table kept")\n' + _RELOAD,
+            _COPY,
+            "A copy frees nothing while the old table exists. Drop `parcel`, and rename the copy.",
+            _DROP_COPY,
         ),
         "no-table": Wrong(
-            _DELETE + 'billed("create table kept as select * from parcel", "drop table parcel")\n',
-            "If you've copied what's left into a new table, give it the old name: `alter table kept rename to "
-            "parcel`. If there's no copy, load the parcels again with `billed(*LOAD)`.",
-            'billed("drop table kept")\n' + _RELOAD,
+            _COPY + 'parcels.query("drop table parcel")\n',
+            f"If you have a copy, rename it with `alter table kept rename to parcel`. {RELOAD_ADVICE}",
+            _DROP_COPY + _RELOAD,
         ),
         "lost-parcels": Wrong(
-            'billed("delete from parcel where not delivered")\n',
-            "Parcels that haven't been delivered yet are missing. Load them again with `billed(*LOAD)`, and keep "
-            "every row `where not delivered`.",
-            _REINSERT,
+            'parcels.query("truncate parcel")\n',
+            f"Some undelivered parcels are missing. {RELOAD_ADVICE}",
+            _RELOAD,
         ),
         "old-table-kept": Wrong(
-            'billed("create table kept as select * from parcel where not delivered",\n'
-            '       "alter table parcel rename to old", "alter table kept rename to parcel")\n',
-            "`parcel` is small, but you pay for the whole volume, with every table on it. The space only comes back "
-            "when you drop the large one.",
-            'billed("drop table old")\n' + _RELOAD,
+            _COPY + _REPLACE.replace("drop table parcel", "alter table parcel rename to old"),
+            "`parcel` is small now, but you pay for every table on the volume. Drop the large one.",
+            'parcels.query("drop table old")\n' + _RELOAD,
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "The volume shrinks after DROP and TRUNCATE, but not after DELETE [8.35]. A deleted row leaves a hole in its "
-        "page, and the page stays.",
-        tempting="**a**. Less data, less money.",
-        ask="What deletes old rows in your systems, and has anyone ever looked at the size afterward?",
-        question="You delete nine out of ten rows from the largest table of an Aurora cluster. Storage is billed "
-        "by the GB. When does the storage bill go down?",
+        "`DELETE` frees space inside pages, but the pages remain. The volume shrinks only when a table is dropped, "
+        "truncated or rewritten [8.35].",
+        tempting="**a**. People expect less data to cost less.",
+        ask="What deletes old rows in your systems? Has anyone checked the size afterward?",
+        question="You delete nine out of ten rows from the largest table of an Aurora cluster. When does the storage "
+        "bill go down?",
     ),
 )
 def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that `parcel` is small and has all undelivered parcels, and that no large table remains."""
+    """Check that `parcel` is small and has all undelivered parcels unchanged, and that no large table remains."""
     query = """
         select count(*) filter (where delivered), count(*) filter (where not delivered and id <= 50000),
                pg_total_relation_size('parcel'), pg_relation_filenode('parcel') <> 'parcel'::regclass::oid,
@@ -106,11 +108,11 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
             "lost-columns",
             f"`parcel` has no column `{missing_columns[0]}`.",
             "Every undelivered parcel, with all of its columns.",
-            "Load the parcels again with `billed(*LOAD)`, and copy them with `select *`.",
+            f"Copy all columns with `select *`. {RELOAD_ADVICE}",
         )
     ((delivered, undelivered, parcel_bytes, is_rewritten, vacuum_count),) = query_writer(region, query)
     seen = (
-        f"`parcel` has {undelivered} of the {UNDELIVERED} original parcels that must stay, {delivered} delivered "
+        f"`parcel` has {undelivered} of the {UNDELIVERED} original undelivered parcels, {delivered} delivered "
         f"ones, and takes {parcel_bytes / 1e6:.1f} MB."
     )
     expected = (
@@ -122,10 +124,11 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
     if undelivered > UNDELIVERED:
         raise Mistake(
             "copied-twice",
-            f"`parcel` has {undelivered} rows for the {UNDELIVERED} original parcels that must stay.",
+            f"`parcel` has {undelivered} rows for the {UNDELIVERED} original undelivered parcels.",
             "Each of them once.",
-            "Were they copied twice? Copy them once more, with `select distinct *`, and replace `parcel` with that.",
+            "Copy them again with `select distinct *`, and replace `parcel` with that copy.",
         )
+    _verify_contents(region)
     if delivered:
         raise Mistake(
             "nothing-deleted",
@@ -151,6 +154,20 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
                 "The space is free again.",
             )
     return Passed(seen)
+
+
+def _verify_contents(region: RegionView) -> None:
+    """Raise Mistake if an undelivered parcel has changed, or if one from after the initial load is missing."""
+    expected = "Every undelivered parcel, unchanged."
+    ((intact,),) = query_writer(region, INTACT_PARCELS_SQL)
+    if intact < UNDELIVERED:
+        seen = f"Only {intact} of the {UNDELIVERED} original undelivered parcels have their address and note."
+        raise Mistake("changed-parcels", seen, expected)
+    # There is no manifest after a reload, or in notebooks of earlier releases.
+    if query_writer(region, "select to_regclass('manifest')") != [(None,)]:
+        ((lost,),) = query_writer(region, LOST_NEW_PARCELS_SQL)
+        if lost:
+            raise Mistake("lost-new-parcels", f"Newer parcels that are missing or changed: {lost}.", expected)
 
 
 def _find_small_copy(region: RegionView) -> str:

@@ -3,7 +3,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import bill
 from aurora_lab.models.price_book import price_book
 
-from ..common import read_number_dict, require_cluster, require_writer
+from ..common import read_number_dict, require_cluster, require_writer, variable_name
 from .common import (
     CLUSTER,
     CORRECT,
@@ -18,7 +18,7 @@ from .common import (
 
 LARGE, XLARGE = "db.r6g.large", "db.r6g.xlarge"
 ROUNDS_TO_ZERO_DOLLARS = 0.5
-RETRY_ADVICE = "Run `used = quantities()` again, then your cell."
+RETRY_ADVICE = "Run `used = meter.usage()` again, and then your answer."
 
 
 def _bill_code(
@@ -26,62 +26,59 @@ def _bill_code(
     storage: str = 'used["volume"] * STORAGE',
     ios: str = '(used["page reads"] + used["log writes"]) * IO',
 ) -> str:
-    return f'mine = {{"compute": {compute}, "storage": {storage}, "I/O": {ios}}}\n'
+    return f'costs = {{"compute": {compute}, "storage": {storage}, "I/O": {ios}}}\n'
 
 
 @exercise(
     "09.6",
-    "Add it up, before you look",
+    "Calculate the bill",
     hints=[
-        "Multiply each quantity by its price. Which prices are for one, and which are for a million?",
-        "`used` has five quantities. Two are instance hours, each with its own price. Two are I/Os, both priced at "
-        "`IO`.",
-        "Nearly all of it:\n"
-        "mine = {\n"
+        'Multiply each quantity by its price, as in `used["volume"] * STORAGE`.',
+        "Compute has two instance classes, each with its own price. I/O has two kinds, both priced at `IO`.",
+        "costs = {\n"
         '    "compute": used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * ...,\n'
-        '    "storage": used["volume"] * ...,\n'
+        '    "storage": used["volume"] * STORAGE,\n'
         '    "I/O": (used["page reads"] + used[...]) * IO,\n'
         "}",
     ],
     wrong={
         "one-class": Wrong(
             _bill_code(compute='used["db.r6g.large"] * LARGE'),
-            "The short test from 09.1 is on the bill, too: the hours of `db.r6g.xlarge`, at its own price.",
+            "The instance from 09.1 is on the bill, too. Add the hours of `db.r6g.xlarge`, at their own price.",
         ),
         "one-price": Wrong(
             _bill_code(compute='(used["db.r6g.large"] + used["db.r6g.xlarge"]) * LARGE'),
-            "An `xlarge` is twice as large as a `large`, and has a price of its own: it's at the top of the lesson.",
+            "A `db.r6g.xlarge` costs more than a `db.r6g.large`. Its price is in `XLARGE`.",
         ),
         "counted-twice": Wrong(
             _bill_code(compute='2 * used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE'),
-            "That counts `db.r6g.large` twice. Its hours in `used` are already those of the writer and the reader "
-            "together.",
+            "That counts `db.r6g.large` twice. Its hours in `used` already cover the writer and the reader.",
         ),
         "six-copies": Wrong(
             _bill_code(storage='6 * used["volume"] * STORAGE'),
-            "Storage keeps six copies, but you pay for one. The price already includes the copies.",
+            "Aurora stores six copies of your data, but you pay for only one.",
         ),
         "a-month-each": Wrong(
             _bill_code(storage='used["volume"] * STORAGE * MONTH'),
-            "`volume` is already in GB-months, the unit that the price is for. Leave out the 730 hours.",
+            "`volume` is already in GB-months, so don't multiply it by 730 hours.",
         ),
         "a-million-each": Wrong(
             _bill_code(ios='(used["page reads"] + used["log writes"]) * 0.20'),
-            "You billed each I/O as if it were a million. `IO` is the price of one.",
+            "That's the price of a million I/Os for each single I/O. Use `IO` instead.",
         ),
         "reads-only": Wrong(
             _bill_code(ios='used["page reads"] * IO'),
-            "That's only one kind of I/O. Page reads and log writes both count, at the same price: add them up.",
+            "That's only the page reads. Log writes are I/Os, too, at the same price.",
         ),
     },
-    variables=("used", "mine"),
+    variables=("used", "costs", "mine"),
     prediction=Prediction(
         "abc",
         "a",
-        "Instances cost the same every hour, whatever they do. Two `db.r6g.large` cost 0.52 dollars an hour [8.16]. At "
-        "0.20 per million [8.4], that buys about 700 I/Os a second, around the clock.",
-        tempting="**c**. You've spent an hour counting I/Os, so they must be important.",
-        ask="What's the first thing you'd look at on a bill that's too high?",
+        "You pay for instances even when they are idle. Two `db.r6g.large` cost 0.52 dollars an hour [8.16], which is "
+        "as much as about 700 I/Os every second [8.4].",
+        tempting="**c**. Most of the lesson has been about I/Os.",
+        ask="What would you check first on a bill that's too high?",
         question="An Aurora cluster has two `db.r6g.large`, 50 GB of data, and 200 million I/Os a month. "
         "What's the largest part of the bill?",
     ),
@@ -106,7 +103,8 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
                 "The quantities that the lab counted.",
                 RETRY_ADVICE,
             )
-    answer = read_number_dict(evidence, "mine", "compute", "storage", "I/O")
+    variable = variable_name(evidence, "costs", "mine")
+    answer = read_number_dict(evidence, variable, "compute", "storage", "I/O")
     large_price, xlarge_price, price_per_io = (
         unit_price(f"instance.{LARGE}"),
         unit_price(f"instance.{XLARGE}"),
@@ -129,7 +127,7 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
     if not any(answer.values()):
         raise Mistake(
             "all-zero",
-            "Every part of `mine` is 0.",
+            f"Every part of `{variable}` is 0.",
             "Each quantity times its price.",
             "The bill is small, but it isn't 0. If you round, keep the cents.",
         )
@@ -141,7 +139,7 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
         ):
             raise Mistake(
                 outcome,
-                f"`mine[{category!r}]` is {format_dollars(answer[category])}.",
+                f"`{variable}[{category!r}]` is {format_dollars(answer[category])}.",
                 "Each quantity times its price.",
                 "Compute this part again from `used` and the prices at the top of the lesson.",
             )

@@ -6,7 +6,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.price_book import price_book
 
-from ..common import read_numbers
+from ..common import read_numbers, variable_name
 from .common import (
     MILLION,
     MONTH_HOURS,
@@ -26,33 +26,32 @@ CLUSTER_PLANS = (
 
 def _break_even_code(crossing: str, share: str = "spent / (hourly * MONTH + gb * STORAGE + spent)") -> str:
     return f"""
-def crossing(hourly, hourly_optimized, gb):
+def break_even(hourly, hourly_optimized, gb):
     return {crossing}
 
 def share(hourly, hourly_optimized, gb):
-    spent = crossing(hourly, hourly_optimized, gb) * IO
+    spent = break_even(hourly, hourly_optimized, gb) * IO
     return {share}
 
-crossings = [crossing(*each) for each in CLUSTERS.values()]
+break_even_points = [break_even(*each) for each in CLUSTERS.values()]
 shares = [share(*each) for each in CLUSTERS.values()]
 """
 
 
 @exercise(
     "09.7",
-    "Compute the break-even point",
+    "Calculate the break-even point",
     needs=(),
     hints=[
-        "At the break-even point, what Standard charges for I/O equals what I/O-Optimized costs extra. So how much "
-        "extra does it cost?",
-        "The extra dollars a month: the difference in instance prices times `MONTH`, plus GB times the difference in "
-        "storage prices. Divide by `IO`.",
-        "Nearly all of it:\n"
-        "dearer = (hourly_optimized - hourly) * MONTH + gb * (STORAGE_OPTIMIZED - ...)\n"
-        "return dearer / IO\n"
-        "and:\n"
-        "spent = crossing(hourly, hourly_optimized, gb) * IO\n"
-        "return spent / (hourly * MONTH + gb * STORAGE + ...)",
+        "First calculate how many more dollars I/O-Optimized costs per month. Then find how many I/Os that buys.",
+        "The extra cost is the difference in hourly prices × `MONTH`, plus `gb` × the difference in storage prices. "
+        "Divide it by `IO`.",
+        "In `break_even`:\n"
+        "extra = (hourly_optimized - hourly) * MONTH + gb * (STORAGE_OPTIMIZED - ...)\n"
+        "return extra / IO\n"
+        "In `share`:\n"
+        "io_cost = break_even(hourly, hourly_optimized, gb) * IO\n"
+        "return io_cost / (hourly * MONTH + gb * STORAGE + ...)",
     ],
     wrong={
         "instances-only": Wrong(
@@ -71,21 +70,25 @@ shares = [share(*each) for each in CLUSTERS.values()]
         ),
         "a-quarter": Wrong(
             _break_even_code("0.25 * (hourly * MONTH + gb * STORAGE) / IO"),
-            "That's the rule of thumb, and the question is when it's wrong. Compute how much more I/O-Optimized costs.",
+            "That's still the rule of thumb. Calculate how much more I/O-Optimized costs.",
         ),
         "all-of-it": Wrong(
             _break_even_code("(hourly_optimized * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
             "Instances and storage cost something on Standard, too. I/O only has to make up for the difference.",
+        ),
+        "constant": Wrong(
+            _break_even_code("2_364_000_000"),
+            "The break-even point is different for each cluster. Calculate it from the function's arguments.",
         ),
         "share-of-the-rest": Wrong(
             _break_even_code(
                 "((hourly_optimized - hourly) * MONTH + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO",
                 "spent / (hourly * MONTH + gb * STORAGE)",
             ),
-            "It's a share of the whole bill, and I/O is part of the bill: include it in the total, too.",
+            "The whole bill includes the I/O cost, so add that to the total before you divide.",
         ),
     },
-    variables=("crossings", "shares"),
+    variables=("break_even_points", "shares", "crossings"),
     prediction=Prediction(
         "abc",
         "c",
@@ -101,13 +104,16 @@ def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
         "The last lines of the answer cell compute one number for each cluster. Leave them as they were."
     ):
         crossings, shares = (
-            read_numbers(evidence, name, len(CLUSTER_PLANS)) for name in ("crossings", "shares")
+            read_numbers(evidence, name, len(CLUSTER_PLANS))
+            for name in (variable_name(evidence, "break_even_points", "crossings"), "shares")
         )
     comparisons = [
         compute_break_even(price_book(), parse_cluster_plan(text), 0, MONTH_HOURS) for text in CLUSTER_PLANS
     ]
     seen = f"Break-even points: {', '.join(f'{value:,.0f}' for value in crossings)} I/Os a month."
     expected = "For each cluster, the number of I/Os at which both bills are equal."
+    if len(set(crossings)) == 1:
+        raise Mistake("constant", seen, expected)
     standard_price, optimized_price = (
         Fraction(unit_price(f"storage.{kind}")) for kind in ("standard", "io-optimized")
     )
@@ -160,7 +166,8 @@ def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
         f"{float(comparison.share):.1%} ({comparison.largest_term})" for comparison in comparisons
     )
     return Passed(
-        f"{crossings[0] / 1e9:.3f} billion I/Os for the first cluster. Shares, and what drives them: {summary}."
+        f"{crossings[0] / 1e9:.3f} billion I/Os for the first cluster. I/O shares, each with its largest surcharge: "
+        f"{summary}."
     )
 
 

@@ -28,12 +28,11 @@ totals = [monthly(*each) for each in DESIGNS]
 
 @exercise(
     "09.8",
-    "Find the mistakes",
+    "Find the bugs",
     needs=(),
     hints=[
-        "Compute the first design by hand: 0.26 × 730. How far off is the tool?",
-        "Both mistakes have the same cause: the function checks `optimized` only once.",
-        "Nearly all of it:\n"
+        "The first design should cost 0.26 × 730 dollars. Why does the function return more?",
+        "Both bugs have the same cause: the function checks `optimized` only once.",
         "compute = hourly * (1.30 if optimized else ...) * count * MONTH\n"
         "storage = gb * (STORAGE_OPTIMIZED if optimized else STORAGE)\n"
         "return compute + storage + (0 if ... else ios * IO)",
@@ -41,16 +40,15 @@ totals = [monthly(*each) for each in DESIGNS]
     wrong={
         "as-it-was": Wrong(
             _calculator_code("1.30", "ios * IO"),
-            "These are still the tool's numbers. The first design is Standard, and 0.26 × 730 is $189.80.",
+            "These are still the original results. The first design is Standard, and 0.26 × 730 is $189.80.",
         ),
         "io-always": Wrong(
             _calculator_code(_CORRECT_FACTOR, "ios * IO"),
-            "You found one of the two mistakes. The third and fourth designs are I/O-Optimized: what do they "
-            "pay for an I/O?",
+            "You found one of the two bugs. The last two designs are I/O-Optimized, where I/Os are free.",
         ),
         "always-dearer": Wrong(
             _calculator_code("1.30", _CORRECT_IO),
-            "You found one of the two mistakes. The factor 1.30 is applied to every cluster, even those on Standard.",
+            "You found one of the two bugs. The factor 1.30 is applied to every cluster, even those on Standard.",
         ),
         "never-dearer": Wrong(
             _calculator_code("1", _CORRECT_IO),
@@ -87,7 +85,7 @@ def check_fixed_calculator(_region: RegionView, evidence: Evidence) -> Passed:
         "other-totals",
         seen,
         expected,
-        f"Design {position} should cost {format_dollars(correct)}. Compute it by hand, step by step.",
+        f"Design {position} should cost {format_dollars(correct)}. Calculate it step by step.",
     )
 
 

@@ -1,13 +1,13 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_number_dict
+from ..common import read_number_dict, variable_name
 from .common import CORRECT, MONTH_HOURS, classify_amount, format_dollars, unit_price
 
 ADVICE_BY_TEAM = {
     "A": "How many GB do all the snapshots have together? Their price is already for a month.",
     "B": f"How many vCPUs do both instances have together? Each is billed for {MONTH_HOURS} hours.",
-    "C": f"How many ACUs fewer would the two readers use together? Each is billed for {MONTH_HOURS} hours.",
+    "C": f"How many fewer ACUs would the two readers use together? Each is billed for {MONTH_HOURS} hours.",
     "D": "How many GB are transferred in a month, counting both directions? Each GB is billed once.",
 }
 """Shown for an amount that matches no known error."""
@@ -19,18 +19,18 @@ def _savings_code(
     c: str = "2 * (6 - 0.5) * 0.12 * MONTH",
     d: str = "10_000 * 0.01",
 ) -> str:
-    return f'save = {{"A": {a}, "B": {b}, "C": {c}, "D": {d}}}\n'
+    return f'savings = {{"A": {a}, "B": {b}, "C": {c}, "D": {d}}}\n'
 
 
 @exercise(
     "09.9",
-    "What could each save?",
+    "Calculate the savings",
     needs=(),
     hints=[
         "Each one is a single multiplication. Watch the units: GB, vCPU-hours, ACU-hours, GB in each direction.",
         "A: every snapshot counts as a full 500 GB. B: the vCPUs of both instances. C: two readers, at 6 ACUs each "
-        "now, and 0.5 afterward. D: there and back.",
-        'Nearly all of it:\nsave = {\n    "A": 1095 * 500 * ...,\n    "B": 2 * 8 * ... * MONTH,\n'
+        "now, and 0.5 afterward. D: both directions.",
+        'savings = {\n    "A": 1095 * 500 * ...,\n    "B": 2 * 8 * ... * MONTH,\n'
         '    "C": 2 * (6 - ...) * 0.12 * MONTH,\n    "D": (5000 + ...) * 0.01,\n}',
     ],
     wrong={
@@ -45,7 +45,7 @@ def _savings_code(
         ),
         "writer-only": Wrong(
             _savings_code(b="8 * 0.10 * MONTH"),
-            "Readers pay for Extended Support, too: every vCPU of every instance counts.",
+            "Extended Support applies to readers, too. Count the vCPUs of both instances.",
         ),
         "all-of-the-readers": Wrong(
             _savings_code(c="2 * 6 * 0.12 * MONTH"),
@@ -62,16 +62,16 @@ def _savings_code(
         ),
         "one-way": Wrong(
             _savings_code(d="5_000 * 0.01"),
-            "Traffic between AZs is charged in both directions: what goes there and what comes back.",
+            "Traffic between AZs is charged in both directions: to the writer, and back.",
         ),
     },
-    variables=("save",),
+    variables=("savings", "save"),
     prediction=Prediction(
         "abc",
         "b",
-        "Readers in tier 0 or 1 follow the writer, so that they can take over right away [5.8], and tier 1 is the "
+        "Readers in tier 0 or 1 scale with the writer, so that they can take over right away [5.8], and tier 1 is the "
         "default [5.9]. Two of them triple the compute cost.",
-        tempting="**a**. An idle machine should cost the minimum.",
+        tempting="**a**. People expect an idle instance to cost the minimum.",
         ask="What do you get for the money? When is it worth it?",
         question="A serverless writer is using 6 ACUs. Its two readers have the default tier, 1, and nobody "
         "queries them. How many ACUs does each of them use?",
@@ -79,7 +79,7 @@ def _savings_code(
 )
 def check_four_savings(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that the monthly savings of the four teams match the price book."""
-    savings = read_number_dict(evidence, "save", "A", "B", "C", "D")
+    savings = read_number_dict(evidence, variable_name(evidence, "savings", "save"), "A", "B", "C", "D")
     backup_price, acu_price = unit_price("backup"), unit_price("acu.standard")
     vcpu_price, cross_az_price = unit_price("support.years-1-2.vcpu"), unit_price("transfer.cross-az")
     correct = {

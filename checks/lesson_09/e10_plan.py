@@ -10,7 +10,7 @@ from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..common import read_number
+from ..common import read_number, variable_name
 from .common import MONTH_HOURS, format_dollars, is_close, parse_cluster_plan
 
 MEMORY_GIB = {
@@ -29,7 +29,7 @@ MIN_MEMORY_GIB = 16
 DAY_HOURS, NIGHT_HOURS = range(8, 18), (*range(8), *range(18, 24))
 
 _DIFFERENCES = """
-better_storage, better_instances = 248.62, 416.6
+storage_saving, instance_saving = 248.62, 416.6
 """
 _PROVISIONED_PAIR = 'instances = [ { class = "db.r6g.large", count = 2 } ]'
 _SERVERLESS_PAIR = "serverless = [ { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]"
@@ -61,49 +61,39 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
 
 @exercise(
     "09.10",
-    "Choose, and say how much it saves",
+    "Find the cheapest plan",
     needs=(),
     points=2,
     hints=[
-        "There are four combinations. Price them all, and compare the totals.",
-        "`total(text)` prices a plan. If you keep one part in a variable, the other plan is just one `replace` away: "
-        "`plan.replace(PAIR, FOLLOWS)`.",
-        "Nearly all of it:\n"
-        'storage_type = "aurora-iopt1"\n'
-        "storage_gb = 300\n"
-        "page_reads = 1_500_000_000\n"
-        "log_writes = ...\n"
-        "backup_retention_days = 7\n"
-        "backup_gb = 300\n"
-        "snapshots = [ { gb = 300, count = ... } ]\n"
-        'instances = [ { class = "db.r6g.large", count = ... } ]\n'
-        "Then the same with one thing changed, for each of the two differences.",
+        "There are two kinds of instances and two storage types. Price all four combinations with `price_plan`.",
+        "`price_plan` returns the total. Each saving is the total of another plan, minus the total of yours.",
+        "plan = WORKLOAD + PROVISIONED + ...\n"
+        "storage_saving = price_plan(WORKLOAD + PROVISIONED + STANDARD) - price_plan(plan)\n"
+        "instance_saving = ...",
     ],
     wrong={
         "standard-storage": Wrong(
             _plan_code(storage="aurora"),
-            "Two billion I/Os cost $400 on Standard (2026-07). Price the same plan with `aurora-iopt1`.",
+            "Two billion I/Os cost $400 on Standard (2026-07). Price the same plan with I/O-Optimized.",
         ),
         "serverless": Wrong(
             _plan_code(instances=_SERVERLESS_PAIR),
-            "Even if it follows the day, serverless costs more here: ACUs are expensive, and this day averages 49% of "
-            "the peak of 8 ACUs. Price the provisioned pair.",
+            "Serverless costs more here, because the load averages 49% of its peak. Price the provisioned instances.",
         ),
         "one-instance": Wrong(
             _plan_code(instances='instances = [ { class = "db.r6g.large" } ]'),
-            "You need two instances, each with at least 16 GiB during the day. With one, there's nobody to take over "
-            "when the writer is lost. With two smaller ones, there isn't enough memory.",
+            "You need two instances, each with at least 16 GiB during the day. Use `PROVISIONED` or `SERVERLESS`.",
         ),
         "left-out": Wrong(
             _plan_code(snapshots=1),
-            "Plans can only be compared if they do the same job. Go through the list of requirements, line by line.",
+            "You can only compare plans for the same workload. Start your plan with `WORKLOAD`, unchanged.",
         ),
         "a-total": Wrong(
-            _plan_code(differences="better_storage, better_instances = 885.20, 1053.18\n"),
-            "That's what the other plan costs. The question was how much more that is than yours, so subtract.",
+            _plan_code(differences="storage_saving, instance_saving = 885.20, 1053.18\n"),
+            "That's the total of the other plan. Subtract the total of yours.",
         ),
     },
-    variables=("plan", "better_storage", "better_instances"),
+    variables=("plan", "storage_saving", "instance_saving", "better_storage", "better_instances"),
 )
 def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that the plan is the cheapest that meets the requirements, and the savings over its two alternatives."""
@@ -117,7 +107,7 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
         cost = bill(price_book(), usage, 0, MONTH_HOURS).total
     except (PlanError, PriceBookError) as error:
         raise Mistake(
-            "no-plan", str(error), "A plan that can be priced.", "Fix what that message complains about."
+            "no-plan", str(error), "A plan that can be priced.", "Fix the error in the plan."
         ) from error
     _validate_requirements(usage)
     lowest_cost = compute_break_even(price_book(), _required_usage(), 0, MONTH_HOURS).io_optimized.total
@@ -132,7 +122,7 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
             "dearer",
             seen,
             expected,
-            "Does the plan have more than two `db.r6g.large` and what's on the list?",
+            "The plan needs only the workload and two `db.r6g.large`.",
         )
     standard_cost = bill(price_book(), replace(usage, io_optimized=ZERO_CURVE), 0, MONTH_HOURS).total
     serverless_cost = bill(
@@ -141,7 +131,10 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
         0,
         MONTH_HOURS,
     ).total
-    for name, other_cost in (("better_storage", standard_cost), ("better_instances", serverless_cost)):
+    for name, other_cost in (
+        (variable_name(evidence, "storage_saving", "better_storage"), standard_cost),
+        (variable_name(evidence, "instance_saving", "better_instances"), serverless_cost),
+    ):
         answer, correct = read_number(evidence, name), float(other_cost - cost)
         if is_close(answer, float(other_cost)):
             raise Mistake(
@@ -185,7 +178,7 @@ def _validate_requirements(usage: ClusterUsage) -> None:
         if actual is None or expected is None or actual != expected
     ]
     if usage.retention_days != required.retention_days:
-        missing.append(f"backup_retention_days (asked: {required.retention_days})")
+        missing.append(f"backup_retention_days (required: {required.retention_days})")
     if missing:
         raise Mistake(
             "left-out",
@@ -212,7 +205,7 @@ def _validate_requirements(usage: ClusterUsage) -> None:
         raise Mistake(
             "one-instance",
             f"Instances with at least 16 GiB during the day: {len(large_provisioned) + len(large_serverless)}.",
-            "A writer and a reader, each with 16 GiB. With only one, nobody could take over.",
+            "A writer and a reader, each with 16 GiB.",
         )
 
 

@@ -113,7 +113,7 @@ def test_query_check_on_shrunk_table_advises_reloading() -> None:
     verdict = run_exercise_check(
         "09.3", {"pg_relation_size": [(SMALL,)]}, {"before": 0, "after": 0, "saved": 0}
     )
-    assert (verdict.name, "LOAD" in verdict.explanation) == ("too-small", True)
+    assert (verdict.name, "create_parcel_table" in verdict.explanation) == ("too-small", True)
 
 
 def test_partial_second_run_fails_as_stopped_halfway() -> None:
@@ -153,8 +153,21 @@ def test_duplicated_rows_fail_as_copied_twice() -> None:
     assert run_shrink_check(10_000, SMALL, False, 2).name == "copied-twice"
 
 
-def run_shrink_check(row_count: int, size: int, rewritten: bool, vacuums: int) -> Verdict:
+@pytest.mark.parametrize(
+    ("intact", "lost", "mistake"),
+    [(5000, 0, ""), (4999, 0, "changed-parcels"), (5000, 600, "lost-new-parcels")],
+)
+def test_small_table_must_keep_every_undelivered_parcel(intact: int, lost: int, mistake: str) -> None:
+    assert run_shrink_check(5000, SMALL, False, 2, contents=(intact, lost)).name == mistake
+
+
+def run_shrink_check(
+    row_count: int, size: int, rewritten: bool, vacuums: int, contents: tuple[int, int] = (5000, 0)
+) -> Verdict:
+    """`contents` counts the original parcels that are unchanged, and the newer ones that are lost."""
     table = {
+        "count(distinct id)": [(contents[0],)],
+        "from manifest": [(contents[1],)],
         "to_regclass": [("parcel",)],
         "relname <> 'parcel'": [],
         "pg_attribute": [("id",), ("address",), ("delivered",), ("note",)],

@@ -1,0 +1,152 @@
+"""Lesson 09's scenario: count the I/Os of SQL statements, read the cluster's bill, and price plans."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.views import plot_style
+from aurora_lab.course.views.cluster_bill import compute_cluster_bill
+from aurora_lab.course.waiting import poll_while_pending
+from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.models.billing import bill
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.plan_table import PlanError
+from aurora_lab.models.price_book import price_book
+
+MONTH_HOURS = 730
+LOG_WRITE_BYTES = 4096
+IO_LINES = ("page reads", "log writes")
+"""The bill's lines that are counted in millions."""
+VACUUM_SECONDS, METRIC_SECONDS = 20.0, 150.0
+"""Stall timeouts for the reader to release deleted rows, and for CloudWatch to report the first I/Os."""
+FLUSH_STATISTICS_SQL = "select pg_stat_force_next_flush()"
+IO_COUNTERS_SQL = """select sum(blks_read)::bigint, max(wal_write), max(wal_bytes)::bigint
+  from pg_stat_database, pg_stat_wal where datname = current_database()"""
+DEAD_ROWS_SQL = "select n_dead_tup from pg_stat_user_tables where relname = 'parcel'"
+# Autovacuum is off, so that only the learner's statements are counted.
+CREATE_PARCELS_SQL = (
+    "drop table if exists parcel, manifest",
+    """create table parcel (id integer primary key, address text, delivered boolean, note text)
+      with (autovacuum_enabled = off)""",
+    """insert into parcel select n, 'Lane ' || n * 7919 % 40000, n % 10 > 0, repeat(md5(n::text), 12)
+      from generate_series(1, 50000) n""",
+    "vacuum (analyze) parcel",
+)
+UPDATE_MANIFEST_SQL = (
+    "create table if not exists manifest (id integer primary key, checksum text)",
+    """insert into manifest select id, md5(address || note) from parcel where not delivered and id > 50000
+      on conflict do nothing""",
+)
+
+
+class IoCount(NamedTuple):
+    """The billed I/Os of some statements."""
+
+    reads: int
+    """Pages that weren't in the cache."""
+    writes: int
+    """Log writes of up to 4 KB each."""
+
+
+class CostScenario(Scenario):
+    """Measures what a parcel service's cluster is billed for."""
+
+    def execute(self, *statements: str | Iterable[str]) -> IoCount:
+        """Run statements, or lists of them, on one new connection to the writer. Return their I/Os.
+
+        Outside `begin` and `commit`, each statement is its own transaction. The counts come from PostgreSQL's
+        statistics.
+        """
+        import psycopg  # noqa: PLC0415
+
+        with psycopg.connect(host=self.cluster.describe()["Endpoint"], autocommit=True) as session:
+            session.execute(FLUSH_STATISTICS_SQL)
+            (before,) = session.execute(IO_COUNTERS_SQL)
+            for item in statements:
+                for statement in [item] if isinstance(item, str) else item:
+                    session.execute(statement.encode())
+            session.execute(FLUSH_STATISTICS_SQL)
+            (after,) = session.execute(IO_COUNTERS_SQL)
+        reads, writes, wal_bytes = (new - old for new, old in zip(after, before, strict=True))
+        return IoCount(reads, max(writes, -(-wal_bytes // LOG_WRITE_BYTES)))
+
+    def create_parcel_table(self) -> None:
+        """Create the table `parcel` with 50,000 rows, of which one in ten is undelivered. Replace an existing one."""
+        self.execute(CREATE_PARCELS_SQL)
+
+    def record_new_parcels(self) -> None:
+        """List the undelivered parcels that were added after the initial load in the table `manifest`, for a check."""
+        self.execute(UPDATE_MANIFEST_SQL)
+
+    def vacuum_parcels(self) -> None:
+        """Run `vacuum parcel` until no deleted rows are left. VACUUM keeps them while a reader may need them."""
+
+        def pending_reason() -> str:
+            self.execute("vacuum parcel")
+            return "" if self.cluster.query(DEAD_ROWS_SQL) == [(0,)] else "VACUUM has left some deleted rows."
+
+        if reason := poll_while_pending(pending_reason, VACUUM_SECONDS):
+            print_line(reason)
+
+    def billed_hours(self, instance_class: str) -> float:
+        """Return the hours that have been billed so far for an instance class."""
+        return self._billed_quantities().get(instance_class, 0.0)
+
+    def usage(self) -> dict[str, float]:
+        """Return the quantities on the bill so far: instance hours, GB-months and I/Os. Wait for CloudWatch first."""
+        used: dict[str, float] = {}
+
+        def pending_reason() -> str:
+            used.update(self._billed_quantities())
+            return "" if used.keys() >= set(IO_LINES) else "CloudWatch has no I/Os yet. Run this cell again."
+
+        print_line("Waiting for CloudWatch. This can take a minute.")
+        if reason := poll_while_pending(pending_reason, METRIC_SECONDS):
+            print_line(reason)
+        used.setdefault("db.r6g.xlarge", 0.0)
+        return used | {name: round(1_000_000 * used.get(name, 0)) for name in IO_LINES}
+
+    def _billed_quantities(self) -> dict[str, float]:
+        quantities: dict[str, float] = {}
+        for line in compute_cluster_bill(Home(default_home()), self.cluster.name, price_book()).bill.lines:
+            quantities[line.what] = quantities.get(line.what, 0.0) + float(line.quantity)
+        return quantities
+
+
+def price_plan(plan: str) -> float:
+    """Print the monthly bill of a plan in TOML, and return its total in dollars. Like `aurora-lab bill --config`."""
+    usage = read_plan(plan, "the plan").cluster
+    if usage is None:
+        raise PlanError("The plan has no [cluster] section. Put its settings below that line.")
+    result = bill(price_book(), usage, 0, MONTH_HOURS)
+    for line in result.lines:
+        print_line(f"{float(line.cost):10,.2f}  {line.section}: {line.what}")
+    print_line(f"{float(result.total):10,.2f}  dollars a month\n")
+    return float(result.total)
+
+
+def plot_break_even(hourly: float, hourly_optimized: float, gb: float, answer: object) -> None:
+    """Plot a cluster's monthly cost on both storage types over its I/Os. `answer` is the learner's break-even point."""
+    storage, optimized_storage, million_ios = (
+        float(price_book().get(item).price)
+        for item in ("storage.standard", "storage.io-optimized", "io.standard")
+    )
+    standard = hourly * MONTH_HOURS + gb * storage
+    optimized = hourly_optimized * MONTH_HOURS + gb * optimized_storage
+    billions = (optimized - standard) / (1000 * million_ios)
+    figure, axes = plot_style.subplots()
+    axes.plot([0, 2 * billions], [standard, 2 * optimized - standard], linewidth=2, label="Standard")
+    axes.plot([0, 2 * billions], [optimized, optimized], linewidth=2, label="I/O-Optimized")
+    if isinstance(answer, int | float):
+        axes.axvline(answer / 1e9, color=plot_style.NEUTRAL, linestyle=":", label="your formula")
+    axes.set(
+        title="Monthly cost by storage type",
+        xlabel="I/Os per month (billions)",
+        ylabel="cost per month (dollars)",
+        xlim=(0, 2 * billions),
+    )
+    plot_style.annotate(axes, "break-even point", billions, optimized, offset=(-30, 26))
+    plot_style.show(figure)
