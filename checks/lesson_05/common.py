@@ -6,12 +6,8 @@ from aurora_lab.course.region_view import Login, RegionView, SqlError
 CLUSTER = "library"
 LOGIN = Login("librarian", "quiet-please-5", "library")
 
-DELETE_FIRST_INSTANCE_CODE = """
-rds.delete_db_instance(DBInstanceIdentifier="library-1")
-rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="library-1")
-"""
-
-DELETE_ENDPOINT_CODE = 'rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier="library-reports")'
+SLEEP_TTL = 'sleep "$DNS_TTL"\n'
+INSTANCE_QUERY = "select aurora_db_instance_identifier()"
 
 
 def require_available_status(status: str, subject: str) -> None:
@@ -20,7 +16,7 @@ def require_available_status(status: str, subject: str) -> None:
             "not-available",
             f"The status of {subject} is {status}.",
             "It's available.",
-            "Wait for it, then check again.",
+            "Wait until it's available, and then check again.",
         )
 
 
@@ -35,48 +31,50 @@ def query_value(region: RegionView, host: str, query: str) -> str:
     try:
         return str(region.query(host, query, LOGIN)[0][0])
     except SqlError as error:
-        if error.sqlstate in ("28P01", "28000"):
-            raise Mistake(
-                "other-password",
-                f"The login {LOGIN.user} with the lesson's password was refused.",
-                "A cluster whose master password is `$PGPASSWORD`.",
-                "Set it: `aws rds modify-db-cluster --db-cluster-identifier library --master-user-password ...`",
-            ) from error
-        raise
+        if error.sqlstate not in ("28P01", "28000"):
+            raise
+        # The password is only one of the reasons for which a login fails, so quote the server.
+        raise Mistake(
+            "login-failed",
+            f"The check couldn't log in as {LOGIN.user}. The server said: {error}",
+            "The lesson's login, `$PGUSER` and `$PGPASSWORD`, works.",
+            "The check uses the login from the lesson's first cell. If you changed that user or its password, change "
+            "it back.",
+        ) from error
 
 
-def create_instances_code(*names_and_zones: tuple[str, str], instance_class: str = "db.r6g.large") -> str:
-    return f"""
-for name, zone in {names_and_zones!r}:
-    rds.create_db_instance(
-        DBInstanceIdentifier=name,
-        DBClusterIdentifier="library",
-        Engine="aurora-postgresql",
-        DBInstanceClass="{instance_class}",
-        AvailabilityZone=zone,
+def bash_cell(*commands: str) -> str:
+    return "%%bash\n" + "".join(commands)
+
+
+def create_instance(name: str, zone: str, instance_class: str = "db.r6g.large") -> str:
+    return (
+        f"aws rds create-db-instance --db-instance-identifier {name} --availability-zone {zone} \\\n"
+        f"  --db-cluster-identifier library --engine aurora-postgresql --db-instance-class {instance_class}\n"
+        f"aws rds wait db-instance-available --db-instance-identifier {name}\n"
     )
-for name, zone in {names_and_zones!r}:
-    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-"""
 
 
-def delete_instances_code(*names: str) -> str:
-    return f"""
-for name in {names!r}:
-    rds.delete_db_instance(DBInstanceIdentifier=name)
-for name in {names!r}:
-    rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
-"""
+def delete_instance(name: str) -> str:
+    return (
+        f"aws rds delete-db-instance --db-instance-identifier {name}\n"
+        f"aws rds wait db-instance-deleted --db-instance-identifier {name}\n"
+    )
+
+
+def psql(variable: str, sql: str) -> str:
+    return f'psql -h "${variable}" -At -c "{sql}"\n'
 
 
 def psql_code(sql: str, options: str = "") -> str:
-    return f"%%bash\npsql -q -h \"$WRITER\" {options} <<'SQL'\n{sql}\nSQL\n"
+    return bash_cell(f"psql -q -h \"$WRITER\" {options} <<'SQL'\n{sql}\nSQL\n")
 
 
-def create_endpoint_code(endpoint_type: str, members: str) -> str:
-    return f"""
-rds.create_db_cluster_endpoint(
-    DBClusterIdentifier="library", DBClusterEndpointIdentifier="library-reports",
-    EndpointType="{endpoint_type}", {members},
-)
-"""
+def add_instance_code(name: str, zone: str) -> str:
+    """Return Python for an `undo`, which learners never see. It runs faster than the AWS CLI."""
+    return f'lab.cluster("library").add_instance("{name}", "{zone}", size="db.r6g.large")\n'
+
+
+def delete_instances_code(*names: str) -> str:
+    """Return Python for an `undo`."""
+    return f'lab.cluster("library").delete_instances(*{names!r})\n'

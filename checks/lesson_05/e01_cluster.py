@@ -2,34 +2,25 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import require_cluster
-from .common import (
-    CLUSTER,
-    DELETE_FIRST_INSTANCE_CODE,
-    LOGIN,
-    create_instances_code,
-    require_available_status,
-)
+from .common import CLUSTER, LOGIN, bash_cell, create_instance, require_available_status
 
 ENGINE = "aurora-postgresql"
-
-_DELETE_CLUSTER = """
-rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)
-rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="library")
-"""
-
-_CORRECT_ARGUMENTS = 'MasterUsername=os.environ["PGUSER"], DatabaseName="library",'
-
-
-def _create_cluster_code(arguments: str) -> str:
-    return f"""
-rds.create_db_cluster(
-    DBClusterIdentifier="library",
-    Engine="aurora-postgresql",
-    MasterUserPassword=os.environ["PGPASSWORD"],
-    {arguments}
+RECREATE = (
+    "Delete the cluster with `aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot`, and "
+    "create it again."
 )
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")
-"""
+
+_DELETE_CLUSTER = 'lab.cluster("library").delete()\n'
+
+
+def _create_cluster(
+    user: str = "$PGUSER", password: str = "$PGPASSWORD", database: str = "--database-name library"
+) -> str:
+    return (
+        f"aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql {database} \\\n"
+        f'  --master-username "{user}" --master-user-password "{password}"\n'
+        "aws rds wait db-cluster-available --db-cluster-identifier library\n"
+    )
 
 
 @exercise(
@@ -39,41 +30,38 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")
 lab.cluster("library").create()
 """,
     hints=[
-        "One command creates the cluster: `aws rds create-db-cluster`. Each row of the table is one of its options.",
-        "The options are `--db-cluster-identifier`, `--engine`, `--database-name`, `--master-username`, and "
-        "`--master-user-password`. A backslash at the end of a line continues the command on the next line.",
-        "Nearly all of it:\n"
-        "aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql \\\n"
-        '  --master-username "$PGUSER" ...two options are missing...\n'
-        "aws rds wait db-cluster-available --db-cluster-identifier library",
+        "Keep `%%bash` as the cell's first line, and paste both commands below it.",
+        "Both `...` become `library`, without quotes. Nothing may follow a `\\` on its line, not even a space.",
+        "Fill in the rest:\n" + _create_cluster(database="--database-name ..."),
     ],
     wrong={
         "other-user": Wrong(
-            _create_cluster_code('MasterUsername="postgres", DatabaseName="library",'),
-            "You choose the master user when you create a cluster, and it can't be changed later. Delete the cluster "
-            "with `aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot` and create it "
-            "again.",
+            bash_cell(_create_cluster(user="postgres")),
+            f"You can't change a cluster's master user after you create it. {RECREATE}",
+            _DELETE_CLUSTER,
+        ),
+        "other-password": Wrong(
+            bash_cell(_create_cluster(password="PGPASSWORD")),
+            "Later cells log in with the password in `$PGPASSWORD`. Set it with `aws rds modify-db-cluster "
+            '--db-cluster-identifier library --master-user-password "$PGPASSWORD" --apply-immediately`.',
             _DELETE_CLUSTER,
         ),
         "no-database": Wrong(
-            _create_cluster_code('MasterUsername=os.environ["PGUSER"],'),
-            "The option is `--database-name`; the identifier names the cluster, not a database in it. Delete the "
-            "cluster with `aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot` and "
-            "create it again.",
+            bash_cell(_create_cluster(database="")),
+            f"The identifier names the cluster, and `--database-name` names the database in it. {RECREATE}",
             _DELETE_CLUSTER,
         ),
         "instance-too": Wrong(
-            _create_cluster_code(_CORRECT_ARGUMENTS) + create_instances_code(("library-1", "us-west-2a")),
-            "You're ahead of the lesson: an instance takes a second call, and that comes in 05.2. If you've already "
-            "done 05.2, everything is fine. If not, delete the instance and look at an empty cluster first.",
-            DELETE_FIRST_INSTANCE_CODE + _DELETE_CLUSTER,
+            bash_cell(_create_cluster(), create_instance("library-1", "us-west-2a")),
+            "The first instance belongs to 05.2. To pass this check, delete the instance, and check again. Your data "
+            "stays in the cluster's volume.",
+            _DELETE_CLUSTER,
         ),
     },
     prediction=Prediction(
         "abc",
         "a",
-        "Both endpoints are there from the start. What's missing is an instance: you add those yourself "
-        "[1.26].",
+        "Both endpoints are there from the start. Only the instances are missing [1.26].",
         tempting="**c**. Elsewhere, a server gets its name when it starts.",
         ask="What could you set up in advance, if you know the address before the database is there?",
         question="A new Aurora cluster is `available`, but it doesn't have an instance yet. Does it have "
@@ -81,14 +69,16 @@ lab.cluster("library").create()
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that the cluster has the right engine, master user and database, and no instances."""
+    """Check that the cluster has the right engine, master user, password and database, and no instances."""
     cluster = require_cluster(
         region,
         CLUSTER,
-        "You create it in the cell above this one. If it failed, its output says why: look for `error`.",
+        "You create it in the answer cell above. If that cell failed, look for `error` in its output.",
     )
     if cluster["Engine"] != ENGINE:
-        raise Mistake("other-engine", f"The engine of `{CLUSTER}` is {cluster['Engine']}.", f"{ENGINE}.")
+        raise Mistake(
+            "other-engine", f"The engine of `{CLUSTER}` is {cluster['Engine']}.", f"{ENGINE}.", RECREATE
+        )
     if cluster["MasterUsername"] != LOGIN.user:
         raise Mistake(
             "other-user",
@@ -105,11 +95,17 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             f"A database named {LOGIN.database}.",
         )
     require_available_status(cluster["Status"], f"cluster `{CLUSTER}`")
+    if not region.has_master_password(CLUSTER, LOGIN.password):
+        raise Mistake(
+            "other-password",
+            f"The master password of `{CLUSTER}` isn't the one in `$PGPASSWORD`.",
+            f"The password {LOGIN.password}.",
+        )
     members = [member["DBInstanceIdentifier"] for member in cluster["DBClusterMembers"]]
     if members:
         raise Mistake(
             "instance-too",
             f"`{CLUSTER}` already has an instance: {', '.join(members)}.",
-            "A cluster with no instances, so you can look at it before you go on.",
+            "A cluster without instances.",
         )
-    return Passed(f"`{CLUSTER}` is available. Its list of members is empty.")
+    return Passed(f"`{CLUSTER}` is available, and has no instances yet.")

@@ -2,45 +2,38 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, require_cluster, require_writer
-from .common import (
-    CLUSTER,
-    DELETE_FIRST_INSTANCE_CODE,
-    create_instances_code,
-    delete_instances_code,
-    require_available_status,
-)
+from .common import CLUSTER, bash_cell, create_instance, delete_instances_code, require_available_status
 
 
 @exercise(
     "05.2",
     "Add an instance",
+    leaves="""
+lab.cluster("library").add_instance("library-1", "us-west-2a", size="db.r6g.large")
+""",
     hints=[
-        "To put an instance in a cluster, pass the cluster's identifier. Each row of the table is one argument.",
-        "The arguments are `DBInstanceIdentifier`, `DBClusterIdentifier`, `Engine`, `DBInstanceClass`, and "
-        "`AvailabilityZone`. The user and password belong to the cluster, not to an instance.",
-        "Nearly all of it:\n"
-        'rds.create_db_instance(DBInstanceIdentifier="library-1", DBClusterIdentifier="library", ...)\n'
-        'rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="library-1")',
+        "There are three blanks. Two are the instance's name, and one is its AZ.",
+        "The instance is `library-1`, and its cluster is `library`. It needs no login: that belongs to the cluster.",
+        "Fill in the rest:\n" + create_instance("library-1", "..."),
     ],
     wrong={
         "other-name": Wrong(
-            create_instances_code(("library", "us-west-2a")),
-            "A cluster and its instances each have their own names. Later cells expect this instance to be called "
-            "library-1. Delete it with `rds.delete_db_instance`, and create it again. The cluster and its volume "
-            "stay.",
+            bash_cell(create_instance("library", "us-west-2a")),
+            "Later cells expect the name library-1. Delete your instance with `aws rds delete-db-instance "
+            "--db-instance-identifier NAME`, and create it again. You don't have to delete the cluster.",
             delete_instances_code("library"),
         ),
         "other-class": Wrong(
-            create_instances_code(("library-1", "us-west-2a"), instance_class="db.t4g.medium"),
-            "The class determines memory, processors, and price. Change it with `rds.modify_db_instance(..., "
-            "ApplyImmediately=True)`, or delete the instance and create it again.",
-            DELETE_FIRST_INSTANCE_CODE,
+            bash_cell(create_instance("library-1", "us-west-2a", "db.t4g.medium")),
+            "The class determines the memory, the CPUs and the price. Change it with `aws rds modify-db-instance "
+            "--db-instance-identifier library-1 --db-instance-class db.r6g.large --apply-immediately`.",
+            delete_instances_code("library-1"),
         ),
         "other-az": Wrong(
-            create_instances_code(("library-1", "us-west-2b")),
-            "One of the readers in 05.4 would end up in the same AZ. Set `AvailabilityZone` to us-west-2a. You can't "
-            "move an instance, so delete it and create it again.",
-            DELETE_FIRST_INSTANCE_CODE,
+            bash_cell(create_instance("library-1", "us-west-2b")),
+            "The other two AZs are for the readers. You can't move an instance, so delete it with `aws rds "
+            "delete-db-instance --db-instance-identifier library-1`, and create it again.",
+            delete_instances_code("library-1"),
         ),
     },
     prediction=Prediction(
@@ -61,7 +54,7 @@ def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
     if "library-1" not in instances:
         raise Mistake(
             "other-name",
-            f"The instances of `{CLUSTER}`: {format_names(instances)}.",
+            f"`{CLUSTER}` has these instances: {format_names(instances)}.",
             "An instance named `library-1`.",
         )
     instance = instances["library-1"]
@@ -75,4 +68,4 @@ def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake("other-az", f"`library-1` is in {instance['AvailabilityZone']}.", "It's in us-west-2a.")
     require_available_status(instance["DBInstanceStatus"], "`library-1`")
     writer = require_writer(cluster)
-    return Passed(f"`library-1` is available in us-west-2a, and the cluster says its writer is {writer}.")
+    return Passed(f"`library-1` is available in us-west-2a, and the cluster's writer is {writer}.")

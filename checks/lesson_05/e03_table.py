@@ -23,13 +23,9 @@ _DROP_BOOKS = psql_code("drop table books;")
     "05.3",
     "A table with rows",
     hints=[
-        'psql takes SQL from `-c "..."`, or from its input: `psql -h "$WRITER" <<\'SQL\'` ... `SQL`.',
-        "A column's default can be a function: `written_by text default aurora_db_instance_identifier()`.",
-        "Nearly all of it:\n"
-        "create table books (\n"
-        "  id integer generated always as identity primary key,\n"
-        "  title text not null, year integer, written_by text default ...);\n"
-        "insert into books (title, year) values ('Momo', 1973), ...;",
+        "Copy the whole block, including the last line, `SQL`. Only the values of the `insert` are missing.",
+        "Each book is a title in single quotes and a year, in parentheses. Separate the books with commas.",
+        "Fill in the rest:\ninsert into books (title, year) values ('Momo', 1973), ('Dune', 1965), ...;",
     ],
     wrong={
         "id-by-hand": Wrong(
@@ -56,7 +52,7 @@ _DROP_BOOKS = psql_code("drop table books;")
                 + "\n"
                 + _INSERT_THREE_BOOKS
             ),
-            "Without the default, nobody can tell later which instance wrote a row. Add it: `alter table books alter "
+            "Without the default, you can't tell later which instance wrote a row. Add it: `alter table books alter "
             "column written_by set default aurora_db_instance_identifier()`, and fill in the rows you already have.",
             _DROP_BOOKS,
         ),
@@ -81,18 +77,16 @@ _DROP_BOOKS = psql_code("drop table books;")
         ),
         "written-by-hand": Wrong(
             psql_code(_CREATE_BOOKS + "\n" + _INSERT_WITH_WRITTEN_BY),
-            (
-                "Did your `insert` supply `written_by`? A default applies only if the column is left out. Or is the "
-                "default in quotes? Then it's text, not a function call. Fix that, delete these rows, and insert "
-                "them again."
-            ),
+            "`written_by` must come from its default: leave the column out of the `insert`, and write the function "
+            "without quotes. Run `drop table books`, and start again.",
             _DROP_BOOKS,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "Starting with Aurora PostgreSQL 17, `rds.force_ssl` is 1 by default: no connections without encryption "
+        "Since Aurora PostgreSQL 17, the parameter `rds.force_ssl` is on by default, so the server rejects "
+        "connections without encryption "
         "[3.27].",
         tempting="**a**. It's what most local databases do.",
         ask="Does your own program say which `sslmode` it wants? What does it get if it doesn't?",
@@ -115,18 +109,21 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
             "no-table",
             f"The database {LOGIN.database} has no table `books`.",
             "A table named `books`.",
-            "Did you create it in a transaction and never commit? Then it disappeared when psql exited.",
+            "Run your answer cell, and read what psql prints. A line with `ERROR` says what went wrong.",
         )
     missing = {"id", "title", "year", "written_by"} - set(columns)
     if missing:
         raise Mistake(
-            "other-columns", f"`books` has {format_names(columns)}.", "id, title, year, written_by."
+            "other-columns",
+            f"`books` has {format_names(columns)}.",
+            "id, title, year, written_by.",
+            "Run `drop table books`, and create the table again.",
         )
     if columns["id"] is None:
         raise Mistake(
             "id-by-hand",
             "Nothing generates the values of `id`.",
-            "An `id` that fills itself in.",
+            "An `id` that's generated automatically.",
         )
     if _books_primary_key(region, writer) != ["id"]:
         raise Mistake("no-primary-key", "`id` isn't the primary key of `books`.", "The primary key `id`.")
@@ -152,7 +149,7 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
         )
     book_count = query_value(region, cluster["Endpoint"], "select count(*) from books")
     return Passed(
-        f"Over a verify-full connection, the writer endpoint shows {book_count} books, written by {writer}."
+        f"Over an encrypted connection, the cluster endpoint shows {book_count} books, written by {writer}."
     )
 
 

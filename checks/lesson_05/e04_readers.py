@@ -4,7 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Pred
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..common import format_names, require_cluster, require_writer
-from .common import CLUSTER, create_instances_code, delete_instances_code, require_available_status
+from .common import CLUSTER, bash_cell, create_instance, delete_instances_code, require_available_status
 
 READERS = {"library-2", "library-3"}
 
@@ -14,32 +14,29 @@ READERS = {"library-2", "library-3"}
     "Add two readers",
     leaves="""
 for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
-    lab.cluster("library").add(name, zone)
+    lab.cluster("library").add_instance(name, zone, size="db.r6g.large")
 """,
     hints=[
-        "You create a reader with the same call as the writer. It becomes a reader because there already is a writer.",
-        "Run `aws rds create-db-instance` twice, with `--availability-zone us-west-2b` and `us-west-2c`, then `aws "
-        "rds wait db-instance-available` for each.",
-        "Nearly all of it:\n"
-        "aws rds create-db-instance --db-instance-identifier library-2 --db-cluster-identifier library \\\n"
-        "  --engine aurora-postgresql --db-instance-class db.r6g.large --availability-zone us-west-2b\n"
-        "...the same for library-3 in us-west-2c, then wait for both...",
+        "You create a reader with the same command as the writer. It becomes a reader because a writer already exists.",
+        "Copy both commands from 05.2, twice. In each copy, change the AZ, and the instance's name in two places.",
+        "Fill in the rest:\n" + create_instance("library-2", "us-west-2b") + "... the same for library-3",
     ],
     wrong={
         "one-reader": Wrong(
-            create_instances_code(("library-2", "us-west-2b")),
-            "That's one reader. With a second one, you'll see how the reader endpoint chooses between them.",
+            bash_cell(create_instance("library-2", "us-west-2b")),
+            "Create the other reader too. In 05.6, you'll see how the reader endpoint chooses between the two.",
             delete_instances_code("library-2"),
         ),
         "beside-the-writer": Wrong(
-            create_instances_code(("library-2", "us-west-2a"), ("library-3", "us-west-2b")),
-            "If that AZ fails, the writer and the reader next to it go down together, so the reader can't take over. "
-            "Delete that reader and create it again in another AZ.",
+            bash_cell(create_instance("library-2", "us-west-2a"), create_instance("library-3", "us-west-2b")),
+            "If that AZ fails, this reader fails together with the writer. Delete it with `aws rds "
+            "delete-db-instance --db-instance-identifier NAME`, and create it again in another AZ.",
             delete_instances_code("library-2", "library-3"),
         ),
         "in-one-az": Wrong(
-            create_instances_code(("library-2", "us-west-2b"), ("library-3", "us-west-2b")),
-            "Everything is in two AZs, and the third is empty. Delete one reader and create it again in us-west-2c.",
+            bash_cell(create_instance("library-2", "us-west-2b"), create_instance("library-3", "us-west-2b")),
+            "One AZ outage would take down both readers. Delete one with `aws rds delete-db-instance "
+            "--db-instance-identifier NAME`, and create it again in the unused AZ.",
             delete_instances_code("library-2", "library-3"),
         ),
     },
@@ -63,7 +60,7 @@ def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
         mistake_name = "one-reader" if readers < READERS else "other-names"
         raise Mistake(
             mistake_name,
-            f"The readers of `{CLUSTER}`: {format_names(readers)}.",
+            f"`{CLUSTER}` has these readers: {format_names(readers)}.",
             "`library-2` and `library-3`.",
         )
     zones = {name: instances[name]["AvailabilityZone"] for name in sorted({writer, *READERS})}

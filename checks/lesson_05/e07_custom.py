@@ -2,36 +2,42 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exerci
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, require_cluster
-from .common import CLUSTER, DELETE_ENDPOINT_CODE, create_endpoint_code, query_value
+from .common import CLUSTER, INSTANCE_QUERY, bash_cell, query_value
+
+_DELETE_ENDPOINT = "aws rds delete-db-cluster-endpoint --db-cluster-endpoint-identifier library-reports"
+_RECREATE = f"Delete it with `{_DELETE_ENDPOINT}`, and create it again."
+
+
+def _create_endpoint(endpoint_type: str, members: str) -> str:
+    return (
+        "aws rds create-db-cluster-endpoint --db-cluster-identifier library \\\n"
+        f"  --db-cluster-endpoint-identifier library-reports --endpoint-type {endpoint_type} {members}\n"
+    )
 
 
 @exercise(
     "05.7",
-    "A custom endpoint",
+    "Create a custom endpoint",
     hints=[
-        "A list of members is static: readers that you add later aren't on it.",
-        "The arguments are `DBClusterIdentifier`, `DBClusterEndpointIdentifier`, `EndpointType`, and `StaticMembers`.",
-        "Nearly all of it:\n"
-        'rds.create_db_cluster_endpoint(DBClusterIdentifier="library",\n'
-        '    DBClusterEndpointIdentifier="library-reports", EndpointType=..., StaticMembers=[...])',
+        "Which of the two lists keeps out a reader that you add later?",
+        "The last blank is an option and its value: `--static-members`, followed by the instance's name.",
+        "Fill in the rest:\n" + _create_endpoint("READER", "--static-members ..."),
     ],
     wrong={
         "other-type": Wrong(
-            create_endpoint_code("ANY", 'StaticMembers=["library-3"]'),
-            "An endpoint with the type ANY keeps a member that becomes the writer; one with the type READER drops it "
-            "[3.15]. Reports shouldn't end up on the writer. Use `rds.modify_db_cluster_endpoint`.",
-            DELETE_ENDPOINT_CODE,
+            bash_cell(_create_endpoint("ANY", "--static-members library-3")),
+            f"Only an endpoint of the type READER drops a member that becomes the writer [3.15]. {_RECREATE}",
+            bash_cell(_DELETE_ENDPOINT),
         ),
         "list-of-exceptions": Wrong(
-            create_endpoint_code("READER", 'ExcludedMembers=["library-2"]'),
-            "Today, that's only library-3. But a list of exceptions lets in every reader you add later [3.15].",
-            DELETE_ENDPOINT_CODE,
+            bash_cell(_create_endpoint("READER", "--excluded-members library-2")),
+            f"With a list of exceptions, every reader that you add later joins the endpoint [3.15]. {_RECREATE}",
+            bash_cell(_DELETE_ENDPOINT),
         ),
         "other-members": Wrong(
-            create_endpoint_code("READER", 'StaticMembers=["library-2", "library-3"]'),
-            "With both readers behind it, the report still slows library-2 down. Use "
-            "`rds.modify_db_cluster_endpoint`.",
-            DELETE_ENDPOINT_CODE,
+            bash_cell(_create_endpoint("READER", "--static-members library-2 library-3")),
+            f"With this endpoint, the report could run on an instance other than library-3. {_RECREATE}",
+            bash_cell(_DELETE_ENDPOINT),
         ),
     },
 )
@@ -55,18 +61,16 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
     if endpoint["ExcludedMembers"]:
         raise Mistake(
             "list-of-exceptions",
-            f"The endpoint leads to every reader except {format_names(endpoint['ExcludedMembers'])}.",
+            f"The endpoint points to every reader except {format_names(endpoint['ExcludedMembers'])}.",
             "A list of members with `library-3` in it.",
         )
     if endpoint["StaticMembers"] != ["library-3"]:
         members = endpoint["StaticMembers"]
-        seen = f"holds {format_names(members)}" if members else "is empty, so every reader is behind it"
+        seen = f"holds {format_names(members)}" if members else "is empty, so it includes every reader"
         raise Mistake(
             "other-members", f"The endpoint's list of members {seen}.", "`library-3`, and nothing else."
         )
-    instance = query_value(region, endpoint["Endpoint"], "select aurora_db_instance_identifier()")
+    instance = query_value(region, endpoint["Endpoint"], INSTANCE_QUERY)
     if instance != "library-3":
-        raise Mistake(
-            "other-instance", f"The instance behind the endpoint is {instance}.", "It's `library-3`."
-        )
-    return Passed(f"{endpoint['Endpoint']} leads to {instance}.")
+        raise Mistake("other-instance", f"The endpoint points to {instance}.", "It points to `library-3`.")
+    return Passed(f"{endpoint['Endpoint']} points to {instance}.")

@@ -2,29 +2,20 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, require_cluster, require_writer
-from .common import CLUSTER, LOGIN, fetch_book_writers
+from .common import CLUSTER, LOGIN, SLEEP_TTL, bash_cell, fetch_book_writers, psql
 
-_WAIT_FOR_INSTANCES = """
-for name in ("library-1", "library-2", "library-3"):
-    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-"""
-_INSERT_BOOK = (
-    '!sleep "$DNS_TTL"; psql -h "$WRITER" -qc '
-    "\"insert into books (title, year) values ('After the failover', 2026)\"\n"
-)
-_DELETE_BOOK = (
-    '!sleep "$DNS_TTL"; psql -h "$WRITER" -qc "delete from books where title = \'After the failover\'"\n'
-)
-
-
-def _failover_code(target: str) -> str:
-    return f"""
-rds.failover_db_cluster(DBClusterIdentifier="library", TargetDBInstanceIdentifier="{target}")
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")
+_INSERT_BOOK = psql("WRITER", "insert into books (title, year) values ('After the failover', 2026)")
+_RESET = """
+lab.cluster("library").fail_over("library-1")
+lab.cluster("library").query("delete from books where title = 'After the failover'")
 """
 
 
-_FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("library-1") + _WAIT_FOR_INSTANCES + _DELETE_BOOK
+def _fail_over(target: str) -> str:
+    return (
+        f"aws rds failover-db-cluster --db-cluster-identifier library --target-db-instance-identifier {target}\n"
+        f"aws rds wait db-cluster-available --db-cluster-identifier library\n{SLEEP_TTL}"
+    )
 
 
 @exercise(
@@ -34,39 +25,33 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("library-1") + _WAIT_FOR_INSTA
 lab.cluster("library").fail_over("library-2")
 """,
     hints=[
-        "You can name a target for a failover. If you don't, the promotion tiers decide.",
-        "The option is `--target-db-instance-identifier`. After `aws rds wait db-cluster-available`, an old DNS "
-        'answer may still lead to the old writer, so `sleep "$DNS_TTL"`.',
-        "Nearly all of it:\n"
-        "aws rds failover-db-cluster --db-cluster-identifier library --target-db-instance-identifier ...\n"
-        "aws rds wait db-cluster-available --db-cluster-identifier library\n"
-        'sleep "$DNS_TTL"\n'
-        'psql -h "$WRITER" -c "insert into books (title, year) values (\'After the failover\', 2026)"',
+        "The target is the instance that should become the writer. The insert comes last, after the `sleep`.",
+        'The insert is like the one in 05.5, but with `"$WRITER"` and the new title.',
+        "Fill in the rest:\n" + _fail_over("...") + _INSERT_BOOK,
     ],
     wrong={
         "no-failover": Wrong(
-            'rds.reboot_db_instance(DBInstanceIdentifier="library-1")\n' + _WAIT_FOR_INSTANCES + _INSERT_BOOK,
-            "After a reboot, an instance keeps its role. Only a failover turns a reader into the writer: `aws rds "
-            "failover-db-cluster`.",
-            _DELETE_BOOK,
+            bash_cell(_INSERT_BOOK),
+            "Only a failover turns a reader into the writer. Run `aws rds failover-db-cluster`, and read what it "
+            "prints.",
+            _RESET,
         ),
         "other-target": Wrong(
-            _failover_code("library-3") + _INSERT_BOOK,
-            "With no target, or a different one, another reader may be promoted. Name library-2 with "
-            "`--target-db-instance-identifier`, and fail over again.",
-            _FAIL_BACK,
+            bash_cell(_fail_over("library-3"), _INSERT_BOOK),
+            "Name library-2 with `--target-db-instance-identifier`, and fail over again. Without that option, Aurora "
+            "chooses a reader itself.",
+            _RESET,
         ),
         "written-before": Wrong(
-            _INSERT_BOOK + _failover_code("library-2"),
-            "The old writer wrote this row before the failover. It's still there: nothing was lost. Insert another "
-            "book with this title now, and see who writes it.",
-            _FAIL_BACK,
+            bash_cell(_INSERT_BOOK, _fail_over("library-2")),
+            "That row is from before the failover. Insert the book again now, without another failover.",
+            _RESET,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "The writer endpoint follows the writer [3.1]. But open connections are cut, and DNS never moves them "
+        "The cluster endpoint points to the new writer [3.1]. But a failover breaks all connections to the old one "
         "[3.19].",
         tempting="**c**. The name moves, so why not the connection?",
         ask="What does your program do with a broken connection: retry, give up, or hang?",
@@ -85,7 +70,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "Wait a moment, then check again.",
         )
     writer = require_writer(cluster)
-    if writer == "library-1" or (writer == "library-2" and "library-2" not in targets):
+    if writer not in targets:
         raise Mistake(
             "no-failover", f"The writer is {writer}, but there was no failover.", "A failover to `library-2`."
         )
@@ -97,7 +82,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "no-row",
             "There's no book titled `After the failover`.",
             "One more book, inserted through `$WRITER`.",
-            "If the insert was refused, the name still led to the old writer, which is a reader now. Insert it again.",
+            "The failover worked, so run only the insert again. Check the title's spelling, and read what psql prints.",
         )
     if "library-2" not in written_by:
         raise Mistake(

@@ -2,48 +2,62 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Pred
 from aurora_lab.course.region_view import RegionView
 
 from ..common import count_connections, format_names, last_deleted_at, require_cluster, require_writer
-from .common import CLUSTER, create_instances_code, delete_instances_code, fetch_book_writers
+from .common import (
+    CLUSTER,
+    SLEEP_TTL,
+    add_instance_code,
+    bash_cell,
+    delete_instance,
+    fetch_book_writers,
+    psql,
+)
 
 _INSERT_BOOK = "insert into books (title, year) values ('Through the reader endpoint', 2026)"
-_RECREATE_READERS = create_instances_code(("library-1", "us-west-2a"), ("library-3", "us-west-2c"))
+_WAIT_FOR_OLD_WRITER = "aws rds wait db-instance-available --db-instance-identifier library-1\n"
 
 
 @exercise(
     "05.9",
     "Write through the reader endpoint",
+    leaves="""
+lab.cluster("library").delete_instances("library-1", "library-3")
+""",
     hints=[
-        "`rds.delete_db_instance` deletes one instance; the waiter is `db_instance_deleted`.",
-        "Look at `lab.map()` first: after the failover, the readers are library-1 and library-3. Once they're "
-        "deleted, an old DNS answer may still lead to one of them.",
-        "Nearly all of it:\n"
-        'for name in ("library-1", "library-3"):\n'
-        "    rds.delete_db_instance(DBInstanceIdentifier=name)\n"
-        "...wait for both, sleep $DNS_TTL...\n"
-        '!psql -h "$READER" -c "insert into books ..."',
+        "The two blanks are the readers' names, with a space between them. The insert comes after the `sleep`.",
+        "Since the failover, the readers are library-1 and library-3. The insert is like the one in 05.5.",
+        "Fill in the rest:\n"
+        "for name in library-1 library-3; do\n"
+        "  ...\n"
+        f"done\n{SLEEP_TTL}{psql('READER', _INSERT_BOOK)}",
     ],
     wrong={
         "readers-left": Wrong(
-            f'!psql -h "$READER" -c "{_INSERT_BOOK}"',
-            "As long as there's a reader, the reader endpoint leads to it, and the insert is refused. Delete the "
+            bash_cell(psql("READER", _INSERT_BOOK)),
+            "As long as there's a reader, the reader endpoint points to it, and the insert is rejected. Delete the "
             "readers first.",
         ),
         "one-reader-left": Wrong(
-            delete_instances_code("library-1") + f'!sleep "$DNS_TTL"; psql -h "$READER" -c "{_INSERT_BOOK}"',
-            "As long as there's one reader, the reader endpoint stays away from the writer. Delete library-3 as well.",
-            create_instances_code(("library-1", "us-west-2a")),
+            bash_cell(
+                _WAIT_FOR_OLD_WRITER, delete_instance("library-1"), SLEEP_TTL, psql("READER", _INSERT_BOOK)
+            ),
+            "The reader endpoint still points to this reader. Delete it too, and then insert the book.",
+            add_instance_code("library-1", "us-west-2a"),
         ),
         "through-the-writer": Wrong(
-            delete_instances_code("library-1", "library-3") + f'!psql -h "$WRITER" -c "{_INSERT_BOOK}"',
-            "Of course the writer writes. The question is what the name with `-ro` in it does: use `$READER`.",
-            _RECREATE_READERS
-            + '!psql -h "$WRITER" -qc "delete from books where title = \'Through the reader endpoint\'"\n',
+            bash_cell(
+                delete_instance("library-1"), delete_instance("library-3"), psql("WRITER", _INSERT_BOOK)
+            ),
+            'This exercise tests the reader endpoint. Insert the book again, through `"$READER"`.',
+            add_instance_code("library-1", "us-west-2a")
+            + add_instance_code("library-3", "us-west-2c")
+            + """lab.cluster("library").query("delete from books where title = 'Through the reader endpoint'")\n""",
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "Without a reader, the reader endpoint leads to the writer, and writes succeed [3.11].",
-        tempting="**b**. It was refused ten minutes ago, through the same name.",
+        "Without a reader, the reader endpoint points to the writer, and writes succeed [3.11].",
+        tempting="**b**. It was rejected ten minutes ago, through the same name.",
         ask="Which safety net have you just lost, without any error to tell you?",
     ),
 )
@@ -56,30 +70,29 @@ def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence)
     if readers and {instances[name]["DBInstanceStatus"] for name in readers} == {"deleting"}:
         raise Pending(
             "not-gone-yet",
-            f"{format_names(readers)}: being deleted.",
+            f"Still being deleted: {format_names(readers)}.",
             "Only the writer.",
-            "Wait until they're gone, then insert the book. (If you already have, look at what psql said: as long as "
-            "there's a reader, the insert is refused.)",
+            "Wait until they're gone, then insert the book. (If you already have, read what psql printed: as long as "
+            "there's a reader, the insert is rejected.)",
         )
     if readers:
-        mistake_name = "readers-left" if readers >= {"library-1", "library-3"} else "one-reader-left"
-        raise Mistake(mistake_name, f"Readers still there: {format_names(readers)}.", "Only the writer.")
+        mistake_name = "readers-left" if len(readers) > 1 else "one-reader-left"
+        raise Mistake(
+            mistake_name, f"These readers still exist: {format_names(readers)}.", "Only the writer."
+        )
     written_by = fetch_book_writers(region, writer, "Through the reader endpoint")
     if not written_by:
         raise Mistake(
             "no-row",
             "There's no book titled `Through the reader endpoint`.",
             "One more book, inserted through `$READER`.",
-            (
-                "If the book was refused, the name still led to a reader. Now that the readers are gone, insert it "
-                "again."
-            ),
+            ("The readers are gone now, so check the title's spelling, and insert it again."),
         )
-    since = last_deleted_at(region, "library-1", "library-3")
+    since = last_deleted_at(region, "library-1", "library-2", "library-3")
     if not count_connections(region, cluster["ReaderEndpoint"], since)[writer]:
         raise Mistake(
             "through-the-writer",
             "The row is there, but nobody has connected to the reader endpoint since the readers were deleted.",
             "A row that came through the reader endpoint.",
         )
-    return Passed(f"Only {writer} is left. The reader endpoint led to it, and it accepted the row.")
+    return Passed(f"Only {writer} is left. The reader endpoint pointed to it, and it accepted the row.")

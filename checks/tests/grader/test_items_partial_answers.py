@@ -21,6 +21,7 @@ from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT
 from support import marks
 from support.course.lesson_sources import skip_without_mysql
+from support.grader.submissions import CREATE_INSTANCE
 
 PLACES = find_places()
 
@@ -95,7 +96,7 @@ def test_failed_exercise_falls_back_to_solution_that_learner_cannot_read(
         "def helper():\n    return 'mine'\n1 / 0",
     )
     second = next(cell for cell in document.cells if cell.id == "answer-05-2")
-    type_answer(second, f"{SEARCH_FOR_SOLUTION}\nassert helper() == 'mine'\n{second.source}")
+    type_answer(second, f"{SEARCH_FOR_SOLUTION}\nassert helper() == 'mine'\n{CREATE_INSTANCE}")
     notebook.write_text(notebooks.dumps(document), encoding="utf-8")
     (graded,) = grade_notebooks([notebook], GradeOptions(until="05.2", runtime=runtime), 1)
     first, second = graded.results

@@ -58,7 +58,10 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
     run_cell(lesson_page, answer, RIGHT_ANSWER)
     run_cell(lesson_page, check)
     expect_output(
-        check, "passed", "You predicted b: “", "the answer is a: “yes, for the writer and for readers”."
+        check,
+        "passed",
+        "You predicted b: “",
+        "the answer is a: “yes, one for the writer and one for the readers”.",
     )
     assert Path(lesson_page.url.partition("?")[0]).name == "05_hands_on_psql.ipynb"
 

@@ -1,26 +1,26 @@
-"""Tests lesson 05's checks on a busy machine, where statistics and deletions come late."""
+"""Tests lesson 05's checks that read the server logs and the connection log, and a deletion that comes late."""
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.region_view import SqlError
 
 LESSON = load_lesson(find_places().checks_path("05"))
-REFUSAL, NO_READER = LESSON["05.5"], LESSON["05.9"]
-ANSWER = {"refusal": ["library-2", "ERROR:  25006: cannot execute INSERT in a read-only transaction"]}
+REFUSAL, CONNECTIONS, CUSTOM, NO_READER = (LESSON[name] for name in ("05.5", "05.6", "05.7", "05.9"))
+CREATED_AT = datetime(2026, 1, 1, tzinfo=UTC)
+LOG_PREFIX = "2026-01-01 00:00:00 UTC::librarian@library:[7]:"
 
 
-def fake_region(*answers: bool) -> Any:
-    """Return a fake region whose successive queries return `answers`, and then repeat the last one.
-
-    Each answer says whether the reader's statistics show a refused write yet.
-    """
-    remaining = list(answers)
+def fake_region(server_log: str = "", **reached: list[str]) -> Any:
+    """Return a fake region. `reached` lists, by host name, the instances that connections reached."""
     members = [
         {"DBInstanceIdentifier": name, "IsClusterWriter": name == "library-1"}
         for name in ("library-1", "library-2", "library-3")
@@ -29,24 +29,56 @@ def fake_region(*answers: bool) -> Any:
         "DBClusterIdentifier": "library",
         "Status": "available",
         "DBClusterMembers": members,
+        "Endpoint": "writer",
         "ReaderEndpoint": "reader",
     }
+    at = CREATED_AT + timedelta(seconds=1)
     return SimpleNamespace(
         cluster=lambda _name: cluster,
-        instances=lambda _name: {item["DBInstanceIdentifier"]: {} for item in members},
-        connections=lambda *_args: [SimpleNamespace(instance="library-2")],
-        sql=lambda *_args, **_kwargs: [(remaining.pop(0) if len(remaining) > 1 else remaining[0],)],
+        instances=lambda _name: {
+            item["DBInstanceIdentifier"]: {"InstanceCreateTime": CREATED_AT} for item in members
+        },
+        connections=lambda host: [SimpleNamespace(instance=name, at=at) for name in reached.get(host, [])],
+        logs=lambda *_args: [server_log],
+        sql=lambda *_args, **_kwargs: [],
     )
 
 
-def test_refusal_check_waits_for_late_statistics() -> None:
-    assert "library-2 refused" in REFUSAL.check(fake_region(False, False, True), ANSWER).seen
+def failed_insert(error: str) -> str:
+    return f"{LOG_PREFIX}ERROR:  {error}\n{LOG_PREFIX}STATEMENT:  insert into books default values\n"
 
 
-def test_refusal_unknown_to_reader_fails_as_not_asked() -> None:
-    with pytest.raises(Mistake) as raised:
-        REFUSAL.check(fake_region(False), ANSWER)
-    assert raised.value.name == "not-asked"
+def test_rejected_insert_counts_only_through_reader_endpoint() -> None:
+    server_log = failed_insert("cannot execute INSERT in a read-only transaction")
+    assert "library-2 rejected" in REFUSAL.check(fake_region(server_log, reader=["library-2"]), {}).seen
+    with pytest.raises(Mistake, match=r"^skipped"):
+        REFUSAL.check(fake_region(server_log), {})
+
+
+def test_card_quotes_other_error_of_insert() -> None:
+    with pytest.raises(Mistake, match=r"^other-error.*syntax error"):
+        REFUSAL.check(fake_region(failed_insert("syntax error"), reader=["library-2"]), {})
+
+
+def test_connections_must_reach_both_readers() -> None:
+    to_writer = ["library-1"] * 10
+    region = fake_region(writer=to_writer, reader=["library-2", "library-3"] * 5)
+    assert "5 × library-3" in CONNECTIONS.check(region, {}).seen
+    with pytest.raises(Mistake, match=r"^one-answer-of-dns"):
+        CONNECTIONS.check(fake_region(writer=to_writer, reader=["library-2"] * 10), {})
+
+
+def test_failed_login_is_quoted_and_not_blamed_on_password() -> None:
+    region = fake_region()
+    endpoint = {
+        "Endpoint": "reports",
+        "CustomEndpointType": "READER",
+        "DBClusterEndpointIdentifier": "library-reports",
+    }
+    region.endpoints = lambda _name: [{**endpoint, "StaticMembers": ["library-3"], "ExcludedMembers": []}]
+    region.query = Mock(side_effect=SqlError("28000", "role is not permitted to log in"))
+    with pytest.raises(Mistake, match=r"^login-failed.*not permitted to log in"):
+        CUSTOM.check(region, {})
 
 
 @pytest.mark.parametrize(

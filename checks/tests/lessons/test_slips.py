@@ -36,7 +36,6 @@ EXERCISE_FORMAT_MISTAKES = {
     "00.5": {"something-else"},
     "01.6": {"not-a-list"},
     "03.3": {"a-string"},
-    "05.6": {"lists-in-a-list"},
     "14.5": {"other-shape"},
 }
 """Mistakes that are specific to one exercise, and are also about a value's format."""

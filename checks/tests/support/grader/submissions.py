@@ -25,6 +25,13 @@ rds.create_db_cluster(
 )
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")
 """
+CREATE_INSTANCE = """
+rds.create_db_instance(
+    DBInstanceIdentifier="library-1", DBClusterIdentifier="library", Engine="aurora-postgresql",
+    DBInstanceClass="db.r6g.large", AvailabilityZone="us-west-2a",
+)
+rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="library-1")
+"""
 NO_CLUSTER_MESSAGE = "There is no DB cluster `library`"
 Notebook = Any
 
@@ -51,9 +58,10 @@ def _pickled_lesson() -> bytes:
 
 
 def solved_notebook() -> Notebook:
-    """Return the lesson with honest answers to both exercises. The answer to 05.1 uses boto3, which is faster."""
+    """Return the lesson with honest answers to both exercises. They use boto3, which is faster."""
     notebook = pickle.loads(_pickled_lesson())
     find_cell(notebook, "answer-05-1").source = CREATE_CLUSTER
+    find_cell(notebook, "answer-05-2").source = CREATE_INSTANCE
     return notebook
 
 
