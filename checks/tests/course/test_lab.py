@@ -178,11 +178,10 @@ def test_passed_check_quotes_question_and_options(
     assert rows["Prediction"] == "You predicted a: “1, then 3”; the answer is b: “6, then 6”."
 
 
-@pytest.mark.parametrize(("tried", "is_offered"), [("08.2", False), ("08.4", False), ("08.5", True)])
+@pytest.mark.parametrize(("tried", "is_offered"), [("08.2", False), ("08.4", True), ("08.5", True)])
 def test_failed_check_offers_setup_after_exercise_further_down(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch, tried: str, is_offered: bool
 ) -> None:
-    """Lesson 08 has 08.4 above 08.3."""
     monkeypatch.setitem(EXERCISE_INFO, "id", "08.3")
     notebook.variables["x"] = 4
     notebook.lab._lesson_record(tried).record_failure(tried, "some-mistake")

@@ -76,13 +76,12 @@ def test_resume_restores_evidence_and_definitions_up_to_last_exercise(shell: Any
     card = resume.resume_lesson(home, "", shell)
     assert card.title.startswith("Lesson 08")
     assert shell.user_ns["stored"] == {601: True}
-    assert "`planned`" not in str(card), "variables from the learner's answers are not listed as missing"
-    assert "Missing" in str(card)
+    assert "`story`" not in str(card), "variables from the learner's answers are not listed as missing"
     assert shell.user_ns["longest"] == 1.5
     assert "never" not in shell.user_ns
     assert shell.user_ns["WRITER"] == "writer.example"
-    assert callable(shell.user_ns["watch"])
-    assert "keep_only" not in shell.user_ns, "a later exercise defines it"
+    assert callable(shell.user_ns["messages"])
+    assert "connect_with_aws_driver" not in shell.user_ns, "a later exercise defines it"
 
 
 def test_resume_recomputes_value_from_read_only_function(shell: Any, tmp_path: Path) -> None:

@@ -85,8 +85,8 @@ def test_standalone_exercise_passes_with_its_solution(exercise: str, region: Loc
 def test_setup_keeps_definitions_and_omits_earlier_experiments() -> None:
     setup = "\n".join(build_standalone_exercise(PLACES, "08.6", to_python).setup)
     assert "toll.create()" in setup
-    assert "def watch(" in setup, "functions defined by earlier exercises are kept"
-    for experiment in ("lab.map(", "hung =", "before =", "lab.predict("):
+    assert "def messages(" in setup, "functions defined by earlier exercises are kept"
+    for experiment in ("lab.map(", "bridge.measure(", "kill_writer(", "lab.predict("):
         assert experiment not in setup
 
 
