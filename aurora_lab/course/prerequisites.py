@@ -23,7 +23,6 @@ MUTATING_CALLS = re.compile(
     r"|(open|allow)_(?!window)\w+|add|remove|create|delete|fail_over|fault|clock|mend|deploy|deployment|incident|proxy"
     r"|mysql|wait|wait_for|settle|becomes"
     r"|add_instance|inject_fault|set_up|ensure_mysql|describe_deployment|wait_for_deployment|wait_for_proxy|wait_until_available|wait_for_status"
-    r"|add_instance|inject_fault|set_up|ensure_mysql|describe_deployment|wait_until_available|wait_for_status"
     r"|set_connections"
 )
 """Calls that change the region permanently, or wait for such a change."""

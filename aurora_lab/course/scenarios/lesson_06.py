@@ -22,6 +22,8 @@ SCALE_UP_SECONDS, SCALE_DOWN_SECONDS = 30.0, 60.0
 """Stall timeouts for an instance to scale up and down."""
 LINE_WIDTHS = (5.0, 2.0, 2.0)
 """The first line is wider, so that it stays visible if another instance has the same capacity."""
+LEAD_MINUTES = 3
+"""A plot starts this long before the load, to show the rise from the idle capacity."""
 PAUSED_EVENT = "Successfully paused"
 
 
@@ -126,19 +128,22 @@ class ServerlessScenario(Scenario):
     def plot_capacity(self, began: datetime, *names: str) -> None:
         """Plot the capacity of these instances (by default, all) since `began`, one line per instance."""
         figure, axes = plot_style.subplots()
+        minute_seconds = self.cluster.lab_minute_seconds
+        lead_seconds = LEAD_MINUTES * minute_seconds
         instances, peaks = self.cluster.instances(), []
         for index, name in enumerate(names or sorted(instances)):
-            if not (points := self.metric_points(name, began)):
+            if not (points := self.metric_points(name, began - timedelta(seconds=lead_seconds))):
                 continue
-            minutes = [0, *(at / self.cluster.lab_minute_seconds for at, _ in points)]
+            minutes = [(at - lead_seconds) / minute_seconds for at in (0, *(at for at, _ in points))]
             acus = [value for _, value in (*points[:1], *points)]
             role = "writer" if name == self.cluster.writer() else f"tier {instances[name]['PromotionTier']}"
             width = LINE_WIDTHS[min(index, len(LINE_WIDTHS) - 1)]
             axes.step(minutes, acus, linewidth=width, where="pre", label=f"{name} ({role})")
-            peaks.append((max(acus), minutes[acus.index(max(acus))]))
+            peaks += [(value, at) for value, at in zip(acus, minutes, strict=True) if at > 0]
         highest, minute = max(peaks, default=(MIN_ACUS, 0))
+        axes.axvline(0, color=plot_style.NEUTRAL, linestyle=":", label="load begins")
         axes.set(
-            title="Capacity during and after the load",
+            title="Capacity before, during and after the load",
             xlabel="time since the load began (lab minutes)",
             ylabel="capacity (ACUs)",
             ylim=(0, 1.35 * highest),

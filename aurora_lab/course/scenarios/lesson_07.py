@@ -134,11 +134,14 @@ class AutoScalingScenario(Scenario):
             newest = self.scaling_activities(IncludeNotScaledActivities=True)[:1]
             if any("AlarmLow" in item["Cause"] and "NotScaledReasons" in item for item in newest):
                 return ""
-            return "Auto scaling hasn't reacted to the low alarm yet. Run this cell again."
+            return "Auto scaling hasn't reacted to the low alarm yet."
 
         print_line("Waiting for the low alarm ...")
         reason = poll_while_pending(pending_reason, 2 * AUTO_SCALING_SECONDS)
-        print_line(reason or f"The low alarm is firing, but {len(self.cluster.readers())} readers remain.")
+        if reason:
+            print_line(f"{reason} To keep waiting, run this cell again.")
+        else:
+            print_line(f"The low alarm is firing, but {len(self.cluster.readers())} readers remain.")
 
     def scaling_activities(self, **more: Any) -> list[Document]:
         """Return the cluster's Application Auto Scaling activities, newest first (DescribeScalingActivities)."""

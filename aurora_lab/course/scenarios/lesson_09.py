@@ -101,11 +101,11 @@ class CostScenario(Scenario):
 
         def pending_reason() -> str:
             used.update(self._billed_quantities())
-            return "" if used.keys() >= set(IO_LINES) else "CloudWatch has no I/Os yet. Run this cell again."
+            return "" if used.keys() >= set(IO_LINES) else "CloudWatch has no I/Os yet."
 
         print_line("Waiting for CloudWatch. This can take a minute.")
         if reason := poll_while_pending(pending_reason, METRIC_SECONDS):
-            print_line(reason)
+            print_line(f"{reason} To keep waiting, run this cell again.")
         used.setdefault("db.r6g.xlarge", 0.0)
         return used | {name: round(1_000_000 * used.get(name, 0)) for name in IO_LINES}
 
