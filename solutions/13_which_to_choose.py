@@ -7,11 +7,11 @@
 #     title: Which to choose
 #     minutes: 60
 #     objectives:
-#       - say when Aurora MySQL is the right choice, and when plain MySQL will do
-#       - match a database to a list of requirements, and name the one that decides it
-#       - design a cluster from a brief, within a budget, and build it
-#       - break it while it's working, and show that it keeps the brief's promises
-#     when_late: Skip sections 1 to 3 (13.1 and 13.2). Nothing later depends on them.
+#       - choose between Aurora MySQL and RDS for MySQL
+#       - match a database to a list of requirements, and find the deciding one
+#       - design a cluster that meets its requirements and its budget, and build it
+#       - show that an application loses no data in an outage
+#     when_late: Skip parts 1 to 3 (13.1 and 13.2). Nothing later depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -19,63 +19,65 @@
 # ---
 
 # %% [markdown] picture="13_one_job.png"
-# ## Now they ask you
+# ## Choose, design, build and test
 #
-# ![A brief leads to four steps: design, build, break, bill. An arrow leads from the bill back to the
+# ![Requirements lead to four steps: design, build, test, and check the bill. An arrow leads from the bill back to the
 # design](attachment:13_one_job.png)
 #
-# Word has gotten around that you know Aurora. At first, people just come with a question: **which database?** To answer
-# it, you need to know one more: Aurora MySQL. Then a small company asks you to stay, and you do the whole job.
+# First, you choose a database for each of five customers. Then you do a whole project for a sixth, from its requirements
+# to an outage test.
+#
+# The first cell sets the database login for that project.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 13.1 | 13.2 | 13.3 | 13.4 | 13.5 | 13.6 | 13.7 |
+# |---|---|---|---|---|---|---|---|
+# | minutes | 12 | 10 | 12 | 9 | 15 | 10 | 7 |
 
 # %%
 import os
 import re
 import time
-from contextlib import contextmanager
-from datetime import UTC, datetime, timedelta
-from pathlib import Path
-from threading import Event, Thread
+from datetime import timedelta
 
 import boto3
-import matplotlib.pyplot as plt
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_09 import price_plan
+from aurora_lab.course.scenarios.lesson_13 import BikeRentalScenario
 
 os.environ.update(PGUSER="mechanic", PGPASSWORD="two-wheels-13", PGDATABASE="bikes")
 rds = boto3.client("rds")
+bikes = lab.cluster("bikes")
 
 # %% [markdown]
-# ## 1 · The other Aurora
+# ## 1 · Aurora MySQL
 #
-# Aurora has two engines, `aurora-postgresql` and `aurora-mysql` [1.20]. How do you choose between them? By the language
-# that your application already **speaks**. An application written for MySQL needs MySQL.
+# Aurora has two engines, `aurora-postgresql` and `aurora-mysql` [1.20]. Choose the one that your application was written
+# for. Both have a shared volume, endpoints, readers, failover, Serverless v2 and Global Database [5.2] [12.10]. Lesson 18
+# is about Aurora MySQL.
 #
-# Almost everything you've learned holds for both: the volume, the endpoints, readers and failover. Both have Serverless
-# v2 and Global Database [5.2] [12.10]. To get your hands on Aurora MySQL, take lesson 18.
-#
-# An application that speaks MySQL doesn't have to be on Aurora, though: Amazon RDS runs plain MySQL, too, on an instance
-# with its own disk [4.6]. To choose between them, you need to know this:
+# A MySQL application can also use RDS for MySQL, which is plain MySQL on an instance with its own disk [4.6].
 
 # %% [markdown]
 # | | RDS for MySQL | Aurora MySQL |
 # |---|---|---|
-# | standard support for MySQL 8.4 ends in | July 2029 [12.9] | April 2032 [12.8] |
-# | standard support for MySQL 8.0 ends in | July 2026: it's over [12.9] | April 2028 [12.8] |
-# | the standby answers reads | no [4.1] | yes: it's a reader |
-# | a copy in another Region | a read replica [12.15] | Global Database [12.10] |
-# | rewinding in place: **Backtrack** | no | up to 72 hours [11.10] |
-# | filtering rows inside the storage layer: **parallel query** | no | for queries that take minutes [12.13] |
+# | end of standard support for MySQL 8.4 | July 2029 [12.9] | April 2032 [12.8] |
+# | end of standard support for MySQL 8.0 | July 2026 [12.9] | April 2028 [12.8] |
+# | readable standby | no [4.1] | yes, it's a reader |
+# | copy in another Region | a read replica [12.15] | Global Database [12.10] |
+# | **Backtrack**: rewind the cluster in place | no | up to 72 hours [11.10] |
+# | **parallel query**: filter rows in the storage layer | no | for queries that take minutes [12.13] |
 
 # %% [markdown]
-# **Backtrack** is much faster than a restore [12.17], but it takes back the whole cluster, the good with the bad [12.11].
+# Backtrack is much faster than a restore [12.17], but it rewinds the whole cluster, including the changes that you want
+# to keep [12.11]. Parallel query bypasses the page cache, so it can increase your I/O costs [12.2]. Aurora MySQL supports
+# only the InnoDB storage engine, so convert any MyISAM tables first [12.12].
 #
-# **Parallel query** sounds better than it is: it doesn't use the cache, so each query can add to the bill for reads
-# [12.2]. And old MyISAM tables have to be converted first: Aurora only has InnoDB [12.12].
+# ## 2 · Compare the options
 #
-# ## 2 · A colleague's table
-#
-# These are the candidates:
+# These are the candidates, from the simplest to the most complex. (That order is ours, not AWS's.)
 
 # %%
 CANDIDATES = {
@@ -103,77 +105,74 @@ choice = "b"
 lab.predict("13.1", choice)
 
 # %% [markdown]
-# A colleague has been giving people advice for years, using a table. For each requirement, it lists the candidates
-# that **can** meet it. These lines are right:
+# A colleague keeps a table that lists, for each requirement, the candidates that meet it. These five lines are correct:
 
 # %%
-right = {
-    "speaks MySQL": "rds-mysql aurora-mysql global-mysql",
+CORRECT_LINES = {
+    "MySQL compatibility": "rds-mysql aurora-mysql global-mysql",
     "PostgreSQL extensions": "rds aurora global",
-    "10,000 rows a transaction": "rds rds-mysql aurora aurora-mysql global global-mysql",
-    "standby answers reads": "aurora aurora-mysql global global-mysql dsql",
+    "10,000-row transactions": "rds rds-mysql aurora aurora-mysql global global-mysql",
+    "readable standby": "aurora aurora-mysql global global-mysql dsql",
     "writers in 2 Regions": "dsql",
 }
+lab.reveal("13.1")
 
 # %% [markdown]
 # ### 13.1 Fix the table
 #
-# The other four are all wrong: some used to be right, some never were. Add or remove names, so that they match what's
-# true today:
+# The four lines in the answer cell are wrong or outdated. Add or remove candidates to match these facts:
 #
 # - DSQL has had foreign keys since August 2026 [10.20].
-# - Aurora can pause with either engine [5.2], but not as a Global Database [5.18]. An idle DSQL cluster only costs
-#   its storage [10.34].
+# - Aurora can pause with either engine [5.2], but not as a Global Database [5.18]. For an idle DSQL cluster, you pay only
+#   for storage [10.34].
 # - Only Aurora MySQL has Backtrack [11.10], and not as a Global Database [9.14].
-# - Both engines can be a Global Database [12.10].
+# - Both engines support Global Database [12.10].
 
 # %% exercise="13.1"
-can = right | {
+can = CORRECT_LINES | {
     "foreign keys": "rds rds-mysql aurora aurora-mysql global global-mysql",
-    "sleeps by itself": "dsql",
-    "rewind in place": "aurora aurora-mysql",
-    "outlives a Region": "global dsql",
+    "scale to zero": "dsql",
+    "in-place rewind": "aurora aurora-mysql",
+    "survives a Region outage": "global dsql",
 }
 ### BEGIN SOLUTION
 can["foreign keys"] = "rds rds-mysql aurora aurora-mysql global global-mysql dsql"
-can["sleeps by itself"] = "aurora aurora-mysql dsql"
-can["rewind in place"] = "aurora-mysql"
-can["outlives a Region"] = "global global-mysql dsql"
+can["scale to zero"] = "aurora aurora-mysql dsql"
+can["in-place rewind"] = "aurora-mysql"
+can["survives a Region outage"] = "global global-mysql dsql"
 ### END SOLUTION
 
 # %% check="13.1"
 lab.check("13.1")
 
 # %% [markdown] tags=["instructor"]
-# **13.1, 3 minutes.** DSQL's lines change the fastest; `lab.fact("10.20")` lists what it has gained in 2026
-# alone. Ask what in their own company's wiki is as old as this table.
+# **13.1.** DSQL changes the fastest: `lab.fact("10.20")` lists the features that it gained in 2026. Ask which pages in
+# their company's wiki are as outdated as this table.
 
 # %% [markdown]
 # ## 3 · Five customers
 #
-# Now the table can choose. Of the candidates that meet all of a customer's requirements, it takes the **plainest**: the
-# one that comes first in `CANDIDATES`. (That order is ours, not AWS's.)
+# `choose` uses your table to pick the simplest candidate that meets all of a customer's requirements.
 
 
 # %%
 def choose(needs):
-    """The plainest candidate that can do everything on the list."""
     for name in CANDIDATES:
         if all(name in re.findall(r"[\w-]+", str(can[need])) for need in needs):
             return name
-    return "nobody"
+    return "none"
 
 
 CUSTOMERS = {
-    "choir": ["foreign keys", "sleeps by itself", "PostgreSQL extensions"],
-    "shop": ["10,000 rows a transaction", "speaks MySQL", "foreign keys"],
-    "school": ["rewind in place", "foreign keys", "10,000 rows a transaction"],
-    "radio": ["PostgreSQL extensions", "outlives a Region", "standby answers reads"],
-    "auction": ["outlives a Region", "standby answers reads", "writers in 2 Regions"],
+    "choir": ["foreign keys", "scale to zero", "PostgreSQL extensions"],
+    "shop": ["10,000-row transactions", "MySQL compatibility", "foreign keys"],
+    "school": ["in-place rewind", "foreign keys", "10,000-row transactions"],
+    "radio": ["PostgreSQL extensions", "survives a Region outage", "readable standby"],
+    "auction": ["survives a Region outage", "readable standby", "writers in 2 Regions"],
 }
 
 # %% [markdown]
-# **Predict.** The shop's software only speaks MySQL. What will the shop get?
+# **Predict.** The shop's software works only with MySQL. Which database does the shop get?
 #
 # - **a** RDS for MySQL
 # - **b** Aurora MySQL
@@ -187,18 +186,18 @@ choice = "a"
 lab.predict("13.2", choice)
 
 # %%
-for who, wanted in CUSTOMERS.items():
-    print(f"{who:9}{choose(wanted)}")
+for customer, needs in CUSTOMERS.items():
+    print(f"{customer:9}{choose(needs)}")
+lab.reveal("13.2")
 
 # %% [markdown]
-# ### 13.2 Which requirement decides it?
+# ### 13.2 Find the deciding requirement
 #
-# Each customer has three requirements, and only **one** decides: drop it, and the answer changes. Drop either of the
-# others, and it stays the same. For each customer, find the one that decides, in your head or with a loop that leaves
-# out one at a time.
+# For each customer, exactly **one** of the three requirements decides: without it, the choice would change. Find it by
+# reasoning, or by calling `choose` with two requirements at a time.
 
 # %% exercise="13.2"
-decides = {}  # {"choir": "one of its requirements", "shop": ...}
+decides = {"choir": ..., "shop": ..., "school": ..., "radio": ..., "auction": ...}
 ### BEGIN SOLUTION
 for customer, needs in CUSTOMERS.items():
     for need in needs:
@@ -206,43 +205,40 @@ for customer, needs in CUSTOMERS.items():
         if choose(others) != choose(needs):
             decides[customer] = need
 ### END SOLUTION
-print(*decides.items(), sep="\n")
+decides
 
 # %% check="13.2"
 lab.check("13.2")
 
 # %% [markdown]
-# So ask each of them: **do you really need this one?** The radio station pays for a whole second Region because of it.
-# The school rewinds its practice database after every class, so Backtrack is right for it.
-#
-# The shop can't drop its requirement: its software speaks MySQL. If it also wanted a standby that serves reads, it
-# would get Aurora MySQL.
+# Always ask whether the deciding requirement is really needed. The radio station pays for a second Region because of it.
+# And if the shop also wanted a readable standby, it would get Aurora MySQL.
 
 # %% [markdown] tags=["instructor"]
-# **13.2, 6 minutes.** Let them argue before they write the loop. Ask: which requirement decided your last project, and
-# who asked for it?
+# **13.2.** Let them discuss it before they write code. Ask which requirement decided their last project, and who asked
+# for it.
 
 # %% [markdown]
-# ## 4 · The sixth customer stays
+# ## 4 · Design and build a cluster
 #
-# **Bikes** rents out 800 bikes. Each one sends a report every 20 seconds, and customers' bills depend on the reports.
-# The company has chosen Aurora PostgreSQL. The rest is up to you. Here's the brief:
+# The sixth customer rents out 800 bikes, and has chosen Aurora PostgreSQL. Each bike sends a report every 20 seconds, and
+# rentals are billed from these reports.
 #
-# | | |
+# | subject | requirement |
 # |---|---|
-# | load | 105 million reports a month, each a row of 9 KB; 100 million page reads |
+# | monthly load | 105 million reports of 9 KB each, and 100 million page reads |
 # | data | 1,000 GB |
-# | memory | 8 GiB during rush hour (7 to 9 and 16 to 19), otherwise 2 GiB |
-# | if a machine or an AZ fails | reports are accepted again within a minute, and nobody gets woken up |
-# | a confirmed report | is never lost, and counts once |
-# | a mistake | can be undone for 7 days |
+# | memory | 8 GiB during rush hours (7:00 to 9:00, and 16:00 to 19:00), otherwise 2 GiB |
+# | instance or AZ failure | automatic recovery within a minute |
+# | reports | each is stored exactly once |
+# | mistakes | can be undone for 7 days |
 # | budget | 500 dollars a month |
 
 # %% [markdown]
-# **Predict.** You need two instances, all month, in production. Which is the cheapest pair that will do?
+# **Predict.** You need two production instances, all month. Which is the cheapest suitable pair?
 #
-# - **a** serverless: 4 ACUs during rush hour, 1 otherwise (1 ACU has 2 GiB [5.1])
-# - **b** `db.t4g.large`, with 8 GiB, a class for development and test [12.14]
+# - **a** serverless, with 4 ACUs during rush hours and 1 otherwise (1 ACU has 2 GiB [5.1])
+# - **b** `db.t4g.large`, with 8 GiB, a class for development and testing [12.14]
 # - **c** `db.r6g.large`, with 16 GiB
 
 # %% predict="13.3"
@@ -253,11 +249,10 @@ choice = "a"
 lab.predict("13.3", choice)
 
 # %% [markdown]
-# ### 13.3 Design
+# ### 13.3 Design the cluster
 #
-# A **plan** describes what you want to run, and `aurora-lab bill` prices it. This one already has the data and the
-# load, with a guess of one log write per report. Change the rest, so that it does everything in the brief and stays
-# within the budget.
+# A **plan** describes a cluster in the configuration format TOML, so that the lab can price it. This one already has the
+# data and the load, assuming one log write per report. Change the rest to meet all the requirements.
 
 # %% exercise="13.3"
 plan = """
@@ -267,7 +262,7 @@ page_reads = 100_000_000
 log_writes = 105_000_000
 backup_retention_days = 1
 instances = [ { class = "db.t4g.medium", count = 1 } ]
-# Or serverless, with steps of [from this hour, ACUs]:
+# Or use serverless instances. Each step is [hour of the day, ACUs from then on]:
 # serverless = [ { count = 1, repeat_hours = 24, capacity = [[0, 2], [12, 8]] } ]
 """
 ### BEGIN SOLUTION
@@ -281,24 +276,19 @@ serverless = [ { count = 2, repeat_hours = 24, capacity = [
   [0, 1], [7, 4], [9, 1], [16, 4], [19, 1]] } ]
 """
 ### END SOLUTION
-Path("bikes.toml").write_text(plan, encoding="utf-8")
-# !aurora-lab bill --config bikes.toml
+planned_cost = price_plan(plan)
 
 # %% check="13.3"
 lab.check("13.3")
 
 # %% [markdown]
-# ### 13.4 Build
+# ### 13.4 Build the cluster
 #
-# Build what's in your plan: the cluster `bikes`, with the database `bikes`, the user `mechanic` and the password
-# `two-wheels-13`. Create the cluster with `rds.create_db_cluster`. For its instances, there's a shortcut:
-# `bikes.add(name, zone, size=...)`, with a zone such as `us-west-2a`. If you get off to a bad start, `bikes.delete()`
-# clears everything away.
+# 1. Create the cluster `bikes` with `rds.create_db_cluster`. Use the database name `bikes`, the master user `mechanic`
+#    and the password `two-wheels-13`. Serverless instances need a `ServerlessV2ScalingConfiguration`.
+# 2. Add the instances from your plan, as in `bikes.add_instance("bikes-a", "us-west-2a", size="db.serverless")`.
 #
-# Read the brief once more first. Two of its lines need something that AWS doesn't do unless you ask.
-
-# %%
-bikes = lab.cluster("bikes")
+# Check the requirements again, because AWS's defaults don't meet all of them. To start over, run `bikes.delete()`.
 
 # %% exercise="13.4"
 ### BEGIN SOLUTION
@@ -311,128 +301,37 @@ rds.create_db_cluster(
     BackupRetentionPeriod=7,
     ServerlessV2ScalingConfiguration={"MinCapacity": 1, "MaxCapacity": 4},
 )
-bikes.add("bikes-a", "us-west-2a", size="db.serverless")
-bikes.add("bikes-b", "us-west-2b", size="db.serverless")
+bikes.add_instance("bikes-a", "us-west-2a", size="db.serverless")
+bikes.add_instance("bikes-b", "us-west-2b", size="db.serverless")
 ### END SOLUTION
-bikes.settle()  # waits until everything is available
+bikes.wait_until_available()
 lab.map()
 
 # %% check="13.4"
 lab.check("13.4")
 
 # %% [markdown]
-# ## 5 · The bikes hit the road
+# ## 5 · Test an outage
 #
-# Each report goes into the table `report`, with 9 KB from the bike's sensors. A programmer at Bikes wrote the function
-# for that. The bikes' radio, `drive`, calls it once for each report, and **twice for every tenth one**, because that's
-# what radios do. If `report` raises an error, the radio forgets that report and moves on to the next.
-
+# `fleet` simulates the bikes. For each report, it calls the application's function `report(number)`, which inserts a row
+# into the table `report`. The report's number is the primary key.
+#
+# Like a real mobile network, `fleet` delivers **every tenth report twice**. If the function raises an error, that report
+# is not sent again.
 
 # %%
-def report(number):
-    with psycopg.connect(host=WRITER, autocommit=True) as session:
-        session.execute("insert into report values (%s, %s)", [number, number % 8])
-
-
-errors = {}
-COUNT = "select count(*) from report where number = -%s"
-
-
-def drive(report, number, parked):
-    while not parked.wait(0.02) and number % 100_000:
-        for _ in range(2 if number % 10 == 3 else 1):
-            try:
-                report(number)
-            except Exception as error:
-                errors[number] = str(error).splitlines()[0]
-        number += 1
-
+WRITER = bikes.describe()["Endpoint"]
+fleet = BikeRentalScenario(bikes)
+fleet.set_up()
 
 # %% [markdown]
-# Run the next three cells. You don't need to read them.
-
-# %%
-WRITER = rds.describe_db_clusters(DBClusterIdentifier="bikes")["DBClusters"][0]["Endpoint"]
-bikes.ask("""create table if not exists report (
-  number integer primary key, bike integer,
-  at timestamptz default clock_timestamp(),
-  taken_by text default aurora_db_instance_identifier(),
-  sensors text storage external default repeat(md5(random()::text), 288))""")
-bikes.ask("""create table if not exists past (
-  number integer, bike integer, at timestamptz, taken_by text)""")
-bikes.ask("""create table if not exists ride (
-  first integer generated always as identity (increment 100000),
-  at timestamptz default clock_timestamp())""")
-
-
-@contextmanager
-def riding(report):
-    """Inside this `with`, the bikes are on the road, with an empty table."""
-    bikes.ask("insert into past select number, bike, at, taken_by from report")
-    bikes.ask("truncate report")
-    ((first,),) = bikes.ask("insert into ride default values returning first")
-    parked = Event()
-    Thread(target=drive, args=[report, first, parked], daemon=True).start()
-    try:
-        yield
-    finally:
-        parked.set()
-
-
-# %%
-def show():
-    """Draw a dot for each report that was recorded."""
-    rows = bikes.ask("""select extract(epoch from at)::float8, number, taken_by from report
-      where number >= (select max(first) from ride) order by 1""")
-    _, axes = plt.subplots(figsize=(7.5, 2.6), layout="constrained")
-    for name in sorted({by for _, _, by in rows}):
-        found = [(at - rows[0][0], n % 100_000) for at, n, by in rows if by == name]
-        axes.plot(*zip(*found, strict=True), ".", label=name)
-    axes.set(xlabel="seconds", ylabel="report")
-    axes.legend()
-    plt.show()
-
-
-def strike(kind, name):
-    """Break something that the writer needs, and wait until another instance writes."""
-    before = bikes.writer()
-    print(kind, name, "fails")
-    lab.fault(kind, name)
-    for _ in range(100):
-        if bikes.writer() != before:
-            break
-        time.sleep(0.1)
-    time.sleep(0.5)
-
-
-# %%
-def storm(report):
-    errors.clear()
-    bikes.settle()
-    with riding(report):
-        time.sleep(1)
-        zone = bikes.instances()[bikes.writer()]["AvailabilityZone"]
-        strike("az", zone)
-        lab.fault("az", zone, "undo")
-        bikes.settle()
-        for _ in range(20):  # `report` may pause for seconds before it tries again
-            if bikes.ask("select count(distinct taken_by) > 1 from report") == [(True,)]:
-                break
-            time.sleep(0.5)
-        strike("instance", bikes.writer())
-    show()
-    print(f"{len(errors)} errors", *list(errors.items())[:3], sep="\n")
-    bikes.trials(lambda number: report(-number), COUNT)
-
-
-# %% [markdown]
-# Here comes the storm: while the bikes are out, the writer's AZ fails, then comes back. After that, the new writer
-# dies. Then come 20 more reports, and during each one, the connection breaks at a random moment.
+# In the outage test, the writer's AZ fails and recovers, and then the new writer crashes. After that, up to 20 more
+# reports are sent while their connections break at random moments.
 #
 # **Predict.** Which reports are missing afterward?
 #
-# - **a** none: Aurora doesn't lose anything
-# - **b** those that came while there was no writer
+# - **a** none, because Aurora doesn't lose data
+# - **b** those that were sent during the downtime
 # - **c** the last ones before the outage, which the reader didn't have yet
 
 # %% predict="13.5"
@@ -443,10 +342,10 @@ choice = "b"
 lab.predict("13.5", choice)
 
 # %% [markdown]
-# ### 13.5 Break
+# ### 13.5 Survive an outage
 #
-# Run it as it is, and look at the numbers. Then fix `report`, so that **every** report is there after the storm: it
-# must not return until its report is in the table. Don't touch the cluster.
+# 1. Run the answer cell unchanged, and look at the plot and the errors.
+# 2. Fix `report`, so that it returns only when its row is in the table. Don't change the cluster.
 
 
 # %% exercise="13.5"
@@ -467,61 +366,37 @@ def report(number):
 
 
 ### END SOLUTION
-storm(report)
+fleet.run_outage_test(report)
 
 # %% check="13.5"
 lab.check("13.5")
 
 # %% [markdown]
-# The cluster kept its promise all on its own. Every **confirmed** report was safe from the first run on. But an error
-# isn't a confirmation, and only the client can send the report again. Sending twice does no harm, because each report
-# keeps its number.
+# Aurora kept every **committed** report, even in the first run. But only the client can retry a report that failed.
+# Retrying is safe, because the report's number is an idempotency key, as in lesson 08. In production, limit the retries,
+# and add a growing, random delay between them.
 #
-# That was the job: a design, within the budget, that survives a storm. Two optional exercises follow. If your time is
-# up, skip to **Clean up**.
+# Two optional exercises follow. If you're out of time, skip to **Clean up**.
 
 # %% [markdown] tags=["instructor"]
-# **13.5, 10 minutes.** If you retry without `on conflict`, you get stuck at report 3, the first one that the radio
-# sends twice. Let them find it in the plot. The gap's length varies by machine. Ask what 800 bikes do to a new writer
-# if they all retry at once.
+# **13.5.** A retry without `on conflict` gets stuck at report 3, the first one that is sent twice. Let them find that in
+# the plot. Ask what happens to a new writer if 800 bikes retry at the same moment.
 
 # %% [markdown]
-# ## 6 · If you have time: four in the morning
+# ## 6 · If you have time: undo a mistake
 #
-# Bike 5 was stolen. At four in the morning, when nobody is riding, someone deletes its reports, and types `<` instead
-# of `=`. Then the first bikes are out again.
+# Bike 5 was stolen. Someone wants to delete its reports, but types `<` instead of `=`. New reports keep arriving.
 
 # %%
-bikes.ask("""create table if not exists diary (
-  at timestamptz default clock_timestamp(), did text, last_report integer,
-  checksum bigint)""")
-
-
-def night():
-    with riding(report):
-        time.sleep(1.5)
-    time.sleep(1.2)
-    typed = "delete from report where bike < 5"
-    note = """insert into diary (did, last_report, checksum)
-      select %s, max(number), sum(hashtext(sensors)) filter (where bike < 5)
-      from report returning last_report"""
-    ((last,),) = bikes.ask(note, typed)
-    bikes.ask(typed)
-    for number in range(last + 1, last + 41):
-        report(number)
-
-
-night()
-bikes.ask("select bike, count(*) from report group by 1 order by 1")
+fleet.delete_by_mistake(report)
+bikes.query("select bike, count(*) from report group by 1 order by 1")
 
 # %% [markdown]
-# Aurora MySQL has Backtrack, which could rewind `bikes` in place with a single call.
+# **Predict.** On Aurora MySQL, you could use Backtrack. What would happen to the reports that arrived after the mistake?
 #
-# **Predict.** What would happen to the reports that have come in since the typo?
-#
-# - **a** they'd stay: only the `delete` would be undone
-# - **b** they'd be gone, too
-# - **c** the radio would send them again
+# - **a** they would stay, because only the `delete` is undone
+# - **b** they would be lost
+# - **c** the bikes would send them again
 
 # %% predict="13.6"
 choice = "?"
@@ -531,51 +406,47 @@ choice = "b"
 lab.predict("13.6", choice)
 
 # %% [markdown]
-# ### 13.6 Undo
+# ### 13.6 Recover the deleted rows
 #
-# Bring back every report that the typo deleted, with its original data, and keep all those that came in since. You did
-# this in lesson 12: restore next to the original, as `bikes-before`, and copy over what's missing. But there, the
-# table had lost every old row. Here, it hasn't.
+# Bring back the deleted reports with all five columns, and keep the newer ones.
 #
-# The diary has the time of the typo: `bikes.ask("select max(at) from diary")`. `lab.cluster("bikes-before")` works like
-# `bikes`. (To start over: `lab.cluster("bikes-before").delete()`, then `night()`.)
+# 1. As in lesson 12, call `rds.restore_db_cluster_to_point_in_time`. Restore to one second before `deleted_at`, as
+#    `bikes-before`.
+# 2. Run `restored = lab.cluster("bikes-before")`, and then `restored.add_instance()`.
+# 3. Copy the missing rows, and only those.
+#
+# To start over, run `lab.cluster("bikes-before").delete()`, and then the first cell of this part.
 
 # %% exercise="13.6"
+deleted_at = bikes.query("select max(at) from diary")[0][0]  # recorded by the lab
 ### BEGIN SOLUTION
-((typo,),) = bikes.ask("select max(at) from diary")
 rds.restore_db_cluster_to_point_in_time(
     DBClusterIdentifier="bikes-before",
     SourceDBClusterIdentifier="bikes",
-    RestoreToTime=typo - timedelta(seconds=1),
+    RestoreToTime=deleted_at - timedelta(seconds=1),
 )
-before = lab.cluster("bikes-before")
-before.add()
-for row in before.ask("select * from report where bike < 5"):
-    bikes.ask("insert into report values (%s, %s, %s, %s, %s)", *row)
+restored = lab.cluster("bikes-before")
+restored.add_instance()
+for row in restored.query("select * from report where bike < 5"):
+    bikes.query("insert into report values (%s, %s, %s, %s, %s)", *row)
 ### END SOLUTION
-show()
+bikes.query("select bike, count(*) from report group by 1 order by 1")
 
 # %% check="13.6"
 lab.check("13.6")
 
-# %% [markdown]
-# Backtrack couldn't have done that: it rewinds **everything**.
-
 # %% [markdown] tags=["instructor"]
-# **13.6, 8 minutes.** It's lesson 12 with a table that isn't empty. Copying everything ends with a duplicate key at the
-# first report that the typo had spared. Ask who would have emptied the table first.
+# **13.6.** Unlike in lesson 12, some old rows are still there, so copying everything fails with a duplicate key. Ask who
+# would have emptied the table first.
 
 # %% [markdown]
-# ## 7 · If you have time: the bill
+# ## 7 · If you have time: check the bill
 #
-# The month is over, and the owner asks: did it cost what you said? Your plan contains a guess: one log write per
-# report.
+# **Predict.** Your plan assumed one log write per report. How many are billed for a 9 KB report?
 #
-# **Predict.** How many will the bill show for each 9 KB report?
-#
-# - **a** one: it's one commit
+# - **a** one, because it's one commit
 # - **b** two or three
-# - **c** six: one for each copy in storage
+# - **c** six, one for each copy in storage
 
 # %% predict="13.7"
 choice = "?"
@@ -585,51 +456,21 @@ choice = "b"
 lab.predict("13.7", choice)
 
 # %% [markdown]
-# CloudWatch knows. Every 5 minutes on the lab's clock, its metric `VolumeWriteIOPs` gets the number of log writes that
-# were billed since the last value [8.33]. `measured` waits for one value, sends the bikes out for a few seconds, and
-# waits for the next. It returns two numbers: the log writes, and the reports.
-
-
-# %%
-def measured():
-    """The log writes and the reports of a few calm seconds."""
-    print("Waiting for CloudWatch. This takes about a minute.")
-    since = datetime.now(UTC)
-    before = bikes.metric("VolumeWriteIOPs", since)
-    with riding(report):
-        time.sleep(5)
-    writes = sum(bikes.metric("VolumeWriteIOPs", since)[len(before) :])
-    ((reports,),) = bikes.ask("select count(*) from report")
-    return writes, reports
-
-
-# %% [markdown]
-# And `total` says what a plan costs a month, in dollars:
-
-# %%
-from aurora_lab.models.billing import bill
-from aurora_lab.models.plan import read_plan
-from aurora_lab.models.price_book import price_book
-
-
-def total(text):
-    return float(bill(price_book(), read_plan(text).cluster, 0, 730).total)
-
-
-total(plan)
-
-# %% [markdown]
-# ### 13.7 Bill
+# ### 13.7 Correct your estimate
 #
-# 1. `each`: the log writes for one report, from `measured()`.
-# 2. `month`: what the month really costs, in dollars. Price your plan again, with this number instead of the guess.
+# CloudWatch's metric `VolumeWriteIOPs` counts the billed log writes [8.33].
+#
+# 1. Run `writes, reports = fleet.measure_writes(report)`. It sends reports for a few seconds, and reads that metric.
+# 2. `each`: the log writes per report.
+# 3. `month`: the real monthly cost in dollars. Correct `log_writes` in your plan, and call `price_plan` again.
 
 # %% exercise="13.7"
-each, month = ..., ...
+each = ...
+month = ...
 ### BEGIN SOLUTION
-writes, reports = measured()
+writes, reports = fleet.measure_writes(report)
 each = writes / reports
-month = total(plan.replace("105_000_000", f"{105_000_000 * each:.0f}"))
+month = price_plan(plan.replace("105_000_000", f"{105_000_000 * each:.0f}"))
 ### END SOLUTION
 print(each, month)
 
@@ -637,45 +478,70 @@ print(each, month)
 lab.check("13.7")
 
 # %% [markdown]
-# Most of the bill is for instances, and one of the two just waits. No bill shows what it's for, but you saw it in the
-# storm.
-#
+# Most of the bill is for instances, and one of the two is idle. That's the price of automatic failover.
+
+# %% [markdown]
 # ## Clean up
 #
-# This also works after a kernel restart. (If you want to go on with the lesson instead, `lab.resume()` brings
-# back what you had defined.)
+# This skips the final snapshots. Don't do that in production.
 
 # %%
-from aurora_lab import lab
-
-
 for name in ("bikes-before", "bikes"):
     lab.cluster(name).delete()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - Choose the simplest database that meets the requirements, and question the one that decides.
+# - Features change, so check how old a comparison is [10.20].
+# - Price a design before you build it, and then measure your assumptions.
+# - Ask for a reader in another AZ, and for longer backup retention. Neither is the default [11.1].
+# - Aurora keeps committed data through a failover. The client has to retry everything else.
+
+# %% [markdown]
+# ## Commands for work
+#
+# ```sh
+# # Build the design: a serverless writer and reader in two AZs, with 7 days of backups.
+# aws rds create-db-cluster --db-cluster-identifier bikes --engine aurora-postgresql \
+#   --database-name bikes --master-username mechanic --manage-master-user-password \
+#   --backup-retention-period 7 --storage-encrypted --deletion-protection \
+#   --serverless-v2-scaling-configuration MinCapacity=1,MaxCapacity=4
+# for zone in a b; do
+#   aws rds create-db-instance --db-instance-identifier "bikes-$zone" \
+#     --db-cluster-identifier bikes --engine aurora-postgresql \
+#     --db-instance-class db.serverless --availability-zone "us-west-2$zone"
+#   aws rds wait db-instance-available --db-instance-identifier "bikes-$zone"
+# done
+#
+# # Check how far back you can restore.
+# aws rds describe-db-clusters --db-cluster-identifier bikes \
+#   --query 'DBClusters[0].[EarliestRestorableTime,LatestRestorableTime]'
+#
+# # Test a failover while your application is running. This causes a short downtime.
+# aws rds failover-db-cluster --db-cluster-identifier bikes
+# aws rds describe-events --source-type db-cluster --source-identifier bikes
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | an AZ that fails, and a client that retries | the gap is a second or two | often under 30 s [4.8] |
+# | an AZ outage, and a client that retries | a second or two of downtime | often under 30 s [4.8] |
 # <!-- held by test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not, test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
-# | a restore while the original stays in use | the backup is in a folder | S3 [11.1] |
+# | a restore while the original stays in use | backups in a folder | backups in S3 [11.1] |
 # <!-- held by test_point_in_time_restore_recovers_dropped_table | test_retention_prunes_old_base_backup_its_wal_and_stale_files -->
 # | the log writes of your reports | 4 KB units, counted over the whole log | counted per write [8.31] |
 # <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_billed_write_ios_are_between_lower_bound_and_exact_count -->
-# | | an instance class is just a name and a price | machines of that size |
+# | | an instance class is only a name and a price | servers of that size |
 # <!-- held by | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
-# | the arithmetic of plans and bills | prices come from the fact table | your Region's prices, today [8.25] |
+# | the calculation of plans and bills | prices from the fact table | your Region's current prices [8.25] |
 # <!-- held by test_bill_equals_sum_of_bills_of_its_subperiods | test_every_price_and_its_date_appear_in_cited_fact -->
 
 # %% [markdown]
 # ## One more question
 #
-# You have a brief, a plan with its price, and a drill that proves it. Which systems at your work have all three? And
-# for one that doesn't, which of the three would you write first?
-#
-# As for the bikes, they'll keep reporting for years. Programs have to stay connected to the database, on bad days too:
-# that's lesson 14. Every few years, it needs a new version of PostgreSQL, and the bikes won't wait: lesson 15. One
-# night, it's slow, and your phone rings: lesson 16. And once the website reads from a reader, some customers can't see
-# what they've just booked: lesson 17.
+# Your `report` function opens a new connection for every report. What happens when thousands of clients do that at once,
+# and what changes if they share a connection pool? That's lesson 14.

@@ -5,7 +5,7 @@ the bikes' workload (rides), and the table of database features.
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from fractions import Fraction
@@ -56,7 +56,7 @@ def read_priced_plan(evidence: Evidence) -> tuple[ClusterUsage, Fraction]:
         return usage, bill(price_book(), usage, 0, MONTH_HOURS).total
     except (PlanError, PriceBookError) as error:
         raise Mistake(
-            "no-plan", str(error), "A plan that can be priced.", "Fix what that message complains about."
+            "no-plan", str(error), "A plan that can be priced.", "Fix the error in the plan."
         ) from error
 
 
@@ -188,18 +188,17 @@ def latest_ride(region: RegionView, predicate: Callable[[Ride], bool]) -> Ride:
     if not rides:
         raise Mistake(
             "no-ride",
-            "The bikes haven't been out yet.",
-            "A ride.",
-            "Run this section's cells, and the answer cell to its end.",
+            "No reports have been sent yet.",
+            "Reports from the bikes.",
+            "Run the cells of this part, and let the answer cell finish.",
         )
     ride = next((ride for ride in reversed(rides) if predicate(ride)), rides[-1])
     if not ride.reports:
         raise Mistake(
             "no-reports",
-            "The bikes were out, but none of that ride's reports is in the table.",
+            "The bikes sent reports, but none of them is in the table.",
             "Every report.",
-            "What does `report(0)` do, on its own? Does it raise an error, or return without a commit? Or was "
-            "the table emptied afterward?",
+            "Call `report(0)` in a new cell, and check that it commits a row without an error.",
         )
     return ride
 
@@ -224,37 +223,51 @@ def _build_rule(candidates: str, explanation: str) -> Rule:
 
 
 RULES = {
-    "speaks MySQL": _build_rule(
-        "rds-mysql aurora-mysql global-mysql", "The others speak PostgreSQL [1.20] [10.1]."
+    "MySQL compatibility": _build_rule(
+        "rds-mysql aurora-mysql global-mysql", "The others are compatible with PostgreSQL [1.20] [10.1]."
     ),
     "PostgreSQL extensions": _build_rule(
         "rds aurora global", "MySQL can't use them, and DSQL has none [10.21]."
     ),
-    "10,000 rows a transaction": _build_rule(
+    "10,000-row transactions": _build_rule(
         "rds rds-mysql aurora aurora-mysql global global-mysql",
         "A DSQL transaction can change at most 3,000 rows [10.11].",
     ),
-    "standby answers reads": _build_rule(
+    "readable standby": _build_rule(
         "aurora aurora-mysql global global-mysql dsql", "An RDS standby doesn't serve reads [4.1]."
     ),
     "writers in 2 Regions": _build_rule(
         "dsql", "A global database only writes in its primary Region [9.1]. DSQL writes in both [10.32]."
     ),
     "foreign keys": _build_rule(" ".join(CANDIDATES), "All of them have foreign keys [10.20]."),
-    "sleeps by itself": _build_rule(
+    "scale to zero": _build_rule(
         "aurora aurora-mysql dsql",
         "Serverless v2 can pause with either engine [5.2] [5.14], but not in a global database [5.18]. For an idle "
         "DSQL cluster, you only pay for storage [10.34].",
     ),
-    "rewind in place": _build_rule(
+    "in-place rewind": _build_rule(
         "aurora-mysql", "Only Aurora MySQL has Backtrack [11.10], and not in a global database [9.14]."
     ),
-    "outlives a Region": _build_rule(
+    "survives a Region outage": _build_rule(
         "global global-mysql dsql",
         "A global database has a copy in another Region, with either engine [12.10]. So does DSQL [10.32].",
     ),
 }
-"""Keyed by the requirement, in a customer's words."""
+"""Keyed by the requirement."""
+RENAMED_REQUIREMENTS = {
+    "speaks MySQL": "MySQL compatibility",
+    "10,000 rows a transaction": "10,000-row transactions",
+    "standby answers reads": "readable standby",
+    "sleeps by itself": "scale to zero",
+    "rewind in place": "in-place rewind",
+    "outlives a Region": "survives a Region outage",
+}
+"""The current name of each requirement that notebooks of earlier releases name differently."""
+
+
+def with_current_names(table: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the learner's feature table, keyed by the requirements' current names."""
+    return {RENAMED_REQUIREMENTS.get(name, name): line for name, line in table.items()}
 
 
 def parse_candidates(line: Any) -> set[str]:

@@ -2,21 +2,21 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, read_dict
-from .common import CANDIDATES, RULES, parse_candidates
+from .common import CANDIDATES, RULES, parse_candidates, with_current_names
 
 MISTAKE_BY_LINE = {
     "foreign keys": "as-it-was",
-    "sleeps by itself": "never-sleeps",
-    "rewind in place": "backtrack-for-all",
-    "outlives a Region": "one-region",
+    "scale to zero": "never-sleeps",
+    "in-place rewind": "backtrack-for-all",
+    "survives a Region outage": "one-region",
 }
 """The mistake's name for each line that is wrong in the colleague's table."""
 
 _ORIGINAL_LINES = {
     "foreign keys": "rds rds-mysql aurora aurora-mysql global global-mysql",
-    "sleeps by itself": "dsql",
-    "rewind in place": "aurora aurora-mysql",
-    "outlives a Region": "global dsql",
+    "scale to zero": "dsql",
+    "in-place rewind": "aurora aurora-mysql",
+    "survives a Region outage": "global dsql",
 }
 
 
@@ -32,9 +32,8 @@ def _feature_table_code(unfixed_line: str) -> str:
     hints=[
         "There's one fact for each of the four lines, in the same order. Which candidates is each one about?",
         "Three of the lines leave out candidates, and one has an extra name. `CANDIDATES` says what the names mean.",
-        "Nearly all of it:\n"
-        "foreign keys: everybody; sleeps by itself: both Auroras in one Region, and DSQL; rewind in place: only one; "
-        "outlives a Region: whoever is in two.",
+        "Every candidate has foreign keys. Both single-Region Aurora engines and DSQL scale to zero. Only one "
+        "candidate can rewind in place. Every candidate with two Regions survives a Region outage.",
     ],
     wrong={
         "as-it-was": Wrong(
@@ -42,17 +41,17 @@ def _feature_table_code(unfixed_line: str) -> str:
             "All of them have foreign keys: DSQL was the last to get them, in August 2026 [10.20].",
         ),
         "never-sleeps": Wrong(
-            _feature_table_code("sleeps by itself"),
+            _feature_table_code("scale to zero"),
             "Serverless v2 pauses when its minimum is 0 [5.14], with either engine [5.2], but not in a global database "
-            "[5.18]. An idle DSQL cluster only costs its storage [10.34]. The two RDS candidates keep running.",
+            "[5.18]. For an idle DSQL cluster, you pay only for storage [10.34]. The two RDS candidates keep running.",
         ),
         "backtrack-for-all": Wrong(
-            _feature_table_code("rewind in place"),
+            _feature_table_code("in-place rewind"),
             "Rewinding in place is called Backtrack, and only Aurora MySQL has it [11.10]. It isn't offered in a "
             "global database [9.14].",
         ),
         "one-region": Wrong(
-            _feature_table_code("outlives a Region"),
+            _feature_table_code("survives a Region outage"),
             "A Global Database has a copy in another Region, with either engine [12.10], and so does DSQL [10.32]. "
             "The other candidates are in one Region. RDS can have a read replica in another [12.15], but the two RDS "
             "candidates only have a standby.",
@@ -70,7 +69,7 @@ def _feature_table_code(unfixed_line: str) -> str:
 )
 def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that each line of the table lists exactly the candidates that meet its requirement."""
-    table = read_dict(evidence, "can")
+    table = with_current_names(read_dict(evidence, "can"))
     candidates: dict[str, set[str]] = {}
     for requirement in RULES:
         line = table.get(requirement)
@@ -79,7 +78,7 @@ def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
                 "no-line",
                 f"In `can`, the line {requirement!r} is {'missing' if line is None else repr(line)[:100]}.",
                 "A dictionary with a line of names for each requirement.",
-                "Keep `can = right | {…}` as it was, and change only the names on its four lines.",
+                "Keep `can = CORRECT_LINES | {…}` as it was, and change only the names on its four lines.",
             )
         candidates[requirement] = parse_candidates(line)
         if unknown := candidates[requirement] - set(CANDIDATES):
@@ -87,7 +86,7 @@ def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
                 "no-candidate",
                 f"The line {requirement!r} has {format_names(unknown)}.",
                 f"Only these names, spelled like this: {', '.join(CANDIDATES)}.",
-                "`choose` looks for exactly these names in the next section.",
+                "`choose` looks for exactly these names in the next part.",
             )
     wrong_lines = [
         requirement for requirement, rule in RULES.items() if candidates[requirement] != rule.candidates
@@ -99,6 +98,6 @@ def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
         MISTAKE_BY_LINE.get(first_wrong_line, "spoiled"),
         f"Wrong lines: {len(wrong_lines)} of {len(RULES)}. One is {first_wrong_line!r}: it has "
         f"{format_names(candidates[first_wrong_line])}.",
-        "On each line, every candidate that can do it, according to the facts above.",
+        "On each line, every candidate that meets the requirement, according to the facts above.",
         f"This line was right before. {RULES[first_wrong_line].explanation}",
     )

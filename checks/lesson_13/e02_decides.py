@@ -5,20 +5,21 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import read_dict
-from .common import CANDIDATES, RULES, parse_candidates
+from .common import CANDIDATES, RENAMED_REQUIREMENTS, RULES, parse_candidates, with_current_names
 
-STANDBY_READS, LARGE_TRANSACTIONS = "standby answers reads", "10,000 rows a transaction"
+STANDBY_READS, LARGE_TRANSACTIONS = "readable standby", "10,000-row transactions"
 CUSTOMERS = {
-    "choir": ["foreign keys", "sleeps by itself", "PostgreSQL extensions"],
-    "shop": [LARGE_TRANSACTIONS, "speaks MySQL", "foreign keys"],
-    "school": ["rewind in place", "foreign keys", LARGE_TRANSACTIONS],
-    "radio": ["PostgreSQL extensions", "outlives a Region", STANDBY_READS],
-    "auction": ["outlives a Region", STANDBY_READS, "writers in 2 Regions"],
+    "choir": ["foreign keys", "scale to zero", "PostgreSQL extensions"],
+    "shop": [LARGE_TRANSACTIONS, "MySQL compatibility", "foreign keys"],
+    "school": ["in-place rewind", "foreign keys", LARGE_TRANSACTIONS],
+    "radio": ["PostgreSQL extensions", "survives a Region outage", STANDBY_READS],
+    "auction": ["survives a Region outage", STANDBY_READS, "writers in 2 Regions"],
 }
 
 
 def _decision_loop_code(condition: str, value: str) -> str:
     return (
+        "decides = {}\n"
         "for customer, needs in CUSTOMERS.items():\n"
         "    for need in needs:\n"
         "        others = [other for other in needs if other != need]\n"
@@ -29,13 +30,11 @@ def _decision_loop_code(condition: str, value: str) -> str:
 
 @exercise(
     "13.2",
-    "Which requirement decides it?",
+    "Find the deciding requirement",
     hints=[
-        "Take the choir, and cover one of its requirements with your thumb. What does `choose` say about the "
-        "other two?",
+        "Start with the choir, and leave out one requirement. What does `choose` return for the other two?",
         "`choose([other for other in needs if other != need])` is the answer without one of them. Compare it with "
         "`choose(needs)`.",
-        "Nearly all of it:\n"
         "for customer, needs in CUSTOMERS.items():\n"
         "    for need in needs:\n"
         "        others = ...\n"
@@ -45,38 +44,35 @@ def _decision_loop_code(condition: str, value: str) -> str:
     wrong={
         "a-candidate": Wrong(
             "decides = {customer: choose(needs) for customer, needs in CUSTOMERS.items()}\n",
-            "That's what the customer gets. The question is why: which requirement, if you dropped it, would lead to a "
-            "different answer?",
+            "That's the database that the customer gets. Name the requirement without which the choice would change.",
         ),
         "the-other-way": Wrong(
             _decision_loop_code("choose(others) == choose(needs)", "need"),
-            "Dropping these requirements changes nothing. Is the comparison in your loop backwards?",
+            "Without these requirements, every choice stays the same. Look for the ones that change it.",
         ),
         "rules-out-most": Wrong(
             "for customer, needs in CUSTOMERS.items():\n"
             "    decides[customer] = min(needs, key=lambda need: len(can[need].split()))\n",
             (
                 "This requirement rules out a lot of candidates, but they come later in the list, or another "
-                "requirement rules them out, too. Drop it, and see who gets chosen."
+                "requirement rules them out, too. Leave it out, and call `choose`."
             ),
         ),
         "already-out": Wrong(
             "for customer, needs in CUSTOMERS.items():\n"
             '    decides[customer] = next(need for need in needs if "rds" not in can[need].split())\n',
-            "Drop this requirement, and the answer stays the same. Whatever it rules out is either ruled out by "
-            "another one, too, or comes later in the list. Try the others.",
+            "Without this requirement, the choice stays the same. Try the customer's other two.",
         ),
     },
     variables=("decides", "can"),
     prediction=Prediction(
         "abc",
         "a",
-        "It has everything on the shop's list, and it's plainer than Aurora. Speaking MySQL doesn't mean that you need "
-        "Aurora MySQL.",
+        "RDS for MySQL meets all of the shop's requirements, and it's simpler than Aurora.",
         tempting="**b**. After twelve lessons of Aurora, Aurora looks like the answer.",
-        ask="When did you last choose the plainer tool, and were you glad?",
-        question="A shop's software only speaks MySQL. It needs foreign keys, and transactions with 10,000 "
-        "rows. What's the plainest choice?",
+        ask="When did you last choose the simpler tool, and how did that work out?",
+        question="A shop's software works only with MySQL. It needs foreign keys, and transactions with 10,000 "
+        "rows. What's the simplest choice?",
     ),
 )
 def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passed:
@@ -103,7 +99,7 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
                 "Give it an entry for each customer, with the name from `CUSTOMERS` as the key.",
             )
         if requirement in CANDIDATES:
-            raise Mistake("a-candidate", f"For the {customer}, you say {requirement!r}.", expected)
+            raise Mistake("a-candidate", f"For the {customer}, you have {requirement!r}.", expected)
         if requirement not in CUSTOMERS[customer]:
             raise Mistake(
                 "no-requirement",
@@ -135,7 +131,7 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
 
 def _first_wrong_line(table: Any) -> str:
     """Return the first wrong line of the learner's table, or '' if there is no such line or no table."""
-    lines = table if isinstance(table, Mapping) else {}
+    lines = with_current_names(table) if isinstance(table, Mapping) else {}
     return next(
         (
             name
@@ -153,7 +149,8 @@ def _normalize_requirement(answer: Any) -> Any:
     """
     value = answer[0] if isinstance(answer, list) and len(answer) == 1 else answer
     tokens = str(value).lower().split()
-    return next((requirement for requirement in RULES if requirement.lower().split() == tokens), value)
+    names = {requirement: requirement for requirement in RULES} | RENAMED_REQUIREMENTS
+    return next((requirement for name, requirement in names.items() if name.lower().split() == tokens), value)
 
 
 def _simplest_candidate(requirements: Iterable[str]) -> str:

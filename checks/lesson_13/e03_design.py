@@ -36,13 +36,12 @@ def _plan_code(instances: str, days: int = 7) -> str:
 
 @exercise(
     "13.3",
-    "Design",
+    "Design the cluster",
     hints=[
-        "Go through the brief line by line: which line of the plan does each one belong to?",
-        "The plan needs another `backup_retention_days`, and two instances with the "
-        "same memory: one that writes, and one that can take over. A serverless instance's `capacity` is a list of "
+        "Go through the requirements one by one. Which line of the plan does each belong to?",
+        "The plan needs a longer `backup_retention_days`, and two instances with the same memory: a writer, and a "
+        "reader that can take over. A serverless instance's `capacity` is a list of "
         "[hour, ACUs], and 1 ACU has 2 GiB.",
-        "Nearly all of it:\n"
         "[cluster]\n"
         "storage_gb = 1000\n"
         "page_reads = 100_000_000\n"
@@ -53,23 +52,22 @@ def _plan_code(instances: str, days: int = 7) -> str:
     wrong={
         "test-class": Wrong(
             _plan_code('class = "db.t4g.large", count = 2'),
-            "T classes are cheap. But AWS recommends them only for development, test and other "
-            "servers that aren't in production [12.14].",
+            "T classes are cheap. But AWS recommends them only for development and testing [12.14].",
         ),
         "nobody-takes-over": Wrong(
             _plan_code('class = "db.r6g.large", count = 1'),
-            "If your only instance fails, nobody can take over. When its AZ is down, Aurora doesn't create another one "
-            "on its own [4.12], and the brief says that nobody gets woken up.",
+            "If your only instance fails, no reader can take over. When its AZ is down, Aurora doesn't create another "
+            "instance automatically [4.12].",
         ),
         "too-small": Wrong(
             _plan_code("count = 2, acu = 1"),
-            "Both instances need the memory from the brief at every hour, since either may be the writer. 1 ACU has "
+            "Both instances need the required memory at every hour, since either may be the writer. 1 ACU has "
             "2 GiB [5.1].",
         ),
         "first-day-only": Wrong(
             _plan_code(_RUSH_HOUR_CAPACITY.replace("repeat_hours = 24, ", "")),
-            "There's enough memory on the first day, but not on every day. Does the plan say `repeat_hours = 24`? "
-            "Without that, a curve stays at its last value for the rest of the month.",
+            "There's enough memory on the first day, but not on every day. Set `repeat_hours = 24`. Without it, the "
+            "capacity stays at its last value for the rest of the month.",
         ),
         "one-day": Wrong(
             _plan_code(_RUSH_HOUR_CAPACITY, days=1),
@@ -78,8 +76,8 @@ def _plan_code(instances: str, days: int = 7) -> str:
         ),
         "over-budget": Wrong(
             _plan_code('class = "db.r6g.large", count = 2'),
-            "It would do the job, but it costs more than the budget allows. A provisioned instance has all its memory "
-            "around the clock, and the bikes need 8 GiB for only five hours a day.",
+            "That costs more than the budget allows. You pay for a provisioned instance's memory all day, but the "
+            "application needs 8 GiB for only five hours a day.",
         ),
     },
     variables=("plan",),
@@ -87,11 +85,12 @@ def _plan_code(instances: str, days: int = 7) -> str:
         "abc",
         "a",
         "The serverless pair costs $285 a month [8.3], and a pair of `db.r6g.large` costs $380 [8.16]. "
-        "`db.t4g.large` would only be $213 [8.13], but AWS recommends T classes only for development and test [12.14].",
+        "`db.t4g.large` would only be $213 [8.13], but AWS recommends T classes only for development and testing "
+        "[12.14].",
         tempting="**b**. It's the lowest price on the list.",
         ask="What would you tell someone who has been running production on a T class for years?",
         question="You need two instances, all month, in production. Each needs 8 GiB of memory during rush "
-        "hour, which is five hours a day, and 2 GiB otherwise. Which is the cheapest pair that will do?",
+        "hour, which is five hours a day, and 2 GiB otherwise. Which is the cheapest suitable pair?",
     ),
 )
 def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
@@ -111,20 +110,20 @@ def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
     if underplanned:
         raise Mistake(
             "left-out",
-            f"Less than the brief asks for: {', '.join(underplanned)}.",
+            f"Less than required: {', '.join(underplanned)}.",
             "The whole load.",
             "Put these numbers into the plan, below `[cluster]`.",
         )
     seen = f"The plan has {format_instances(sizes)}."
     if _burstable_classes(sizes):
-        raise Mistake("test-class", seen, "Classes for production: customers' bills depend on these reports.")
+        raise Mistake("test-class", seen, "Instance classes that are suitable for production.")
     if large_enough_count < 2:
         if sizes.total() < 2:
             raise Mistake(
                 "nobody-takes-over", seen, "If the writer fails, another instance takes over within a minute."
             )
         if _has_memory_on_first_day_only(usage):
-            raise Mistake("first-day-only", seen, "Rush hour comes every day.")
+            raise Mistake("first-day-only", seen, "Enough memory for the rush hours of every day.")
         raise Mistake(
             "too-small",
             seen + _describe_memory_shortage(usage),
@@ -153,7 +152,7 @@ def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
                 seen,
                 expected,
                 f"1 ACU has {GIB_PER_ACU} GiB [5.1]. How many do you need during rush hour, and how many "
-                "otherwise? And is there anything else in the plan that the brief doesn't ask for?",
+                "otherwise? And is there anything else in the plan that isn't required?",
             )
         raise Mistake("over-budget", seen, expected)
     return Passed(f"{seen} That's {format_money(BUDGET_DOLLARS - cost)} under the budget.")

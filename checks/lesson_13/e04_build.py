@@ -22,52 +22,63 @@ from .common import (
 
 REQUIRED_SETTINGS = {"Engine": "aurora-postgresql", "DatabaseName": CLUSTER, "MasterUsername": "mechanic"}
 
+PASSWORD = "two-wheels-13"
+
 _DELETE_CLUSTER = "bikes.delete()\n"
 
 
 def _create_cluster_code(
+    *,
     size: str = "db.serverless",
     zones: str = "ab",
     retention_argument: str = "BackupRetentionPeriod=7,",
     min_acus: int = 1,
     max_acus: int = 4,
+    password: str = PASSWORD,
 ) -> str:
     return (
         "rds.create_db_cluster(\n"
         '    DBClusterIdentifier="bikes", Engine="aurora-postgresql", DatabaseName="bikes",\n'
-        f'    MasterUsername="mechanic", MasterUserPassword="two-wheels-13", {retention_argument}\n'
+        f'    MasterUsername="mechanic", MasterUserPassword="{password}", {retention_argument}\n'
         f'    ServerlessV2ScalingConfiguration={{"MinCapacity": {min_acus}, "MaxCapacity": {max_acus}}},\n)\n'
         f'for number, zone in enumerate("{zones}", 1):\n'
-        f'    bikes.add(f"bikes-{{number}}", f"us-west-2{{zone}}", size="{size}", wait=False)\nbikes.settle()\n'
+        f'    bikes.add_instance(f"bikes-{{number}}", f"us-west-2{{zone}}", size="{size}", wait=False)\n'
+        "bikes.wait_until_available()\n"
     )
 
 
 @exercise(
     "13.4",
-    "Build",
+    "Build the cluster",
     hints=[
-        "How far back do backups go if you don't say anything? And where should the two instances be when an AZ fails?",
+        "How long are backups kept by default? And where do the two instances have to be, to survive an AZ outage?",
         "`create_db_cluster` takes `BackupRetentionPeriod`, and, for serverless instances, "
-        "`ServerlessV2ScalingConfiguration` as well, with `MinCapacity` and `MaxCapacity`. `bikes.add` takes a name, "
-        "an AZ such as `us-west-2a`, and `size`, the class.",
-        "Nearly all of it:\n"
+        "`ServerlessV2ScalingConfiguration` as well, with `MinCapacity` and `MaxCapacity`. `bikes.add_instance` takes "
+        "a name, an AZ such as `us-west-2a`, and `size`, the class.",
         "rds.create_db_cluster(\n"
         '    DBClusterIdentifier="bikes", Engine="aurora-postgresql",\n'
         '    DatabaseName="bikes", BackupRetentionPeriod=...,\n'
         '    MasterUsername="mechanic", MasterUserPassword="two-wheels-13",\n'
         '    ServerlessV2ScalingConfiguration={"MinCapacity": 1, "MaxCapacity": ...})\n'
-        'bikes.add("bikes-1", "us-west-2a", size="db.serverless")\n'
+        'bikes.add_instance("bikes-1", "us-west-2a", size="db.serverless")\n'
         "... and the other one, in another AZ",
     ],
     wrong={
+        "other-password": Wrong(
+            _create_cluster_code(zones="", password="another-password"),
+            'The next cells log in with that password. Set it with `rds.modify_db_cluster(DBClusterIdentifier="bikes", '
+            f'MasterUserPassword="{PASSWORD}", ApplyImmediately=True)`.',
+            _DELETE_CLUSTER,
+        ),
         "alone": Wrong(
             _create_cluster_code(zones="a"),
-            "One instance writes, and another one takes over if it fails. Create what's missing with `bikes.add`.",
+            "One instance writes, and another one takes over if it fails. Create what's missing with "
+            "`bikes.add_instance`.",
             _DELETE_CLUSTER,
         ),
         "one-az": Wrong(
             _create_cluster_code(zones="aa"),
-            "If this AZ fails, they're all gone at once. Delete one of the instances, and create it in another AZ.",
+            "If this AZ fails, all instances fail together. Delete one of the instances, and create it in another AZ.",
             _DELETE_CLUSTER,
         ),
         "small": Wrong(
@@ -109,6 +120,18 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
                 f'`{setting}="{required}"`: the cells below connect with it.',
                 "That can't be changed later. Run `bikes.delete()`, and create the cluster again.",
             )
+    if "MasterUserSecret" in cluster:
+        raise Mistake(
+            "managed-password",
+            "RDS manages the master password.",
+            f"The password `{PASSWORD}`.",
+            "That's a good choice at work, but the next cells use this password. Run `bikes.delete()`, and create the "
+            "cluster with `MasterUserPassword`.",
+        )
+    if not region.has_master_password(CLUSTER, PASSWORD):
+        raise Mistake(
+            "other-password", "The master user has another password.", f"The password `{PASSWORD}`."
+        )
     instances = region.instances(CLUSTER)
     sizes = Counter(str(item["DBInstanceClass"]) for item in instances.values())
     zones = sorted({str(item["AvailabilityZone"]) for item in instances.values()})
@@ -140,7 +163,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
             "small" if instances[too_small[0]]["DBInstanceClass"] == SERVERLESS_CLASS else "small-class",
             f"{format_names(too_small)} can't reach {RUSH_GIB} GiB.",
             f"{RUSH_GIB} GiB during rush hour, for each instance that might become the writer.",
-            "The class matches your plan, but it's too small for the brief. Solve 13.3 first.",
+            "The class matches your plan, but it's too small for the requirements. Solve 13.3 first.",
         )
     min_capacity = (cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MinCapacity", 0)
     if SERVERLESS_CLASS in sizes and min_capacity > (lowest := _lowest_planned_acus(usage)):
@@ -161,7 +184,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
             "not-available",
             f"Not available yet: {format_names(unavailable)}.",
             "All instances are available.",
-            "Run `bikes.settle()`, then check again.",
+            "Run `bikes.wait_until_available()`, then check again.",
         )
     return Passed(f"{seen} Backups go back {cluster['BackupRetentionPeriod']} days. As planned.")
 

@@ -9,7 +9,7 @@ from .common import failed_azs, format_report_numbers, latest_ride, query_writer
 
 MAX_DOWNTIME_SECONDS = 60
 DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
-"""In every ten reports, the radio sends the one at this offset twice."""
+"""In every ten reports, the one at this offset is sent twice."""
 TRIAL_ROW_COUNT_SQL = " + ".join(
     f"(select count(*) from {table} where number = -t.number)" for table in ("report", "past")
 )
@@ -31,20 +31,18 @@ def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
         f'                return session.execute({_INSERT}{conflict_clause}", [number, number % 8])\n'
         "        except psycopg.Error:\n"
         "            time.sleep(0.05)\n"
-        "storm(report)\n"
+        "fleet.run_outage_test(report)\n"
     )
 
 
 @exercise(
     "13.5",
-    "Break",
-    cell_seconds=90,  # the storm has to wait for a `report` that sleeps for seconds between tries
+    "Survive an outage",
+    cell_seconds=90,  # the test has to wait for a `report` that sleeps for seconds between attempts
     hints=[
-        "Who could send the report again? The radio won't. So `report` has to keep going until the table has it.",
-        "Use a loop, with a new connection each time, and a short pause after an error. And think of the reports that "
-        "come twice: when the second copy arrives, the row already exists. With `on conflict do nothing`, that isn't "
-        "an error.",
-        "Nearly all of it:\n"
+        "The bikes never resend a failed report, so `report` has to retry until the row is in the table.",
+        "Use a loop that opens a new connection for each attempt, and pauses briefly after an error. Some reports "
+        "arrive twice. With `on conflict do nothing`, the second insert isn't an error.",
         "def report(number):\n"
         "    while True:\n"
         "        try:\n"
@@ -56,32 +54,29 @@ def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
     wrong={
         "not-sent-again": Wrong(
             _report_code("for _ in range(2)"),
-            "An error means that the report may not be there, and nobody else will send it again. Keep trying until "
-            "it's there: a failover takes longer than a few tries.",
+            "After an error, the row may not be stored, and the bike doesn't resend it. Keep retrying until the insert "
+            "succeeds. A failover takes longer than a few attempts.",
         ),
         "stuck": Wrong(
             _report_code("while True", conflict_clause=""),
-            (
-                "The last stored report is one that the radio sends twice. Does the second copy conflict with the "
-                "first one's row, so that your loop retries forever? Then tell the database what to do `on conflict`."
-            ),
+            "The last stored report is one that is sent twice. A loop that retries a duplicate key error never ends. "
+            "Use `on conflict do nothing`.",
         ),
         "one-machine": Wrong(
-            'MACHINE = bikes.instances()[bikes.writer()]["Endpoint"]["Address"]\n'
-            + _report_code("while True", host="MACHINE"),
-            "No report reached the instance that took over. Does `report` connect to `WRITER`, the endpoint that "
-            "follows the writer? And after an error, does it open a new connection, within a few seconds?",
+            'INSTANCE = bikes.instances()[bikes.writer()]["Endpoint"]["Address"]\n'
+            + _report_code("while True", host="INSTANCE"),
+            "No report reached the instance that took over. After an error, `report` has to open a new connection to "
+            "the cluster endpoint, `WRITER`, within a few seconds.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "What was confirmed is there. For reports that came while there was no writer, the radio got an error, and "
-        "forgot them.",
-        tempting="**c**. It's right for many databases. Lesson 01 was about why it isn't here.",
-        ask="Whose job is it to remember a report that got an error: the radio's, or the database's?",
-        question="Rental bikes send reports to Aurora by radio, and the radio sends each one only once. The "
-        "writer fails, and a reader takes over. Which reports are missing afterward?",
+        "Every committed report is kept. Those sent during the downtime got an error, and were never sent again.",
+        tempting="**c**. That's true of asynchronous replicas, but Aurora's readers share the writer's storage.",
+        ask="Who is responsible for a report that got an error: the client or the database?",
+        question="Rental bikes send reports to Aurora, and never retry after an error. The writer fails, and a "
+        "reader takes over. Which reports are missing afterward?",
     ),
 )
 def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
@@ -92,16 +87,16 @@ def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
     if not failed_zones:
         raise Mistake(
             "no-storm",
-            f"{seen} No AZ has failed since the bikes went out.",
-            "A ride through the storm.",
-            "Run the answer cell to the end: `storm(report)`.",
+            f"{seen} No AZ failed while they were sent.",
+            "A complete outage test.",
+            "Let the answer cell finish. Its last line is `fleet.run_outage_test(report)`.",
         )
-    expected = "Each report once, through an AZ outage and the death of a writer."
+    expected = "Each report is stored once, despite an AZ outage and a writer crash."
     if (
         ride.last_number - ride.first_number < DUPLICATE_PERIOD
         and ride.last_number % DUPLICATE_PERIOD == DUPLICATE_OFFSET
     ):
-        raise Mistake("stuck", f"{seen} No more came after that, during the whole storm.", expected)
+        raise Mistake("stuck", f"{seen} None was stored after that.", expected)
     if ride.missing_numbers:
         raise Mistake(
             "not-sent-again", f"{seen} Missing: {format_report_numbers(ride.missing_numbers)}.", expected
@@ -122,8 +117,8 @@ def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "too-long",
             f"{seen} The longest time without a report was {downtime:.0f} s.",
-            f"Back within {MAX_DOWNTIME_SECONDS} s.",
-            "How long does your `report` wait before it tries again?",
+            f"Recovery within {MAX_DOWNTIME_SECONDS} s.",
+            "Keep the pause between attempts short.",
         )
     seen = (
         f"{seen} None is missing. {failed_zones[0]} failed, and the longest time without a report was "

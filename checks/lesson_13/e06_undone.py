@@ -9,76 +9,75 @@ number.
 """
 
 _RESTORE = (
-    '((typo,),) = bikes.ask("select max(at) from diary")\n'
+    'deleted_at = bikes.query("select max(at) from diary")[0][0]\n'
     "rds.restore_db_cluster_to_point_in_time(\n"
     '    DBClusterIdentifier="bikes-before", SourceDBClusterIdentifier="bikes",\n'
-    "    RestoreToTime=typo - timedelta(seconds=1),\n"
+    "    RestoreToTime=deleted_at - timedelta(seconds=1),\n"
     ")\n"
-    'before = lab.cluster("bikes-before")\nbefore.add()\n'
+    'restored = lab.cluster("bikes-before")\nrestored.add_instance()\n'
 )
 _COPY_ALL = (
-    'for row in before.ask("select * from report"):\n'
-    '    bikes.ask("insert into report values (%s, %s, %s, %s, %s)", *row)\n'
+    'for row in restored.query("select * from report"):\n'
+    '    bikes.query("insert into report values (%s, %s, %s, %s, %s)", *row)\n'
 )
-_RESTART_NIGHT = 'lab.cluster("bikes-before").delete()\nnight()\n'
+_START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(report)\n'
 
 
 @exercise(
     "13.6",
-    "Undo",
+    "Recover the deleted rows",
+    leaves="",
     hints=[
-        "The typo spared the reports of some bikes, and new ones have come in from all of them. So what exactly is "
+        "The `delete` left the reports of some bikes alone, and new reports have arrived since. Which rows are "
         "missing?",
-        "Restore to a second before the typo, as `bikes-before`, and give it an instance with `.add()`. Then copy "
-        "over the rows that the typo deleted, and no others.",
-        "Nearly all of it:\n"
+        "Use `RestoreToTime=deleted_at - timedelta(seconds=1)`. Then copy the rows that match the condition of the "
+        "`delete`.",
         "rds.restore_db_cluster_to_point_in_time(\n"
         '    DBClusterIdentifier="bikes-before", SourceDBClusterIdentifier="bikes", RestoreToTime=...)\n'
-        'before = lab.cluster("bikes-before")\n'
-        "before.add()\n"
-        'for row in before.ask("select * from report where ..."):\n'
-        '    bikes.ask("insert into report values (%s, %s, %s, %s, %s)", *row)',
+        'restored = lab.cluster("bikes-before")\n'
+        "restored.add_instance()\n"
+        'for row in restored.query("select * from report where ..."):\n'
+        '    bikes.query("insert into report values (%s, %s, %s, %s, %s)", *row)',
     ],
     wrong={
         "rewound": Wrong(
-            _RESTORE + 'bikes.ask("truncate report")\n' + _COPY_ALL,
-            "Reports that came in after the typo are gone, as they would be with Backtrack. Start "
-            'the night over: `lab.cluster("bikes-before").delete()`, then `night()`.',
-            _RESTART_NIGHT,
+            _RESTORE + 'bikes.query("truncate report")\n' + _COPY_ALL,
+            "Reports from after the mistake are gone, as they would be with Backtrack. To start over, run "
+            '`lab.cluster("bikes-before").delete()`, and then the first cell of this part.',
+            _START_OVER,
         ),
         "still-missing": Wrong(
             _RESTORE + _COPY_ALL,
-            "Reports that the typo deleted are still missing. Does `bikes-before` have them, or is it from after the "
-            "typo? And did copying end with an error? It stops at the first row that's already there.",
-            _RESTART_NIGHT,
+            "Some deleted reports are still missing. Check that `bikes-before` has them, and that the copy ended "
+            "without an error. An insert fails if its row already exists.",
+            _START_OVER,
         ),
         "made-up": Wrong(
-            'bikes.ask("""insert into report (number, bike)\n'
+            'bikes.query("""insert into report (number, bike)\n'
             "  select n, mod(n, 8) from ride, diary, generate_series(first, last_report) n\n"
             '  where first = (select max(first) from ride) on conflict do nothing""")\n',
-            "The numbers are complete, but the times are wrong, and customers' bills depend on them. Delete these "
-            "rows, and copy the original ones from the backup.",
-            _RESTART_NIGHT,
+            "All the numbers are there, but the times are wrong. Delete these rows, and copy the original ones from "
+            "the restored cluster.",
+            _START_OVER,
         ),
         "without-sensors": Wrong(
             _RESTORE
-            + 'for row in before.ask("select number, bike, at, taken_by from report where bike < 5"):\n'
-            '    bikes.ask("insert into report (number, bike, at, taken_by) values (%s, %s, %s, %s)", *row)\n',
-            "Did you leave out `sensors`? Then it got its default, which is new random data. Delete these rows, and "
-            "copy all five columns from the backup.",
-            _RESTART_NIGHT,
+            + 'for row in restored.query("select number, bike, at, taken_by from report where bike < 5"):\n'
+            '    bikes.query("insert into report (number, bike, at, taken_by) values (%s, %s, %s, %s)", *row)\n',
+            "If an insert omits `sensors`, that column gets new random data. Delete these rows, and copy all five "
+            "columns from the restored cluster.",
+            _START_OVER,
         ),
     },
     copied=lambda region: max(at for at, _ in recorded_typos(region)),
     prediction=Prediction(
         "abc",
         "b",
-        "Backtrack rewinds the whole cluster [11.10], including everything written since.",
+        "Backtrack rewinds the whole cluster [11.10], including everything written since the mistake.",
         tempting='**a**. That\'s what "undo" means in an editor.',
         ask="What would you lose if you rewound your own database by an hour, right now?",
-        question="Someone deletes rows from `bikes` by mistake, and new reports keep coming in. Aurora MySQL "
-        "has Backtrack, which could rewind the cluster in place. What would happen to the reports that have "
-        "come in since the mistake?",
+        question="Someone deletes rows by mistake, and new reports keep arriving. If you used Aurora MySQL's "
+        "Backtrack to undo it, what would happen to the reports that arrived after the mistake?",
     ),
 )
 def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Passed:
@@ -88,9 +87,9 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
     if not (ride_typos := typos_during(typos, ride)):
         raise Mistake(
             "no-night",
-            "Nobody has made a typo since the bikes went out.",
-            "The night from section 6.",
-            "Run its cell: `night()`.",
+            "The mistaken `delete` hasn't been run yet.",
+            "Deleted rows to recover.",
+            "Run the first cell of part 6.",
         )
     typo_time, last_before_typo = ride_typos[-1]
     stolen_bike = TYPO_BIKE % 8
@@ -101,10 +100,10 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
     )
     later_reports = [report for report in ride.reports if report.number > last_before_typo]
     seen = (
-        f"{len(ride.reports)} reports, {len(later_reports)} of them since the typo. Missing from before it: "
+        f"{len(ride.reports)} reports, {len(later_reports)} of them since the `delete`. Missing from before it: "
         f"{format_report_numbers(missing_before)}."
     )
-    expected = "All reports, from before and after the typo."
+    expected = "All reports, from before and after the `delete`."
     if missing_after or not later_reports:
         raise Mistake(
             "rewound",
@@ -121,22 +120,22 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
     if recreated_numbers:
         raise Mistake(
             "made-up",
-            f"{format_report_numbers(recreated_numbers)} of the reports from before the typo have a later time "
-            "than the typo.",
+            f"{format_report_numbers(recreated_numbers)} of the older reports have a "
+            "time after the `delete`.",
             "The original reports.",
         )
     if _has_changed_sensor_data(region, last_before_typo):
         raise Mistake(
             "without-sensors",
-            "The reports are back, but their sensor data differs from what it was before the typo.",
+            "The reports are back, but their sensor data differs from the original.",
             "The original reports, with all of their columns.",
         )
     recovered_count = sum(
         report.bike < TYPO_BIKE for report in ride.reports if report.number <= last_before_typo
     )
     return Passed(
-        f"{recovered_count} reports are back, with their original data. {len(later_reports)} have come in since the "
-        "typo. Backtrack would have deleted these newer reports."
+        f"{recovered_count} reports are back, with their original data. {len(later_reports)} newer "
+        "reports were kept, which Backtrack would have removed."
     )
 
 

@@ -29,41 +29,39 @@ MIN_RIDE_SECONDS = 3.5
 """The shortest ride that counts as the measured one. The notebook measures a ride of 5 seconds."""
 TOLERANCE_DOLLARS = 1.0
 
-_MEASURE = "writes, reports = measured()\neach = writes / reports\n"
-_PRICE = 'month = total(plan.replace("105_000_000", f"{105_000_000 * each:.0f}"))\n'
+_MEASURE = "writes, reports = fleet.measure_writes(report)\neach = writes / reports\n"
+_PRICE = 'month = price_plan(plan.replace("105_000_000", f"{105_000_000 * each:.0f}"))\n'
 
 
 @exercise(
     "13.7",
-    "Bill",
+    "Correct your estimate",
     hints=[
-        "`measured()` returns two numbers for the same period: log writes, and reports. How many writes is that for "
-        "one report?",
+        "`measure_writes` returns two numbers for the same period: log writes, and reports. How many writes is that "
+        "for one report?",
         "`each` is log writes divided by reports. The month has 105 million reports. Which line of your plan has to "
         "change?",
-        "Nearly all of it:\n"
-        "writes, reports = measured()\n"
+        "writes, reports = fleet.measure_writes(report)\n"
         "each = ...\n"
-        'month = total(plan.replace("log_writes = 105_000_000", f"log_writes = {...:.0f}"))',
+        'month = price_plan(plan.replace("log_writes = 105_000_000", f"log_writes = {...:.0f}"))',
     ],
     wrong={
         "not-divided": Wrong(
-            "each, reports = measured()\nmonth = total(plan)\n",
+            "each, reports = fleet.measure_writes(report)\nmonth = price_plan(plan)\n",
             "That's the log writes for all reports together. For a single one, divide by the number of reports.",
         ),
         "upside-down": Wrong(
             _MEASURE.replace("writes / reports", "reports / writes") + _PRICE,
-            "That's the reports for one log write. You need it the other way around: divide the log writes by the "
-            "reports.",
+            "That's the number of reports per log write. Divide the log writes by the reports.",
         ),
         "still-a-guess": Wrong(
-            "measured()\neach = 1\nmonth = total(plan)\n",
-            "Your plan only guessed one write per report. To get the billed number, use the two numbers that "
-            "`measured()` returns.",
+            "fleet.measure_writes(report)\neach = 1\nmonth = price_plan(plan)\n",
+            "Your plan only assumed one write per report. To get the billed number, use the two numbers that "
+            "`measure_writes` returns.",
         ),
         "same-plan": Wrong(
-            _MEASURE + "month = total(plan)\n",
-            "That's the price with the old guess. Put the measured log writes of all 105 million reports into the "
+            _MEASURE + "month = price_plan(plan)\n",
+            "That's the price with the old assumption. Put the measured log writes of all 105 million reports into the "
             "plan, and price it again.",
         ),
     },
@@ -97,7 +95,7 @@ def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
             "other-writes",
             seen,
             expected,
-            "`measured()` returns both numbers, for the same period. Divide them.",
+            "`measure_writes` returns both numbers, for the same period. Divide them.",
         )
     usage, _ = read_priced_plan(evidence)
     # Some learners round `each`, but compute `month` from the exact ratio. Accept either price.
@@ -122,12 +120,12 @@ def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
             seen,
             expected,
             "`log_writes` is for the whole month. Is it `each` times the number of reports? And is `month` what "
-            "`total` says for that plan, with nothing else changed?",
+            "`price_plan` returns for that plan, with nothing else changed?",
         )
     comparison = "within" if month <= BUDGET_DOLLARS else "over"
     planned_per_report = float(usage.writes.integral(0, MONTH_HOURS)) / MONTHLY_REPORTS
     return Passed(
-        f"{writes_per_report:.2f} log writes per report, where the plan said {planned_per_report:.3g}. "
+        f"{writes_per_report:.2f} log writes per report, where the plan assumed {planned_per_report:.3g}. "
         f"The month costs ${month:,.2f}: {comparison} the budget."
     )
 
@@ -159,8 +157,8 @@ def _measured_writes_and_reports(region: RegionView) -> tuple[float, int]:
     if not is_undisturbed(ride) or not samples or samples[-1][0] + SECOND < last_report_at:
         raise Mistake(
             "not-measured",
-            "CloudWatch has no log writes from a ride without an outage or a typo.",
-            "A ride between two CloudWatch data points.",
-            "Run the answer cell again, with `measured()` in it, and let it finish.",
+            "CloudWatch has no log writes from a complete measurement.",
+            "Reports that were sent between two CloudWatch data points.",
+            "Run the answer cell again, with `measure_writes` in it, and let it finish.",
         )
     return sum(value for at, value in samples if until is None or at <= until), len(ride.reports)

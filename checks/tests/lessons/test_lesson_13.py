@@ -2,38 +2,34 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import MagicMock
 
 import pytest
 
-from aurora_lab.cli.authoring.build import build_solved_notebook
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.verdicts import run_check
-from support.course.lesson_sources import load_source
 
 LESSON = load_lesson(find_places().checks_path("13"))
 
 TABLE = {
-    "speaks MySQL": "rds-mysql aurora-mysql global-mysql",
+    "MySQL compatibility": "rds-mysql aurora-mysql global-mysql",
     "PostgreSQL extensions": "rds aurora global",
-    "10,000 rows a transaction": "rds rds-mysql aurora aurora-mysql global global-mysql",
-    "standby answers reads": "aurora aurora-mysql global global-mysql dsql",
+    "10,000-row transactions": "rds rds-mysql aurora aurora-mysql global global-mysql",
+    "readable standby": "aurora aurora-mysql global global-mysql dsql",
     "writers in 2 Regions": "dsql",
     "foreign keys": "rds rds-mysql aurora aurora-mysql global global-mysql dsql",
-    "sleeps by itself": "aurora aurora-mysql dsql",
-    "rewind in place": "aurora-mysql",
-    "outlives a Region": "global global-mysql dsql",
+    "scale to zero": "aurora aurora-mysql dsql",
+    "in-place rewind": "aurora-mysql",
+    "survives a Region outage": "global global-mysql dsql",
 }
 DECIDES = {
-    "choir": "sleeps by itself",
-    "shop": "speaks MySQL",
-    "school": "rewind in place",
-    "radio": "outlives a Region",
+    "choir": "scale to zero",
+    "shop": "MySQL compatibility",
+    "school": "in-place rewind",
+    "radio": "survives a Region outage",
     "auction": "writers in 2 Regions",
 }
 
@@ -68,20 +64,23 @@ LATER = BEGAN.timestamp() + 60
     ids=["order", "spaces", "twice", "a list"],
 )
 def test_feature_table_accepts_any_order_spacing_or_list(line: Any) -> None:
-    assert "match the facts" in LESSON["13.1"].check(None, {"can": TABLE | {"outlives a Region": line}}).seen
+    assert (
+        "match the facts"
+        in LESSON["13.1"].check(None, {"can": TABLE | {"survives a Region outage": line}}).seen
+    )
 
 
 @pytest.mark.parametrize(
     ("requirement", "line", "mistake"),
     [
-        ("outlives a Region", "global dsql", "one-region"),
-        ("outlives a Region", "global global-mysql aurora-mysql dsql", "one-region"),
-        ("sleeps by itself", "aurora aurora-mysql global global-mysql dsql", "never-sleeps"),
-        ("rewind in place", "", "backtrack-for-all"),
-        ("speaks MySQL", "aurora-mysql", "spoiled"),
+        ("survives a Region outage", "global dsql", "one-region"),
+        ("survives a Region outage", "global global-mysql aurora-mysql dsql", "one-region"),
+        ("scale to zero", "aurora aurora-mysql global global-mysql dsql", "never-sleeps"),
+        ("in-place rewind", "", "backtrack-for-all"),
+        ("MySQL compatibility", "aurora-mysql", "spoiled"),
         ("foreign keys", "rds, aurora", "as-it-was"),
         ("foreign keys", None, "no-line"),
-        ("rewind in place", "Aurora MySQL", "no-candidate"),
+        ("in-place rewind", "Aurora MySQL", "no-candidate"),
     ],
 )
 def test_feature_table_check_identifies_each_wrong_row(requirement: str, line: Any, mistake: str) -> None:
@@ -93,10 +92,10 @@ def test_feature_table_check_identifies_each_wrong_row(requirement: str, line: A
 @pytest.mark.parametrize(
     ("requirement", "line", "expected"),
     [
-        ("sleeps by itself", "aurora aurora-mysql", "DSQL"),
-        ("sleeps by itself", "rds aurora aurora-mysql dsql", "RDS"),
-        ("outlives a Region", "global global-mysql", "DSQL"),
-        ("outlives a Region", "rds-mysql global global-mysql dsql", "read replica"),
+        ("scale to zero", "aurora aurora-mysql", "DSQL"),
+        ("scale to zero", "rds aurora aurora-mysql dsql", "RDS"),
+        ("survives a Region outage", "global global-mysql", "DSQL"),
+        ("survives a Region outage", "rds-mysql global global-mysql dsql", "read replica"),
     ],
 )
 def test_feature_table_card_names_misplaced_candidate(requirement: str, line: str, expected: str) -> None:
@@ -104,14 +103,22 @@ def test_feature_table_card_names_misplaced_candidate(requirement: str, line: st
 
 
 def test_deciding_requirement_ignores_case_and_spaces() -> None:
-    answer = DECIDES | {"shop": "speaks mysql", "choir": "Sleeps by itself "}
-    assert "because of 'speaks MySQL'" in LESSON["13.2"].check(None, {"decides": answer}).seen
+    answer = DECIDES | {"shop": "mysql compatibility", "choir": "Scale to zero "}
+    assert "because of 'MySQL compatibility'" in LESSON["13.2"].check(None, {"decides": answer}).seen
+
+
+def test_requirement_names_of_earlier_releases_are_accepted() -> None:
+    table = dict(TABLE)
+    table["sleeps by itself"] = table.pop("scale to zero")
+    evidence = {"can": table, "decides": DECIDES | {"choir": "sleeps by itself"}}
+    assert run_check(LESSON["13.1"], None, evidence).passed
+    assert run_check(LESSON["13.2"], None, evidence).passed
 
 
 def test_deciding_requirement_may_be_one_element_list() -> None:
     for answer in (DECIDES, {customer: [requirement] for customer, requirement in DECIDES.items()}):
         assert (
-            "shop: rds-mysql, because of 'speaks MySQL'"
+            "shop: rds-mysql, because of 'MySQL compatibility'"
             in LESSON["13.2"].check(None, {"decides": answer}).seen
         )
 
@@ -124,8 +131,8 @@ def test_deciding_requirement_may_be_one_element_list() -> None:
         ({**DECIDES, "shop": "mysql"}, "no-requirement"),
         ({**DECIDES, "shop": "rds-mysql"}, "a-candidate"),
         ({**DECIDES, "radio": "PostgreSQL extensions"}, "rules-out-most"),
-        ({**DECIDES, "auction": "outlives a Region"}, "already-out"),
-        ({**DECIDES, "choir": ["foreign keys", "sleeps by itself"]}, "no-requirement"),
+        ({**DECIDES, "auction": "survives a Region outage"}, "already-out"),
+        ({**DECIDES, "choir": ["foreign keys", "scale to zero"]}, "no-requirement"),
     ],
 )
 def test_wrong_deciding_requirement_gets_specific_mistake(answer: Any, mistake: str) -> None:
@@ -135,13 +142,15 @@ def test_wrong_deciding_requirement_gets_specific_mistake(answer: Any, mistake: 
 
 
 def test_wrong_decision_caused_by_wrong_table_blames_table() -> None:
-    table = TABLE | {"sleeps by itself": "dsql"}
-    with pytest.raises(Mistake, match=r"^wrong-table: .*'sleeps by itself'"):
+    table = TABLE | {"scale to zero": "dsql"}
+    with pytest.raises(Mistake, match=r"^wrong-table: .*'scale to zero'"):
         LESSON["13.2"].check(None, {"decides": DECIDES | {"choir": "foreign keys"}, "can": table})
     assert LESSON["13.2"].check(None, {"decides": DECIDES, "can": table}).seen
 
 
-def region_with_cluster(sizes: str, most_acus: float = 0, **fields: Any) -> Any:
+def region_with_cluster(
+    sizes: str, most_acus: float = 0, password: str = "two-wheels-13", **fields: Any
+) -> Any:
     """A region whose cluster has one instance for each instance class in `sizes`, each in a different AZ."""
     names = sizes.split()
     instances = {
@@ -160,7 +169,11 @@ def region_with_cluster(sizes: str, most_acus: float = 0, **fields: Any) -> Any:
         "ServerlessV2ScalingConfiguration": {"MinCapacity": 0.5, "MaxCapacity": most_acus},
         **fields,
     }
-    return SimpleNamespace(cluster=lambda _: cluster, instances=lambda _: instances)
+    return SimpleNamespace(
+        cluster=lambda _: cluster,
+        instances=lambda _: instances,
+        has_master_password=lambda _, candidate: candidate == password,
+    )
 
 
 @pytest.mark.parametrize(
@@ -243,6 +256,12 @@ def test_max_capacity_below_peak_memory_fails() -> None:
             FOLLOWS,
             region_with_cluster("db.serverless db.serverless", 4, StorageType="aurora-iopt1"),
             "not-the-plan: The storage",
+        ),
+        (FOLLOWS, region_with_cluster("db.serverless db.serverless", 4, "another-one"), "other-password"),
+        (
+            FOLLOWS,
+            region_with_cluster("db.serverless db.serverless", 4, MasterUserSecret={}),
+            "managed-password",
         ),
         (
             f'{WEEK}instances = [ {{ class = "db.t4g.medium", count = 2 }} ]',
@@ -357,7 +376,7 @@ def test_measured_log_writes_pass_within_rounding(each: Any, month: float) -> No
 def test_log_writes_card_quotes_plans_own_estimate() -> None:
     plan = FOLLOWS.replace("105_000_000", "315_000_000")
     evidence = {"each": RATIO, "month": MEASURED, "plan": plan}
-    assert "where the plan said 3." in LESSON["13.7"].check(region_after_ride(), evidence).seen
+    assert "where the plan assumed 3." in LESSON["13.7"].check(region_after_ride(), evidence).seen
 
 
 @pytest.mark.parametrize(
@@ -413,28 +432,6 @@ def test_solved_exercises_still_pass_after_another_ride(
     }
     region = region_after_ride(messages, reports=later, extra_tables=again)
     assert seen in LESSON[exercise].check(region, evidence).seen
-
-
-@pytest.mark.parametrize("pause", [0.1, 2, 5, 9])
-def test_storm_delays_second_fault_until_new_writer_has_report(pause: float) -> None:
-    slept: list[float] = []
-    fault_times: list[float] = []
-    bikes = MagicMock()
-    bikes.ask = lambda _query: [(sum(slept) >= fault_times[0] + pause,)]
-    names: dict[str, Any] = {
-        "bikes": bikes,
-        "lab": MagicMock(),
-        "show": MagicMock(),
-        "riding": nullcontext,
-        "time": SimpleNamespace(sleep=slept.append),
-        "strike": lambda *_: fault_times.append(sum(slept)),
-        "errors": {},
-        "COUNT": "",
-    }
-    cells = build_solved_notebook(load_source("13"), LESSON).cells
-    exec(next(cell.source for cell in cells if "def storm" in cell.source), names)
-    names["storm"](None)
-    assert pause <= fault_times[1] - fault_times[0] < pause + 1
 
 
 def test_outage_check_ignores_reports_of_earlier_ride() -> None:

@@ -1,0 +1,171 @@
+"""Lesson 13's scenario: rental bikes send reports during outages, a mistaken delete, and a billing measurement.
+
+Each run of the workload (a ride) gets a row in the table `ride`, and its own range of report numbers. The reports of
+earlier rides move to the table `past`, so that their checks still pass.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from itertools import pairwise
+from threading import Event, Thread
+from typing import Any
+
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.attempts import summarize_error
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.trials import ConnectionCutScenario
+from aurora_lab.course.views import plot_style
+from aurora_lab.course.waiting import poll_while_pending
+
+SendReport = Callable[[int], object]
+
+NUMBERS_PER_RIDE = 100_000
+REPORT_INTERVAL_SECONDS = 0.02
+DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
+"""In every ten reports, the one at this offset is sent twice."""
+RECOVERY_SECONDS = 10.0
+"""Stall timeout for a failover, and for a client that pauses between attempts to reach the new writer."""
+MARKERS = ("o", "x", "^", "s")
+TABLES_SQL = (
+    """create table if not exists report (
+      number integer primary key, bike integer, at timestamptz default clock_timestamp(),
+      taken_by text default aurora_db_instance_identifier(),
+      sensors text storage external default repeat(md5(random()::text), 288))""",
+    "create table if not exists past (number integer, bike integer, at timestamptz, taken_by text)",
+    f"""create table if not exists ride (
+      first integer generated always as identity (increment {NUMBERS_PER_RIDE}),
+      at timestamptz default clock_timestamp())""",
+    """create table if not exists diary (
+      at timestamptz default clock_timestamp(), did text, last_report integer, checksum bigint)""",
+)
+MISTAKEN_DELETE_SQL = "delete from report where bike < 5"
+RECORD_MISTAKE_SQL = """insert into diary (did, last_report, checksum)
+  select %s, max(number), sum(hashtext(sensors)) filter (where bike < 5) from report returning last_report"""
+REPORTS_SQL = """select extract(epoch from at)::float8, number, taken_by from report
+  where number >= (select max(first) from ride) order by 1"""
+TRIAL_COUNT_SQL = "select count(*) from report where number = -%s"
+
+
+class BikeRentalScenario(Scenario):
+    """Rental bikes that send numbered reports through the learner's function."""
+
+    def set_up(self) -> None:
+        """Create the table `report`, and the tables that the checks read."""
+        for statement in TABLES_SQL:
+            self.cluster.query(statement)
+
+    def run_outage_test(self, report: SendReport) -> None:
+        """Send reports while the writer's AZ fails and recovers, and then the new writer crashes. Plot the result.
+
+        Afterward, send single reports while their connections are cut at random times.
+        """
+        cluster = self.cluster
+        cluster.wait_until_available()
+        with self._sending_reports(report) as errors:
+            time.sleep(1)
+            zone = cluster.instances()[cluster.writer()]["AvailabilityZone"]
+            print_line(f"The writer's AZ, {zone}, fails.")
+            self._fail_writer("az", zone)
+            cluster.inject_fault("az", zone, "undo")
+            cluster.wait_until_available()
+            poll_while_pending(self._pending_report_reason, RECOVERY_SECONDS)
+            print_line(f"The AZ has recovered. Now the new writer, {cluster.writer()}, crashes.")
+            self._fail_writer("instance", cluster.writer())
+        self.plot_reports()
+        print_line(f"Calls that raised an error: {len(errors)}")
+        for number, message in errors[:3]:
+            print_line(f"  report {number % NUMBERS_PER_RIDE}: {message}")
+        ConnectionCutScenario(cluster).run_trials(lambda number: report(-number), TRIAL_COUNT_SQL)
+
+    def delete_by_mistake(self, report: SendReport) -> None:
+        """Send reports, run a wrong `delete`, and send 40 more. The table `diary` records the time of the `delete`."""
+        with self._sending_reports(report):
+            time.sleep(1.5)
+        time.sleep(1.2)  # so that a restore to one second before the `delete` has every report
+        ((last,),) = self._rows(RECORD_MISTAKE_SQL, MISTAKEN_DELETE_SQL)
+        self.cluster.query(MISTAKEN_DELETE_SQL)
+        print_line(f"Someone ran: {MISTAKEN_DELETE_SQL}")
+        for number in range(last + 1, last + 41):
+            report(number)
+
+    def measure_writes(self, report: SendReport) -> tuple[float, int]:
+        """Send reports for 5 seconds. Return the log writes from `VolumeWriteIOPs`, and the number of reports."""
+        print_line("Waiting for CloudWatch. This takes about a minute.")
+        since = datetime.now(UTC)
+        earlier = self.cluster.wait_for_metric("VolumeWriteIOPs", since)
+        with self._sending_reports(report):
+            time.sleep(5)
+        print_line("The reports are sent. Waiting for the next value ...")
+        writes = sum(self.cluster.wait_for_metric("VolumeWriteIOPs", since)[len(earlier) :])
+        ((reports,),) = self._rows("select count(*) from report")
+        return writes, reports
+
+    def plot_reports(self) -> None:
+        """Plot the stored reports of the latest ride over time, and label the longest gap."""
+        rows = self._rows(REPORTS_SQL)
+        if not rows:
+            print_line("No report was stored.")
+            return
+        points = [(at - rows[0][0], number % NUMBERS_PER_RIDE, writer) for at, number, writer in rows]
+        figure, axes = plot_style.subplots()
+        for index, name in enumerate(sorted({writer for _, _, writer in points})):
+            seconds, numbers = zip(*((at, number) for at, number, by in points if by == name), strict=True)
+            marker = MARKERS[index % len(MARKERS)]
+            axes.plot(
+                seconds, numbers, linestyle="none", marker=marker, markersize=4, label=f"stored by {name}"
+            )
+        stored = {number for _, number, _ in points}
+        axes.set(
+            title=f"Stored reports: {len(stored)}, missing: {max(stored) - len(stored)}",
+            xlabel="time (seconds)",
+            ylabel="report number",
+            ylim=(0, 1.2 * max(stored)),
+        )
+        if gaps := [(end - start, start) for (start, _, _), (end, _, _) in pairwise(points)]:
+            length, start = max(gaps)
+            plot_style.mark_span(axes, start, start + length, f"longest gap: {length:.1f} s")
+        plot_style.show(figure)
+
+    @contextmanager
+    def _sending_reports(self, report: SendReport) -> Iterator[list[tuple[int, str]]]:
+        """Empty the table `report`, and send reports in the background. Yield the failed ones, with their errors."""
+        self.cluster.query("insert into past select number, bike, at, taken_by from report")
+        self.cluster.query("truncate report")
+        ((first,),) = self._rows("insert into ride default values returning first")
+        stop, errors = Event(), list[tuple[int, str]]()
+        # Never joined, because a learner's function may retry forever.
+        Thread(target=_send_reports, args=(report, first, stop, errors), daemon=True).start()
+        try:
+            yield errors
+        finally:
+            stop.set()
+
+    def _fail_writer(self, kind: str, name: str) -> None:
+        """Inject a fault that stops the writer, and wait until another instance has taken over."""
+        writer = self.cluster.writer()
+        self.cluster.inject_fault(kind, name)
+        poll_while_pending(
+            lambda: "No failover yet." if self.cluster.writer() == writer else "", RECOVERY_SECONDS
+        )
+        time.sleep(0.5)
+
+    def _pending_report_reason(self) -> str:
+        ((has_arrived,),) = self._rows("select count(distinct taken_by) > 1 from report")
+        return "" if has_arrived else "The new writer has no report yet."
+
+    def _rows(self, query: str, *values: Any) -> list[tuple[Any, ...]]:
+        return self.cluster.query(query, *values) or []
+
+
+def _send_reports(report: SendReport, number: int, stop: Event, errors: list[tuple[int, str]]) -> None:
+    while not stop.wait(REPORT_INTERVAL_SECONDS) and number % NUMBERS_PER_RIDE:
+        for _ in range(2 if number % DUPLICATE_PERIOD == DUPLICATE_OFFSET else 1):
+            try:
+                report(number)
+            except Exception as error:
+                errors.append((number, summarize_error(error)))
+        number += 1
