@@ -107,8 +107,8 @@ def test_scale_in_wait_ignores_earlier_scaling_activities(
 
 
 def test_standalone_scale_in_exercise_sets_up_six_readers() -> None:
-    assert "watch(6)" in build_standalone_exercise(PLACES, "07.7", str).setup
+    assert "app.watch(6)" in build_standalone_exercise(PLACES, "07.7", str).setup
 
 
 def test_standalone_second_policy_exercise_skips_scale_out() -> None:
-    assert "watch(6)" not in build_standalone_exercise(PLACES, "07.8", str).setup
+    assert "app.watch(6)" not in build_standalone_exercise(PLACES, "07.8", str).setup

@@ -417,7 +417,7 @@ def test_log_writes_check_requires_undisturbed_measurement(view: Any) -> None:
     ("exercise", "evidence", "messages", "typos", "seen"),
     [
         ("13.5", {}, STORM, [], "None is missing"),
-        ("13.6", {}, (), [(BEGAN.timestamp() + 4.01, 80)], "20 have come in since"),
+        ("13.6", {}, (), [(BEGAN.timestamp() + 4.01, 80)], "20 newer reports"),
         ("13.7", {"each": RATIO, "month": MEASURED, "plan": FOLLOWS}, (), [], "within the budget"),
     ],
 )
