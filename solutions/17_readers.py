@@ -7,11 +7,11 @@
 #     title: Readers that tell the truth
 #     minutes: 60
 #     objectives:
-#       - say which reads can go to a reader, and which can't
-#       - read your own writes from a reader, and know what that costs
-#       - send reads to readers from SQLAlchemy without deciding on old data
-#       - find the session on a reader that keeps the writer's dead rows alive
-#       - keep a long report and everybody else out of each other's way
+#       - decide which reads can go to a reader, and which can't
+#       - read your own writes from a reader, and measure what that costs
+#       - route reads to readers in SQLAlchemy, without making decisions on stale data
+#       - find the session on a reader that keeps vacuum from removing dead rows
+#       - run a long report without blocking other clients
 #     when_late: Skip 17.3. Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
@@ -19,14 +19,22 @@
 #     name: python3
 # ---
 
-# %% [markdown]
-# ## Sold to the gentleman who wasn't there
+# %% [markdown] picture="17_replica_lag.png"
+# ## Where is my bid?
 #
-# An auction house takes its bids on the writer. Everything else, from the catalog to the big screen, is read from two
-# readers. That takes a load off the writer, and it works. But now and then, a customer calls: "I've just made a bid,
-# and your website says I haven't."
+# ![A website sends a bid to the writer, and then reads the bids from a reader. Both share the cluster volume, but changes
+# only reach the reader after the replica lag](attachment:17_replica_lag.png)
 #
-# The first cell creates the cluster and the house's tables. `hammer-1` writes.
+# An auction house stores bids on the writer, and reads everything else from two readers. That takes load off the writer.
+# But now and then, a customer calls: "I just placed a bid, and your website doesn't show it."
+#
+# The first cell sets the database login for this notebook, and creates the cluster and its tables. `hammer-1` is the
+# writer.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 17.1 | 17.2 | 17.3 | 17.4 | 17.5 | 17.6 |
+# |---|---|---|---|---|---|---|
+# | minutes | 10 | 13 | 9 | 11 | 10 | 7 |
 
 # %%
 import os
@@ -36,44 +44,48 @@ import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_17 import AuctionScenario
 
 os.environ.update(PGUSER="auctioneer", PGPASSWORD="going-going-17", PGDATABASE="house")
 rds = boto3.client("rds")
-hammer = lab.cluster("hammer")  # the lab's tools for this cluster
+hammer = lab.cluster("hammer")
+auction = AuctionScenario(hammer)  # the auction house's data and its clients
 
 hammer.create()
-hammer.add("hammer-1", "us-west-2a")
-hammer.add("hammer-2", "us-west-2b")
-hammer.add("hammer-3", "us-west-2c")
-hammer.open_auction()
-WRITER, READER = hammer.about()["Endpoint"], hammer.about()["ReaderEndpoint"]
+hammer.add_instance("hammer-1", "us-west-2a")
+hammer.add_instance("hammer-2", "us-west-2b")
+hammer.add_instance("hammer-3", "us-west-2c")
+auction.set_up()
+WRITER = hammer.describe()["Endpoint"]  # the cluster endpoint
+READER = hammer.describe()["ReaderEndpoint"]
 lab.map()
 
 # %% [markdown]
-# ## 1 · Where's my bid?
+# ## 1 · Stale reads
 #
-# Here's what the website does: it stores a bid on the writer, and then reads the customer's bids from a reader.
+# The website keeps two sessions open. It stores a bid on the writer, and then reads that customer's bids from a reader.
+# A **lot** is an item for sale.
 
 # %%
 writer = psycopg.connect(host=WRITER, autocommit=True)
 reader = psycopg.connect(host=READER, autocommit=True)
-MINE = "select lot, price, aurora_db_instance_identifier() from bids where bidder = %s"
+MY_BIDS = "select lot, price, aurora_db_instance_identifier() from bids where bidder = %s"
 
 
 def visit():
-    """Make a bid, and look at it right away. Returns whether it's there."""
+    """Place a bid, and return whether the reader shows it immediately."""
     bidder = f"customer {time.time_ns()}"
     writer.execute("insert into bids (lot, bidder, price) values (7, %s, 100)", [bidder])
-    return bool(reader.execute(MINE, [bidder]).fetchall())
+    return bool(reader.execute(MY_BIDS, [bidder]).fetchall())
 
 
 # %% [markdown]
-# All three instances share one cluster volume, so there's only one copy of the table to read.
+# All three instances share one cluster volume.
 #
-# **Predict.** A hundred customers do this. How many see their own bid?
+# **Predict.** A hundred customers place a bid. How many see it immediately?
 #
-# - **a** all: it's the same volume
-# - **b** most
+# - **a** all of them, because it's the same volume
+# - **b** most of them
 # - **c** hardly any
 
 # %% predict="17.1"
@@ -84,32 +96,30 @@ choice = "c"
 lab.predict("17.1", choice)
 
 # %%
-hammer.customers(visit)
-for row in hammer.ask("select server_id, replica_lag_in_msec from aurora_replica_status()"):
-    print(*row)
+auction.count_fresh_visits(visit)
+print(hammer.query("select server_id, replica_lag_in_msec from aurora_replica_status()"))
+lab.reveal("17.1")
 
 # %% [markdown]
-# A reader has a cache of its own, and that's a moment behind: usually much less than 100 ms [1.15]. Here it's about 20.
-# A program that looks again after one millisecond is too early nearly every time. A person who has to click first is
-# never too early. That's why this bug shows up in production, and not when you test by hand.
+# Each reader has its own cache, which is a moment behind the writer. This **replica lag** is usually much less than
+# 100 ms [1.15], and about 20 ms here. A program reads again much sooner than that, but a person doesn't. That's why you
+# won't find this bug in manual testing.
 
 # %% [markdown]
 # ### 17.1 Sort the reads
 #
-# Most reads don't mind being a moment behind. Which ones do?
+# Most reads can tolerate a little lag. Put the letters of those that must go to the writer in `from_writer`.
 #
-# | | what is read |
+# | | the read |
 # |---|---|
 # | a | next week's catalog |
-# | b | the highest bid so far, to decide whether to take a new one |
+# | b | the highest bid so far, to decide whether to accept a new one |
 # | c | last year's sales, by month |
-# | d | the big screen in the room, once a second |
-# | e | who has won, for the invoice, right after the hammer falls |
-#
-# Put the letters of those that must come from the writer into `from_writer`.
+# | d | the big screen in the auction room, refreshed every second |
+# | e | the winner, for the invoice, as soon as bidding closes |
 
 # %% exercise="17.1"
-from_writer = "?"
+from_writer = "?"  # for example "a c"
 ### BEGIN SOLUTION
 from_writer = "b e"
 ### END SOLUTION
@@ -118,45 +128,47 @@ from_writer = "b e"
 lab.check("17.1")
 
 # %% [markdown] tags=["instructor"]
-# **17.1, 8 minutes.** The rule behind it: a read that **decides** something belongs on the writer, in the same
-# transaction as the write. A read that **shows** something can be a moment late. Ask for examples from their own
-# programs: stock levels, permissions, "is this name taken?".
+# **17.1.** The rule: a read that **decides** something belongs on the writer, in the same transaction as the write. A
+# read that only **displays** something can lag. Ask for examples from their own programs: stock levels, permissions, "is
+# this name taken?".
 
 # %% [markdown]
-# ## 2 · Your own bid, from a reader
+# ## 2 · Read your own writes
 #
-# Some reads show people what they've just done. You could send those to the writer, too. But if every click did that, the
-# readers would have little left to do.
+# Some pages show people what they have just done. If you sent all of those reads to the writer, the readers would have
+# little left to do.
 #
-# The log has a better answer. Each change has a position in it, and an instance knows how far it has come:
+# There is a better way. Each change has a position in the database's log, called its **LSN** (log sequence number). A
+# reader reports the position that it has reached:
 
 # %%
-POSITION = """select durable_lsn from aurora_replica_status()
-where session_id = 'MASTER_SESSION_ID'"""  # on the writer: how far the log is
-REACHED = """select current_read_lsn from aurora_replica_status()
-where server_id = aurora_db_instance_identifier()"""  # on a reader: how far it has come
+WRITER_LSN = """select durable_lsn from aurora_replica_status()
+where session_id = 'MASTER_SESSION_ID'"""
+READER_LSN = """select current_read_lsn from aurora_replica_status()
+where server_id = aurora_db_instance_identifier()"""
 
-print("writer", *writer.execute(POSITION).fetchone())
-print("reader", *reader.execute(REACHED).fetchone())
+print("writer:", writer.execute(WRITER_LSN).fetchone()[0])
+print("reader:", reader.execute(READER_LSN).fetchone()[0])
 
 
 # %% [markdown]
-# `hammer.evening(page)` takes 30 bids. After each one, it calls `page(bidder, position)`: `position` is where the log was
-# right after the bid. This is the website as it is:
+# `auction.take_bids` places 30 bids. After each one, it calls `page(bidder, position)`, where `position` is the writer's
+# LSN right after the bid. Today's website ignores it:
 
 
 # %%
 def page(bidder, position):
-    return list(reader.execute(MINE, [bidder]))
+    return reader.execute(MY_BIDS, [bidder]).fetchall()
 
 
-hammer.evening(page, "before")
+auction.take_bids(page, "before")
 
 # %% [markdown]
-# **Predict.** Suppose `page` waits until the reader has reached `position`. How much longer will most customers wait?
+# **Predict.** Suppose that `page` waits until the reader has reached `position`. How much slower does it get for most
+# customers?
 #
-# - **a** about as long as the reader is behind
-# - **b** about a second
+# - **a** by about the replica lag
+# - **b** by about a second
 # - **c** not at all
 
 # %% predict="17.2"
@@ -167,51 +179,51 @@ choice = "a"
 lab.predict("17.2", choice)
 
 # %% [markdown]
-# ### 17.2 Wait, but not forever
+# ### 17.2 Wait for the reader, with a timeout
 #
-# Rewrite `page` so that all 30 customers see their bid:
+# Complete `page` so that all 30 customers see their bid:
 #
-# 1. Ask the reader how far it is (`REACHED`), again and again, with a short `time.sleep(0.005)` in between.
-# 2. Once it has reached `position`, read from it.
-# 3. The last five customers raise an earlier bid, while both readers are **seconds** behind and still have the old
-#    price. So after 0.2 seconds, give up and ask the writer.
+# 1. Poll the reader with `READER_LSN`, and call `time.sleep(0.005)` between attempts.
+# 2. As soon as it has reached `position`, return its rows.
+# 3. After 0.2 seconds, give up and query the writer. The last five customers need that: they raise an earlier bid while
+#    both readers are **seconds** behind.
 
 
 # %% exercise="17.2"
 def page(bidder, position):
-    """The rows of `MINE`, from an instance that has the bid."""
+    """Return the rows of `MY_BIDS`, from an instance that has the latest bid."""
+    deadline = time.monotonic() + 0.2
     ### BEGIN SOLUTION
-    until = time.monotonic() + 0.2
-    while time.monotonic() < until:
-        if reader.execute(REACHED).fetchone()[0] >= position:
-            return reader.execute(MINE, [bidder]).fetchall()
+    while time.monotonic() < deadline:
+        if reader.execute(READER_LSN).fetchone()[0] >= position:
+            return reader.execute(MY_BIDS, [bidder]).fetchall()
         time.sleep(0.005)
-    return writer.execute(MINE, [bidder]).fetchall()
+    return writer.execute(MY_BIDS, [bidder]).fetchall()
     ### END SOLUTION
 
 
-hammer.evening(page, "after")
+auction.take_bids(page, "after")
 
 # %% check="17.2"
 lab.check("17.2")
 
 # %% [markdown]
-# So being sure costs most customers a fiftieth of a second, and the writer only a few reads. In a real program, keep the
-# position in the customer's session, and compare it on their next clicks.
+# Most customers wait only about 20 ms, and the writer gets just a few extra reads. In a real application, store the
+# position in the customer's web session, and compare it on their next request.
 #
-# Aurora can also do this for you: with **local write forwarding**, a session on a reader may write, too, and sees its
-# own writes [7.55]. It doesn't exist in the lab.
+# Aurora can also do this for you. With **local write forwarding**, a session on a reader can write, and sees its own
+# writes [7.55]. The lab doesn't support it.
 
 # %% [markdown] tags=["instructor"]
-# **17.2, 12 minutes.** Many start with `time.sleep(0.1)`. It works for the first 25, and fails for the last five: there's
-# no fixed pause that's always long enough. Others ask until there's a row, and show the old price.
-# PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn`, are
-# refused by Aurora, in some versions at least [7.56].
+# **17.2.** A common first attempt is `time.sleep(0.1)`. It works for the first 25 customers, and fails for the last five:
+# no fixed pause is always long enough. Another is to poll until there is a row, which shows the old price. At least some
+# versions of Aurora reject PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn` [7.56].
 
 # %% [markdown]
 # ## 3 · One transaction, one server
 #
-# A colleague has taught SQLAlchemy to use the readers. Each `select` goes to a reader, everything else to the writer:
+# A colleague has set up SQLAlchemy, a Python database library, to use the readers. A `Routed` session sends each `select`
+# to a reader, and everything else to the writer:
 
 # %%
 from sqlalchemy import Select, column, create_engine, func, insert, select, table
@@ -221,7 +233,7 @@ ON_WRITER = create_engine("postgresql+psycopg://", connect_args={"host": WRITER}
 ON_READERS = create_engine("postgresql+psycopg://", connect_args={"host": READER})
 bids = table("bids", column("lot"), column("bidder"), column("price"))
 lots = table("lots", column("id"), column("title"))
-NEXT = select(lots, func.aurora_db_instance_identifier()).limit(5)
+NEXT_LOTS = select(lots, func.aurora_db_instance_identifier()).limit(5)
 
 
 class Routed(Session):
@@ -229,14 +241,20 @@ class Routed(Session):
         return ON_READERS if isinstance(clause, Select) else ON_WRITER
 
 
+def catalog():
+    """Return the next lots, each with the name of the instance that answered."""
+    with Routed() as session:
+        return session.execute(NEXT_LOTS).all()
+
+
 # %% [markdown]
-# And the house only takes a bid if it's higher than all the others.
+# The function `bid`, below, only accepts a bid that is higher than all earlier ones.
 #
-# **Predict.** Ann bids 100. Right after that, Bo bids 90. What happens to Bo's bid?
+# **Predict.** Ann bids 100. Immediately afterward, Bo bids 90. What happens to Bo's bid?
 #
-# - **a** it's refused
-# - **b** it's taken
-# - **c** there's an error
+# - **a** it is rejected
+# - **b** it is accepted
+# - **c** there is an error
 
 # %% predict="17.3"
 choice = "?"
@@ -248,108 +266,79 @@ lab.predict("17.3", choice)
 
 # %%
 def bid(lot, bidder, price):
-    """Take a bid if it's the highest. Returns whether it was taken."""
     with Routed() as session:
         highest = session.scalar(select(func.max(bids.c.price)).where(bids.c.lot == lot))
-        if price <= (highest or 0):
-            return False
-        session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
-        session.commit()
-        return True
+        if price > (highest or 0):
+            session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
+            session.commit()
 
 
-def catalog():
-    """The next lots, and who answered."""
-    with Routed() as session:
-        return session.execute(NEXT).all()
-
-
-hammer.rivals(bid, catalog)
+auction.run_rival_bids(bid, catalog)
+lab.reveal("17.3")
 
 # %% [markdown]
-# ### 17.3 Decide once
+# ### 17.3 Decide on the writer
 #
-# `bid` **decides** based on what it reads, so it has to read where it writes. Change the two functions so that Bo's
-# bids are refused, and the catalog still comes from a reader. `Session(ON_WRITER)` is a session that does everything on
-# the writer.
+# `bid` makes a **decision** based on what it reads, so it needs current data. Change it so that Bo's lower bids are
+# rejected. The catalog should still come from a reader.
+#
+# `Session(engine)` opens a session that sends every statement to one engine.
 
 
 # %% exercise="17.3"
 def bid(lot, bidder, price):
-    """Take a bid if it's the highest. Returns whether it was taken."""
     with Routed() as session:
         highest = session.scalar(select(func.max(bids.c.price)).where(bids.c.lot == lot))
-        if price <= (highest or 0):
-            return False
-        session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
-        session.commit()
-        return True
-
-
-def catalog():
-    """The next lots, and who answered."""
-    with Routed() as session:
-        return session.execute(NEXT).all()
+        if price > (highest or 0):
+            session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
+            session.commit()
 
 
 ### BEGIN SOLUTION
-
-
 def bid(lot, bidder, price):
-    """Take a bid if it's the highest. Returns whether it was taken."""
     with Session(ON_WRITER) as session:
         highest = session.scalar(select(func.max(bids.c.price)).where(bids.c.lot == lot))
-        if price <= (highest or 0):
-            return False
-        session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
-        session.commit()
-        return True
-
-
-def catalog():
-    """The next lots, and who answered."""
-    with Session(ON_READERS) as session:
-        return session.execute(NEXT).all()
+        if price > (highest or 0):
+            session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
+            session.commit()
 
 
 ### END SOLUTION
-hammer.rivals(bid, catalog)
+auction.run_rival_bids(bid, catalog)
 
 # %% check="17.3"
 lab.check("17.3")
 
 # %% [markdown]
-# Choose the server for a whole transaction, not for each statement. In Django it's the same: a database router that sends
-# every read to a replica has this bug. Instead, use `.using("replica")` in the views that only show something.
+# Choose the server for each transaction, and not for each statement. A Django database router that sends every read to a
+# replica has the same bug. There, add `.using("replica")` only to the queries that display something.
 #
-# Two bids in the very same moment can still slip past each other. To prevent that, lock the lot first, with
-# `select ... for update`. A reader refuses that, which at least is honest.
+# Two simultaneous bids can still miss each other. To prevent that, first lock the lot on the writer, with
+# `select ... for update`.
 
 # %% [markdown] tags=["instructor"]
-# **17.3, 10 minutes.** Some change `Routed` instead, for example by a flag in `session.info`. That's just as good.
+# **17.3.** Changing `Routed` instead, for example with a flag in `session.info`, is just as good.
 
 # %% [markdown]
-# ## 4 · Dead rows that won't go
+# ## 4 · Dead rows that vacuum can't remove
 #
-# In PostgreSQL, an `update` writes a new version of the row, and the old one stays until **vacuum** removes it. The house
-# changes the prices of all 5,000 lots, and then vacuums the table:
+# In PostgreSQL, an `update` writes a new version of a row. The old version is a **dead row** until **vacuum** removes it.
+# `update_and_vacuum` updates all 5,000 lots, and then runs `vacuum (verbose) lots` on the writer:
 
 # %%
-hammer.vacuum()
-hammer.screens()  # two of the house's programs start up somewhere
-hammer.vacuum()
+auction.update_and_vacuum()
+auction.start_idle_transactions()  # two more programs connect to the cluster
+auction.update_and_vacuum()
 
 # %% [markdown]
-# Now 5,000 rows are "dead but not yet removable". Each time the prices change, it's 5,000 more. The table grows, and every
-# query gets slower.
-#
-# On the writer, nobody has a transaction open.
+# The second time, 5,000 rows are "dead but not yet removable". Every price change adds another 5,000, so the table grows
+# and queries slow down. No transaction is open on the writer.
 #
 # **Predict.** Who still needs those rows?
 #
-# - **a** nobody: vacuum will get them next time
+# - **a** nobody; vacuum will remove them next time
 # - **b** a session on a reader
-# - **c** the storage, until the next backup
+# - **c** the storage layer, until the next backup
 
 # %% predict="17.4"
 choice = "?"
@@ -359,54 +348,52 @@ choice = "b"
 lab.predict("17.4", choice)
 
 # %%
-for row in hammer.ask("select server_id, feedback_xmin from aurora_replica_status()"):
-    print(*row)
+print(hammer.query("select server_id, feedback_xmin from aurora_replica_status()"))
+lab.reveal("17.4")
 
 # %% [markdown]
-# Readers tell the writer the oldest transaction that they still need to see (`feedback_xmin`), and vacuum keeps
-# everything since then. You can't turn that off [7.52]. The reader with the **lowest** number is the one that's holding
-# vacuum back.
+# Each reader reports the oldest transaction whose rows it still needs, as `feedback_xmin`. Vacuum keeps those rows, and
+# you can't turn that off [7.52]. The reader with the **lowest** number is holding vacuum back.
 #
-# ### 17.4 Let them go
+# ### 17.4 Unblock vacuum
 #
-# 1. Connect to that reader. `hammer.instances()["hammer-..."]["Endpoint"]["Address"]` is its host name.
-# 2. Look at `pg_stat_activity` there. Two programs are `idle in transaction`, but only one of them has a `backend_xmin`:
-#    it wants to see the lots as they were.
-# 3. End that session with `pg_terminate_backend(pid)`, and leave the other one alone. Then run `hammer.vacuum()`.
+# 1. Get that reader's host name: `hammer.instances()["hammer-..."]["Endpoint"]["Address"]`.
+# 2. Query `pg_stat_activity` there, with `lab.query(host, "...")`. Two programs are `idle in transaction`, but only one
+#    has a `backend_xmin`, which means that it needs old rows.
+# 3. End only that session, with `select pg_terminate_backend(pid)`.
 
 # %% exercise="17.4"
 ### BEGIN SOLUTION
 host = hammer.instances()["hammer-3"]["Endpoint"]["Address"]
-session = psycopg.connect(host=host, autocommit=True)
-session.execute("""select pg_terminate_backend(pid) from pg_stat_activity
-  where state = 'idle in transaction' and backend_xmin is not null""")
-session.close()
+terminate = """select pg_terminate_backend(pid) from pg_stat_activity
+  where state = 'idle in transaction' and backend_xmin is not null"""
+lab.query(host, terminate)
 ### END SOLUTION
-hammer.vacuum()
+auction.update_and_vacuum()
 
 # %% check="17.4"
 lab.check("17.4")
 
 # %% [markdown]
-# When the writer's tables grow for no reason, look at the readers. On AWS, the metric `oldest_reader_feedback_xid_age`
-# shows it. Two settings on a reader keep it short: `statement_timeout` ends long queries [7.54], and
-# `idle_in_transaction_session_timeout` ends sessions that just sit there, like this one. Without that, Aurora lets them
-# sit for 24 hours [7.51].
+# If tables grow for no apparent reason, check the readers. On AWS, watch the metric `oldest_reader_feedback_xid_age`
+# [7.54]. Two settings limit the problem: `statement_timeout` ends long queries, and
+# `idle_in_transaction_session_timeout` ends idle transactions like this one. By default, Aurora allows those for 24 hours
+# [7.51].
 
 # %% [markdown] tags=["instructor"]
-# **17.4, 10 minutes.** Nearly everybody looks for the culprit on the writer first. Ask who has dashboards or notebooks
-# that are connected to a reader all day.
+# **17.4.** Expect people to look on the writer first. Ask who has dashboards or notebooks that stay connected to a reader
+# all day.
 
 # %% [markdown]
-# ## 5 · The report, and everybody else
+# ## 5 · A long report on a reader
 #
-# Every night, a report adds up all lots on `hammer-3`. It takes a few seconds here, and hours at a real auction house.
-# Tonight, while it's running, somebody adds a column to `lots`. On the writer, that's done in a few milliseconds.
+# Every night, a report reads all lots on `hammer-3`. It takes seconds here, but it would take hours in production.
+# Tonight, somebody adds a column to `lots` while the report is running. On the writer, that takes milliseconds.
 #
-# **Predict.** Visitors look at the lots through the reader endpoint. What happens to those who get `hammer-3`?
+# **Predict.** Visitors view the lots through the reader endpoint. What happens to those who are routed to `hammer-3`?
 #
-# - **a** nothing: the report only reads, and so do they
-# - **b** they wait until the report is out of the way
+# - **a** nothing, because they and the report only read
+# - **b** they wait until the report ends
 # - **c** they see the lots without the new column
 
 # %% predict="17.5"
@@ -417,44 +404,49 @@ choice = "b"
 lab.predict("17.5", choice)
 
 # %%
-hammer.report(READER)  # each dot is a visitor
+auction.run_report_during_ddl(READER)
+lab.reveal("17.5")
 
 # %% [markdown]
-# The new column has to be added on `hammer-3`, too, and that change needs the table to itself. So it waits for the
-# report, and every visitor waits behind it. Meanwhile, **nothing** new arrives on that reader.
+# `hammer-3` has to apply the schema change, too, and that needs an exclusive lock. So the change waits for the report,
+# and the visitors wait behind it in the lock queue. Meanwhile, that reader applies **no** other changes.
 #
-# After a while, Aurora has had enough, and cancels the report "due to conflict with recovery". By default that's after 14
-# seconds [7.53]. Here `hammer-3` has a parameter group that says 3, so that you don't have to wait.
+# After 14 seconds by default, Aurora cancels the report "due to conflict with recovery" [7.53]. To save time, the
+# parameter group of `hammer-3` sets that limit to 3 seconds.
+
+# %% [markdown]
+# ### 17.5 Route the visitors elsewhere
 #
-# ### 17.5 Keep the visitors out of it
+# A **custom endpoint** routes connections to the instances that you choose [3.15]. Create one that excludes `hammer-3`,
+# and put its host name in `VISITORS`.
 #
-# A **custom endpoint** leads to the instances that you choose [3.15]. Make one that never leads to `hammer-3`, with
-# `rds.create_db_cluster_endpoint(...)`: it needs `DBClusterIdentifier`, a `DBClusterEndpointIdentifier` of your choice,
-# `EndpointType="READER"`, and `ExcludedMembers=[...]`. The answer has its host name, in `"Endpoint"`.
+# `rds.create_db_cluster_endpoint` takes `DBClusterIdentifier`, any name as `DBClusterEndpointIdentifier`,
+# `EndpointType="READER"` and `ExcludedMembers=[...]`. Its response has the host name under `"Endpoint"`.
 
 # %% exercise="17.5"
 VISITORS = READER
 ### BEGIN SOLUTION
-made = rds.create_db_cluster_endpoint(
+response = rds.create_db_cluster_endpoint(
     DBClusterIdentifier="hammer",
     DBClusterEndpointIdentifier="visitors",
     EndpointType="READER",
     ExcludedMembers=["hammer-3"],
 )
-VISITORS = made["Endpoint"]
+VISITORS = response["Endpoint"]
 ### END SOLUTION
-hammer.report(VISITORS)
+auction.run_report_during_ddl(VISITORS)
 
 # %% check="17.5"
 lab.check("17.5")
 
 # %% [markdown]
-# Nobody waits anymore. But the report is still canceled, every time somebody changes the table.
+# The visitors no longer wait, but the report is still canceled whenever somebody alters the table.
 #
-# ### 17.6 Let it finish
+# ### 17.6 Let the report finish
 #
-# Give the report more time: raise `max_standby_streaming_delay` in the parameter group `hammer-3`. 30 seconds is the most
-# it can have [7.53]. The value is in milliseconds, and a change with `"ApplyMethod": "immediate"` doesn't need a restart.
+# Raise `max_standby_streaming_delay` to its maximum of 30 seconds [7.53]. Add a `"ParameterValue"` to `setting`: a
+# string, in milliseconds. Then call `rds.modify_db_parameter_group` with `DBParameterGroupName="hammer-3"` and
+# `Parameters=[setting]`. This parameter doesn't need a reboot.
 
 # %% exercise="17.6"
 setting = {"ParameterName": "max_standby_streaming_delay", "ApplyMethod": "immediate"}
@@ -462,47 +454,79 @@ setting = {"ParameterName": "max_standby_streaming_delay", "ApplyMethod": "immed
 setting["ParameterValue"] = "30000"
 rds.modify_db_parameter_group(DBParameterGroupName="hammer-3", Parameters=[setting])
 ### END SOLUTION
-hammer.report(VISITORS)
+auction.run_report_during_ddl(VISITORS)
 
 # %% check="17.6"
 lab.check("17.6")
 
 # %% [markdown]
-# It isn't free. While the report is running, `hammer-3` may be 30 seconds behind, and the writer keeps its dead rows. And
-# a report that takes hours will still be canceled. Run that one on a **clone**, as in lesson 12: nobody changes anything
-# there.
+# This has a cost. While the report runs, `hammer-3` can fall 30 seconds behind, and vacuum can't remove dead rows. A
+# report that takes hours can still be canceled, so run it on a **clone** (lesson 12), where nothing changes.
 
 # %% [markdown] tags=["instructor"]
-# **17.5 and 17.6, 14 minutes.** Ask what would happen without 17.5: with 30 seconds, the visitors on `hammer-3` would wait
-# even longer. More patience for one is more waiting for all the others, unless they're somewhere else.
-
-# %% [markdown]
-# ## What to take away
-#
-# | you want | what to do |
-# |---|---|
-# | to decide something | read it from the writer, in the same transaction |
-# | to show people what they've just done | wait until the reader has reached that position, or ask the writer |
-# | vacuum to do its work | look for old transactions on the readers, too |
-# | long reports | a reader of their own, and a custom endpoint for everybody else |
+# **17.5 and 17.6.** Ask what would happen with 17.6 alone. The visitors on `hammer-3` would wait even longer, so a longer
+# delay only helps if the report has its own reader.
 
 # %% [markdown]
 # ## Clean up
+#
+# This deletes the cluster and the parameter group. It skips the final snapshot: never do that in production.
 
 # %%
-hammer.close_auction()
+auction.tear_down()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - Readers lag a little. A read that decides something belongs on the writer, in the same transaction as the write.
+# - To show users their own writes, wait until the reader has reached that LSN, and fall back to the writer.
+# - An open transaction on a reader keeps vacuum from removing dead rows.
+# - Give long reports their own reader, and route everyone else through a custom endpoint.
+
+# %% [markdown]
+# ## Commands for work
+#
+# Reserve an existing reader for reports. Tier 15 makes it the last choice in a failover [7.54].
+#
+# ```sh
+# cluster=hammer reader=hammer-3
+# version=$(aws rds describe-db-clusters --db-cluster-identifier "$cluster" \
+#   --query 'DBClusters[0].EngineVersion' --output text)
+#
+# aws rds create-db-cluster-endpoint --db-cluster-identifier "$cluster" \
+#   --db-cluster-endpoint-identifier visitors --endpoint-type READER --excluded-members "$reader"
+#
+# aws rds create-db-parameter-group --db-parameter-group-name reports \
+#   --db-parameter-group-family "aurora-postgresql${version%%.*}" --description "The reader for reports"
+# aws rds modify-db-parameter-group --db-parameter-group-name reports \
+#   --parameters ParameterName=max_standby_streaming_delay,ParameterValue=30000,ApplyMethod=immediate
+# aws rds modify-db-instance --db-instance-identifier "$reader" --db-parameter-group-name reports \
+#   --promotion-tier 15 --apply-immediately
+# aws rds wait db-instance-available --db-instance-identifier "$reader"
+# aws rds reboot-db-instance --db-instance-identifier "$reader"   # a new group needs a reboot
+# aws rds wait db-instance-available --db-instance-identifier "$reader"
+# ```
+#
+# ```sql
+# -- On the writer: which reader is behind, and which one is holding vacuum back?
+# select server_id, replica_lag_in_msec, feedback_xmin from aurora_replica_status();
+#
+# -- On that reader: which session is responsible?
+# select pid, application_name, state, xact_start from pg_stat_activity
+# where backend_xmin is not null order by age(backend_xmin) desc;
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | a reader that's a moment behind, and knows how far it is | how far: 20 ms, unless you change it with `aurora-lab lag` | what your load makes of it [1.15] |
+# | a reader that lags, and reports its LSN | the lag: 20 ms, unless you change it with `aurora-lab lag` | lag that depends on your workload [1.15] |
 # <!-- held by test_only_page_that_waits_for_lsn_shows_every_bid | test_replica_lag_setting_delays_commits_on_readers_but_not_promotion -->
-# | dead rows that a session on a reader keeps | | the metric that shows it [7.54] |
+# | a session on a reader that blocks vacuum | | the metric that shows it [7.54] |
 # <!-- held by test_idle_transaction_on_reader_keeps_vacuum_from_removing_rows | -->
-# | a report that's canceled for a change, and visitors who wait for it | | conflicts that restart the reader [7.54] |
+# | a report that is canceled by a schema change, and visitors who wait for it | | conflicts that restart the reader [7.54] |
 # <!-- held by test_report_delays_only_its_reader_and_finishes_with_longer_delay | -->
 
 # %% [markdown]

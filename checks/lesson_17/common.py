@@ -60,8 +60,8 @@ def latest_report(region: RegionView) -> Report:
     if not rows:
         raise Mistake(
             "no-report",
-            "There has been no report yet.",
-            "`hammer.report(VISITORS)`, in your answer cell.",
+            "The report hasn't run yet.",
+            "`auction.run_report_during_ddl(VISITORS)`, in your answer cell.",
             "Run your answer cell. If it ends with an error, fix that first.",
         )
     outcome, host, *counts = rows[0]
@@ -70,7 +70,7 @@ def latest_report(region: RegionView) -> Report:
         raise Mistake(
             "no-answers",
             f"None of the {report.visitors} visitors got a page from {report.host[:100]!r}.",
-            "A host name that leads to a reader.",
+            "A host name that resolves to a reader.",
             (
                 'The legend of the plot shows their error. Is `VISITORS` the `"Endpoint"` of your custom endpoint, '
                 "and does that endpoint still include a reader?"
@@ -84,6 +84,6 @@ def require_no_blocked_visitors(report: Report) -> None:
     if report.on_report_reader:
         raise Mistake(
             "waited",
-            f"{report.on_report_reader} of {report.visitors} visitors were led to `{REPORT_READER}`, by {report.host}.",
-            f"None are led to `{REPORT_READER}`.",
+            f"{report.on_report_reader} of {report.visitors} visitors were routed to `{REPORT_READER}`.",
+            f"None are routed to `{REPORT_READER}`.",
         )

@@ -11,21 +11,20 @@ LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
     "Sort the reads",
     leaves="",
     hints=[
-        "For each read, imagine that it's from a second ago. Does anybody lose money?",
-        "A read that only shows something can be a moment late. A read that decides something can't.",
-        "There are two: one decides whether to take a bid, and the other who has to pay.",
+        "For each read, imagine that its result is one second old. Does anyone lose money?",
+        "A read that only displays something can lag. A read that decides something can't.",
+        "There are two: one decides whether to accept a bid, and the other decides who has to pay.",
     ],
     wrong={
         "too-many": Wrong(
             'from_writer = "b d e"\n',
-            "Not all of these decide something. If a read only shows something, nobody notices that it's a moment "
-            "late. That's what readers are for.",
+            "Not all of these decide something. If a read only displays something, a little lag "
+            "doesn't matter, so it can go to a reader.",
         ),
         "too-old": Wrong(
             'from_writer = "b"\n',
             (
-                "Right so far, but one read is missing. If it's a moment out of date, it misses the last bid, and "
-                "the house does something that it can't take back."
+                "Correct so far, but one read is missing. Where else would a missed bid lead to a wrong decision?"
             ),
         ),
         "other-way-round": Wrong(
@@ -37,8 +36,8 @@ LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
     prediction=Prediction(
         "abc",
         "c",
-        "The volume is the same, but each reader has a cache of its own, and that's a moment behind. A program that "
-        "looks right away is too early.",
+        "The volume is the same, but each reader has its own cache, which is a moment behind. A program that "
+        "reads immediately gets the old data.",
         tempting="**a**. There's only one copy of the table, so what could be out of date?",
         ask="Which of your pages shows people what they've just done?",
         question="A customer bids, and their page reads the bids right afterward, through the reader endpoint. "
@@ -55,7 +54,7 @@ def check_reads_from_writer(_region: RegionView, evidence: Evidence) -> Passed:
             "no-letters",
             f"`from_writer` is {text[:60]!r}.",
             'Letters from the table, as in `"a c"`.',
-            "Write the letters into one string.",
+            "Put the letters in one string.",
         )
     seen = f"From the writer: {', '.join(sorted(letters))}."
     if not letters & WRITER_READS:
@@ -64,4 +63,4 @@ def check_reads_from_writer(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("too-many", seen, "Only the reads that decide something.")
     if letters != WRITER_READS:
         raise Mistake("too-old", seen, "All reads that decide something.")
-    return Passed(f"{seen} The others only show something, and a moment's lag doesn't matter.")
+    return Passed(f"{seen} The others only display something, so a little lag doesn't matter.")

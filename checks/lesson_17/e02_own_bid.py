@@ -18,20 +18,19 @@ MIN_WAIT_SECONDS = 0.04
 """A page that is faster than this while the readers are far behind hasn't waited for them."""
 MAX_WRITER_SHARE = 0.5
 """The largest fraction of pages that the writer may serve. A correct answer sends it one in six."""
-_RUN_EVENING = '\n\nhammer.evening(page, "after")\n'
+_RUN_EVENING = '\n\nauction.take_bids(page, "after")\n'
 
 
 @exercise(
     "17.2",
-    "Wait, but not forever",
+    "Wait for the reader, with a timeout",
     hints=[
-        "A loop: is the reader there yet? If so, read from it and return. If not, pause for a moment.",
-        "`reader.execute(REACHED).fetchone()[0]` is the reader's position. For the time limit, note `time.monotonic()` "
-        "before the loop.",
-        "Nearly all of it:\n"
-        "until = time.monotonic() + 0.2\n"
-        "while time.monotonic() < until:\n"
-        "    if reader.execute(REACHED).fetchone()[0] >= position:\n"
+        "Write a loop. If the reader has reached `position`, return its rows. Otherwise, sleep briefly.",
+        "`reader.execute(READER_LSN).fetchone()[0]` is the reader's position. Keep looping while `time.monotonic()` is "
+        "less than `deadline`.",
+        "Fill in the blanks:\n"
+        "while time.monotonic() < deadline:\n"
+        "    if reader.execute(READER_LSN).fetchone()[0] >= position:\n"
         "        return ...  # from the reader\n"
         "    time.sleep(0.005)\n"
         "return ...  # from the writer",
@@ -40,54 +39,54 @@ _RUN_EVENING = '\n\nhammer.evening(page, "after")\n'
         "missing": Wrong(
             "def page(bidder, position):\n"
             "    time.sleep(0.2)\n"
-            "    return list(reader.execute(MINE, [bidder])) or list(writer.execute(MINE, [bidder]))"
+            "    return list(reader.execute(MY_BIDS, [bidder])) or list(writer.execute(MY_BIDS, [bidder]))"
             + _RUN_EVENING,
             (
-                "Neither a pause nor a row proves that a reader has the newest bid: only its position does. Does "
-                "`page` read from the reader only after that same connection has reached `position`? And does it "
-                "return the writer's rows when time's up?"
+                "Only a reader's LSN proves that it has the latest bid; a pause or an existing row doesn't. Return the "
+                "rows of `MY_BIDS` from the reader once it has reached `position`, and from the writer after the "
+                "timeout."
             ),
         ),
         "everybody-waits": Wrong(
             "def page(bidder, position):\n"
             "    time.sleep(0.2)\n"
-            "    there = reader.execute(REACHED).fetchone()[0] >= position\n"
-            "    return (reader if there else writer).execute(MINE, [bidder]).fetchall()" + _RUN_EVENING,
+            "    there = reader.execute(READER_LSN).fetchone()[0] >= position\n"
+            "    return (reader if there else writer).execute(MY_BIDS, [bidder]).fetchall()" + _RUN_EVENING,
             (
-                "The reader usually has the bid after a tenth of the time that these pages took. Does `page` "
-                "check the reader's position in a loop, and return as soon as it has reached `position`?"
+                "The reader usually catches up much sooner than that. Poll its LSN in a loop, and return as soon as "
+                "it has reached `position`."
             ),
         ),
         "never-there": Wrong(
             "def page(bidder, position):\n"
             "    time.sleep(0.2)\n"
-            "    return writer.execute(MINE, [bidder]).fetchall()" + _RUN_EVENING,
-            "Does your loop ask `REACHED` of the reader each time, and stop at `>= position`? If so, this machine was "
-            "too busy for the readers to keep up: run the cell again.",
+            "    return writer.execute(MY_BIDS, [bidder]).fetchall()" + _RUN_EVENING,
+            "Your loop has to run `READER_LSN` on the reader each time, and stop at `>= position`. If it already "
+            "does, the readers may have lagged because this machine was busy: run the cell again.",
         ),
         "all-from-the-writer": Wrong(
-            "def page(bidder, position):\n    return writer.execute(MINE, [bidder]).fetchall()"
+            "def page(bidder, position):\n    return writer.execute(MY_BIDS, [bidder]).fetchall()"
             + _RUN_EVENING,
-            "Everybody sees their bid, but the writer does most of the work. Does `page` keep asking the reader for "
-            "0.2 seconds before it turns to the writer?",
+            "Everyone sees their bid, but the writer does most of the work. `page` should keep polling the reader "
+            "for 0.2 seconds before it falls back to the writer.",
         ),
         "too-slow": Wrong(
             "def page(bidder, position):\n"
-            "    while reader.execute(REACHED).fetchone()[0] < position:\n"
+            "    while reader.execute(READER_LSN).fetchone()[0] < position:\n"
             "        time.sleep(0.005)\n"
-            "    return reader.execute(MINE, [bidder]).fetchall()" + _RUN_EVENING,
-            "Everybody sees their bid in the end, but that's a long time to wait. Does `page` give up after 0.2 "
-            "seconds, and ask the writer?",
+            "    return reader.execute(MY_BIDS, [bidder]).fetchall()" + _RUN_EVENING,
+            "Everyone sees their bid eventually, but that wait is too long. After 0.2 seconds, fall back to the "
+            "writer.",
         ),
     },
     prediction=Prediction(
         "abc",
         "a",
-        "It only has to wait for what's on its way already, and that's about 20 ms here.",
-        tempting="**b**. It sounds slow, because it's a loop that waits. But there's hardly anything to wait for.",
+        "The change is already on its way to the reader, so the page only waits for the replica lag: about 20 ms here.",
+        tempting="**b**. A polling loop sounds slow, but there is very little to wait for.",
         ask="How would you find out that a reader is seconds behind, before your customers notice?",
-        question="A customer makes a bid, which is written to the log. The next page comes from a reader, but "
-        "only once that reader has reached the bid in the log. How much longer will most customers wait?",
+        question="A customer places a bid. The next page comes from a reader, but only once that reader has "
+        "reached the bid's LSN. How much slower does the page get for most customers?",
     ),
 )
 def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
@@ -96,8 +95,8 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
     if not pages:
         raise Mistake(
             "no-evening",
-            "There has been no evening with your `page` yet.",
-            '`hammer.evening(page, "after")`, in your answer cell.',
+            "Your `page` hasn't been tested yet.",
+            '`auction.take_bids(page, "after")`, in your answer cell.',
             "Run your answer cell. If it ends with an error, fix that first.",
         )
     writer = require_available_writer(region, require_auction_cluster(region))
@@ -106,12 +105,12 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "no-rows",
             "`page` returned no rows for any of the customers.",
-            "The rows of `MINE`.",
-            "Does every branch of `page` `return` what `fetchall()` gives you?",
+            "The rows of `MY_BIDS`.",
+            "Every branch of `page` has to return the result of `fetchall()`.",
         )
     if missing := [instance for has_bid, instance, _ in pages if not has_bid]:
         stale = sum(map(bool, missing))
-        stale_note = f" {stale} of them saw the price that they had bid before." if stale else ""
+        stale_note = f" {stale} of them saw a different price." if stale else ""
         raise Mistake(
             "missing",
             f"{len(missing)} of {len(pages)} customers didn't see their bid.{stale_note}",
@@ -122,7 +121,7 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
             "no-name",
             f"A row that `page` returned ends with {min(unknown)[:60]!r}.",
             "Rows that end with the name of the instance that answered.",
-            "Return the rows of `MINE` as they are.",
+            "Return the rows of `MY_BIDS` as they are.",
         )
     durations = [float(seconds) for _, _, seconds in pages]
     writer_durations = [float(seconds) for _, instance, seconds in pages if instance == writer]
@@ -142,11 +141,11 @@ def check_read_your_writes(region: RegionView, _evidence: Evidence) -> Passed:
     if (lagged_median := median(durations[-LAGGED_BIDDERS:])) < MIN_WAIT_SECONDS:
         raise Mistake(
             "no-wait",
-            f"When the readers fell behind, `page` turned to the writer after {lagged_median:.3f} s.",
+            f"When the readers fell behind, `page` gave up after {lagged_median:.3f} s.",
             "`page` waits up to 0.2 s for the reader.",
             (
-                "Does `page` ask `REACHED` only once? Then it also skips a reader that's only a few milliseconds "
-                "behind. Ask in a loop, until time's up."
+                "Without waiting, `page` also skips a reader that is only a few milliseconds behind. Poll "
+                "`READER_LSN` in a loop, until the timeout."
             ),
         )
     if min(durations) > TIMED_OUT_SECONDS:

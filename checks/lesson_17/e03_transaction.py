@@ -1,5 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.lesson_17 import opening_price
 
 from ..common import format_names, require_available_writer
 from .common import query_writer, require_auction_cluster
@@ -7,83 +8,89 @@ from .common import query_writer, require_auction_cluster
 LOTS = 10
 
 
-def _bidding_code(bid_session: str, catalog_session: str) -> str:
+def _bidding_code(bid_session: str, catalog_session: str, condition: str = "price > (highest or 0)") -> str:
     return f"""
-def bid(lot, bidder, price):
+def wrong_bid(lot, bidder, price):
     with {bid_session} as session:
         highest = session.scalar(select(func.max(bids.c.price)).where(bids.c.lot == lot))
-        if price <= (highest or 0):
-            return False
-        session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
-        session.commit()
-        return True
+        if {condition}:
+            session.execute(insert(bids).values(lot=lot, bidder=bidder, price=price))
+            session.commit()
 
 
-def catalog():
+def wrong_catalog():
     with {catalog_session} as session:
-        return session.execute(NEXT).all()
+        return session.execute(NEXT_LOTS).all()
 
 
-hammer.rivals(bid, catalog)
+auction.run_rival_bids(wrong_bid, wrong_catalog)
 """
 
 
 @exercise(
     "17.3",
-    "Decide once",
+    "Decide on the writer",
     hints=[
-        "Which of the two functions decides something?",
-        "In `bid`, `Routed()` sends the `select` to a reader and the `insert` to the writer. Use a session there that "
-        "connects only to the writer.",
-        "Nearly all of it: `bid` begins with `with Session(ON_WRITER) as session:`, and `catalog` can stay as it is.",
+        "Which server answers the `select` in `bid`?",
+        "`Routed()` sends the `select` to a reader, and the `insert` to the writer. Use a session that sends both to "
+        "the writer.",
+        "Replace `Routed()` in `bid` with `Session(...)`. The two engines are `ON_WRITER` and `ON_READERS`.",
     ],
     wrong={
         "taken": Wrong(
-            _bidding_code("Routed()", "Session(ON_READERS)"),
-            "Does `bid` still compare with what a reader says? There, Ann's bid hasn't arrived yet. The `select` and "
-            "the `insert` both belong on the writer.",
+            _bidding_code("Routed()", "Routed()"),
+            "A reader doesn't have Ann's bid yet when Bo's arrives. `bid` has to run both its `select` and its "
+            "`insert` on the writer.",
         ),
         "catalog-from-the-writer": Wrong(
             _bidding_code("Session(ON_WRITER)", "Session(ON_WRITER)"),
-            "The bids are right, but now the catalog comes from the writer, too. Nobody decides anything based on the "
-            "catalog: leave it to the readers.",
+            "The bids are correct, but the catalog now comes from the writer, too. No decision depends on the catalog, "
+            "so leave it on the readers.",
         ),
         "refused": Wrong(
-            _bidding_code("Session(ON_WRITER)", "Session(ON_READERS)").replace(
-                "price <= (highest or 0)", "highest != 0"
-            ),
-            "Ann's bids were the highest, so they should be stored. Does `bid` still compare as before, and still "
-            "`commit()`? Only its session has to change.",
+            _bidding_code("Session(ON_WRITER)", "Routed()", "highest == 0"),
+            "Ann's bids were the first, so they should be stored. Keep the comparison and the `commit()` in `bid`, and "
+            "change only its session.",
+        ),
+        "constant": Wrong(
+            _bidding_code("Routed()", "Routed()", 'bidder == "Ann"'),
+            "`bid` has to accept any bid that is higher than the stored ones, no matter who places it.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
         "The reader doesn't have Ann's bid yet, so Bo's looks like the first one.",
-        tempting="**a**. The code says so. But its two statements run on two servers.",
-        ask="Does your framework send reads to a replica by itself? What does it do inside a transaction?",
-        question="A bid is taken only if it's higher than all the others, which the program looks up on a "
-        "reader. Ann bids 100. Right after that, Bo bids 90. What happens to Bo's bid?",
+        tempting="**a**. The code looks correct, but its two statements run on different servers.",
+        ask="Does your framework send reads to a replica automatically? What does it do inside a transaction?",
+        question="A bid is only accepted if it's higher than all the others, which the program looks up on a "
+        "reader. Ann bids 100. Immediately afterward, Bo bids 90. What happens to Bo's bid?",
     ),
 )
 def check_bids_use_writer(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that each of the latest ten lots accepted only the higher bid, and that a reader served the catalog."""
-    lots = [int(lot) for (lot,) in query_writer(region, "select lot from rounds ")]
-    bids = query_writer(region, "select lot, bidder from bids where lot = any(%s)", lots)
-    ann_lots, bo_lots = ({lot for lot, bidder in bids if bidder == name} for name in ("Ann", "Bo"))
-    seen = f"Of {len(lots)} bids each, {len(ann_lots)} of Ann's and {len(bo_lots)} of Bo's were taken."
+    """Check that each of the latest ten lots accepted only the higher bids, and that a reader served the catalog."""
+    lots = [int(lot) for (lot,) in query_writer(region, "select lot from rounds")]
     if len(lots) < LOTS:
         raise Mistake(
             "no-bids",
-            f"Bids were made on {len(lots)} lots.",
-            f"On {LOTS}, by `hammer.rivals(bid, catalog)`.",
-            "Run your answer cell. If it ends with an error, fix that first. Does the error say "
-            "`read-only`? `bid` writes, and only the writer accepts writes.",
+            f"Bids were placed on {len(lots)} lots.",
+            f"Bids on {LOTS} lots, from `auction.run_rival_bids(bid, catalog)`.",
+            "Run your answer cell. If it ends with an error, fix that first. An error that says `read-only` means "
+            "that the `insert` went to a reader.",
         )
-    if bo_lots:
-        raise Mistake("taken", seen, "None of Bo's: they were always lower.")
-    if len(ann_lots) < len(lots):
-        raise Mistake("refused", seen, "All of Ann's: they were always the highest.")
+    bids = query_writer(region, "select distinct lot, price from bids where lot = any(%s)", lots)
+    differences = [int(price) - opening_price(int(lot)) for lot, price in bids]
+    opening, too_low = differences.count(0), sum(difference < 0 for difference in differences)
+    higher = len(differences) - opening - too_low
+    seen = (
+        f"Accepted: {opening} of Ann's bids, {too_low} of Bo's lower bids, and {higher} of Bo's higher bids."
+    )
+    if too_low:
+        raise Mistake("taken", seen, "None of Bo's lower bids.")
+    if opening < LOTS:
+        raise Mistake("refused", seen, "All of Ann's bids.")
+    if higher < LOTS:
+        raise Mistake("constant", seen, "All of Bo's higher bids.")
     writer = require_available_writer(region, require_auction_cluster(region))
     catalog_instances = {
         str(instance)
@@ -103,6 +110,6 @@ def check_bids_use_writer(region: RegionView, _evidence: Evidence) -> Passed:
             "no-catalog",
             f"{seen} But `catalog` didn't return the name of the instance that answered.",
             "Rows that end with the instance's name, as before.",
-            "Does `catalog` still return the rows of `NEXT`, as they are?",
+            "Does `catalog` still return the rows of `NEXT_LOTS`, as they are?",
         )
     return Passed(f"{seen} The catalog came from {format_names(catalog_instances)}.")

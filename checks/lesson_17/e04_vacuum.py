@@ -8,61 +8,60 @@ PROGRAM_XMIN_QUERY = """select application_name, backend_xmin is not null from p
 SCREEN_PID_QUERY = "select pid from pg_stat_activity where application_name = 'screen'"
 MAX_DEAD_ROWS = 2500
 """Half the number of dead rows that one price update leaves."""
-_RESTART_SCREENS = "hammer.screens()\nhammer.vacuum()"
+_RESTART_SCREENS = "auction.start_idle_transactions()\nauction.update_and_vacuum()"
 
 
 def _terminate_sessions_code(where: str) -> str:
     return f"""
-session = psycopg.connect(
-    host=hammer.instances()["hammer-3"]["Endpoint"]["Address"], autocommit=True
-)
-session.execute("select pg_terminate_backend(pid) from pg_stat_activity where {where}")
-session.close()
-hammer.vacuum()
+host = hammer.instances()["hammer-3"]["Endpoint"]["Address"]
+lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {where}")
+auction.update_and_vacuum()
 """
 
 
 @exercise(
     "17.4",
-    "Let them go",
+    "Unblock vacuum",
+    leaves="",
     hints=[
         "The lowest `feedback_xmin` belongs to the reader that needs the oldest rows.",
-        "On that reader: `select pid, application_name, state, backend_xmin from pg_stat_activity`. Whoever has no "
-        "`backend_xmin` needs no old rows.",
-        "Nearly all of it:\n"
-        'session = psycopg.connect(host=hammer.instances()["hammer-3"]["Endpoint"]["Address"], autocommit=True)\n'
-        'session.execute("select pg_terminate_backend(pid) from pg_stat_activity where application_name = ...")',
+        "On that reader: `select pid, application_name, state, backend_xmin from pg_stat_activity`. A session without "
+        "a `backend_xmin` doesn't need old rows.",
+        "Fill in the blank:\n"
+        'host = hammer.instances()["hammer-3"]["Endpoint"]["Address"]\n'
+        'lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where application_name = ...")',
     ],
     wrong={
         "still-there": Wrong(
-            'hammer.ask("vacuum full lots")\n',
-            "Vacuum has to keep what somebody can still see, and so does `vacuum full`. Which reader has the lowest "
+            'hammer.query("vacuum full lots")\n',
+            "No kind of vacuum can remove rows that a session still needs. Which reader has the lowest "
             "`feedback_xmin`? Its sessions show up only in its own `pg_stat_activity`.",
         ),
         "harmed": Wrong(
             _terminate_sessions_code("state = 'idle in transaction'"),
             (
-                "The program `guide` wasn't holding back vacuum. Did you end both sessions, or was the kernel "
-                "restarted? Run the cell with `hammer.screens()` again, and end only the session that has a "
-                "`backend_xmin`."
+                "The program `guide` doesn't block vacuum, so it should stay connected. Run the cell with "
+                "`start_idle_transactions` again, and end only the session that has a `backend_xmin`."
             ),
             _RESTART_SCREENS,
         ),
         "not-yet": Wrong(
-            _terminate_sessions_code("application_name = 'screen'").replace("hammer.vacuum()\n", ""),
-            "That session is gone, so run `hammer.vacuum()`. If rows are still not removable, does another session "
-            "have a `backend_xmin`, maybe one of your own?",
+            _terminate_sessions_code("application_name = 'screen'").replace(
+                "auction.update_and_vacuum()\n", ""
+            ),
+            "That session is gone, so run `auction.update_and_vacuum()`. If the rows still aren't removable, look "
+            "for another session with a `backend_xmin`, maybe one of your own.",
         ),
     },
     copied=lambda region: int(region.sql(REPORT_READER, SCREEN_PID_QUERY)[0][0]),
     prediction=Prediction(
         "abc",
         "b",
-        "All instances share the volume, so a row that somebody on a reader can still see must stay in it.",
-        tempting="**a**. That's how it is on the writer. But vacuum has just tried, and it can't.",
+        "All instances share the volume, so vacuum has to keep every row that a session on a reader can still see.",
+        tempting="**a**. Nothing on the writer needs the rows, but vacuum has just tried and failed.",
         ask="Who could be reading from your replicas for hours without your knowing?",
-        question='`vacuum` says that 5,000 rows are "dead but not yet removable". On the writer, nobody has a '
-        "transaction open. Who still needs those rows?",
+        question='`vacuum` says that 5,000 rows are "dead but not yet removable". No transaction is open '
+        "on the writer. Who still needs those rows?",
     ),
 )
 def check_vacuum_unblocked(region: RegionView, _evidence: Evidence) -> Passed:

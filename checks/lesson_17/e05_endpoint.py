@@ -18,51 +18,52 @@ while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClu
 
 def _create_endpoint_code(members: str) -> str:
     return f"""
-made = rds.create_db_cluster_endpoint(
+response = rds.create_db_cluster_endpoint(
     DBClusterIdentifier="hammer", DBClusterEndpointIdentifier="visitors", EndpointType="READER", {members}
 )
-VISITORS = made["Endpoint"]
-hammer.report(VISITORS)
+VISITORS = response["Endpoint"]
+auction.run_report_during_ddl(VISITORS)
 """
 
 
 @exercise(
     "17.5",
-    "Keep the visitors out of it",
+    "Route the visitors elsewhere",
     hints=[
-        "`ExcludedMembers` is a list with the names of the instances that the endpoint never leads to.",
+        "`ExcludedMembers` is a list with the names of the instances that the endpoint must not use.",
         'Keep what `rds.create_db_cluster_endpoint(...)` returns: its `"Endpoint"` goes into `VISITORS`.',
-        "Nearly all of it:\n"
-        'made = rds.create_db_cluster_endpoint(DBClusterIdentifier="hammer", DBClusterEndpointIdentifier="visitors", '
-        'EndpointType="READER", ExcludedMembers=[...])\n'
-        'VISITORS = made["Endpoint"]',
+        "Fill in the blank:\n"
+        "response = rds.create_db_cluster_endpoint(\n"
+        '    DBClusterIdentifier="hammer", DBClusterEndpointIdentifier="visitors",\n'
+        '    EndpointType="READER", ExcludedMembers=[...])\n'
+        'VISITORS = response["Endpoint"]',
     ],
     wrong={
         "waited": Wrong(
             _create_endpoint_code('ExcludedMembers=["hammer-2"]'),
-            "That's the very instance that the report runs on. Create an endpoint that excludes `hammer-3`. Give it "
+            "The report runs on that instance. Create an endpoint that excludes `hammer-3`. Give it "
             "another name, or delete this one first with `rds.delete_db_cluster_endpoint(...)`.",
             _DELETE_ENDPOINT,
         ),
         "reader-endpoint": Wrong(
-            "VISITORS = READER\nhammer.report(VISITORS)\n",
+            "VISITORS = READER\nauction.run_report_during_ddl(VISITORS)\n",
             (
-                "The reader endpoint leads to all readers, and so to `hammer-3`, too. Create a custom endpoint, and "
-                "put its host name into `VISITORS`."
+                "The reader endpoint uses all readers, including `hammer-3`. Create a custom endpoint, and "
+                "put its host name in `VISITORS`."
             ),
         ),
         "the-writer": Wrong(
-            "VISITORS = WRITER\nhammer.report(VISITORS)\n",
+            "VISITORS = WRITER\nauction.run_report_during_ddl(VISITORS)\n",
             "Nobody waited, but now the writer does everything. Create a custom endpoint for the other reader.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "Adding a column needs the table to itself for a moment, on each reader, too. It's next in line behind the "
-        "report, and the visitors are behind it.",
-        tempting="**a**. The report and the visitors would get along. But there's somebody in line between them.",
-        ask="Which reader do your reports run on, and who else is there?",
+        "Adding a column needs an exclusive lock, on the readers, too. The change waits for the report, and the "
+        "visitors wait behind it in the lock queue.",
+        tempting="**a**. The report and the visitors don't conflict, but the schema change is queued between them.",
+        ask="Which reader do your reports run on, and who else uses it?",
         question="On the reader `hammer-3`, a report reads a table for hours. On the writer, somebody adds a "
         "column to that table. What happens to visitors who now read the table on `hammer-3`?",
     ),
@@ -78,11 +79,11 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
             "not-used",
             f"There is a custom endpoint, but the last visitors came through {report.host}.",
             "They come through the custom endpoint.",
-            "Does your cell put its host name into `VISITORS`? An endpoint can't be created twice, so give it a new "
+            "Put its host name in `VISITORS`. An endpoint can't be created twice, so give it a new "
             "`DBClusterEndpointIdentifier` when you run the cell again.",
         )
     if report.host == cluster["Endpoint"]:
-        raise Mistake("the-writer", "The visitors were led to the writer.", "They're led to a reader.")
+        raise Mistake("the-writer", "The visitors were routed to the writer.", "They're routed to a reader.")
     if report.host == cluster["ReaderEndpoint"]:
         raise Mistake(
             "reader-endpoint", "The visitors came through the reader endpoint.", "Through a custom endpoint."
@@ -92,8 +93,8 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
             "not-custom",
             f"The visitors came through {report.host}, and the cluster has no custom endpoint.",
             "They come through a custom endpoint.",
-            "Is that the name of one instance? If it fails, nobody takes over. Create a custom endpoint, and put its "
-            "host name into `VISITORS`.",
+            "An instance endpoint stops working if that instance fails. Create a custom endpoint, and put its "
+            "host name in `VISITORS`.",
         )
     require_no_blocked_visitors(report)
     is_reader_type = custom_endpoints[report.host]["CustomEndpointType"] == "READER"

@@ -11,18 +11,18 @@ def _set_standby_delay_code(value: str, host: str = "VISITORS") -> str:
     return f"""
 setting = {{"ParameterName": "max_standby_streaming_delay", "ApplyMethod": "immediate", "ParameterValue": "{value}"}}
 rds.modify_db_parameter_group(DBParameterGroupName="hammer-3", Parameters=[setting])
-hammer.report({host})
+auction.run_report_during_ddl({host})
 """
 
 
 @exercise(
     "17.6",
-    "Let it finish",
+    "Let the report finish",
     hints=[
         'The setting needs one more entry: `"ParameterValue"`, a string.',
         '30 seconds is `"30000"`. The call is `rds.modify_db_parameter_group(...)`, with the name of the group and a '
         "list of settings.",
-        "Nearly all of it:\n"
+        "Fill in the blank:\n"
         'setting["ParameterValue"] = "..."\n'
         'rds.modify_db_parameter_group(DBParameterGroupName="hammer-3", Parameters=[setting])',
     ],
@@ -30,17 +30,17 @@ hammer.report({host})
         "canceled": Wrong(
             _set_standby_delay_code("1000"),
             "The report takes longer than the delay that you've set. It's in milliseconds, and 30000 is the maximum.",
-            _set_standby_delay_code("3000").replace("hammer.report(VISITORS)\n", ""),
+            _set_standby_delay_code("3000").replace("auction.run_report_during_ddl(VISITORS)\n", ""),
         ),
         "not-set": Wrong(
-            "hammer.report(VISITORS)\n",
-            "Did `rds.modify_db_parameter_group(...)` run without an error, for the group `hammer-3`, and with "
-            '`"ApplyMethod": "immediate"`?',
+            "auction.run_report_during_ddl(VISITORS)\n",
+            "Call `rds.modify_db_parameter_group(...)` for the group `hammer-3`, and keep "
+            '`"ApplyMethod": "immediate"` in the setting.',
         ),
         "waited": Wrong(
             _set_standby_delay_code("30000", "READER"),
-            "The report is finished, but visitors had to wait for it. Run `hammer.report(VISITORS)` again, with the "
-            "custom endpoint from 17.5 in `VISITORS`.",
+            "The report finished, but visitors had to wait for it. Put the custom endpoint from 17.5 in `VISITORS`, "
+            "and run your answer cell again.",
         ),
     },
 )
@@ -50,7 +50,7 @@ def check_report_finishes(region: RegionView, _evidence: Evidence) -> Passed:
     ((setting,),) = region.sql(
         REPORT_READER, "select setting from pg_settings where name = 'max_standby_streaming_delay'"
     )
-    delay, expected = int(setting), "The report finishes, although somebody adds a column."
+    delay, expected = int(setting), "The report finishes, even though a column is added."
     if delay == INITIAL_DELAY_MS:
         raise Mistake(
             "not-set",
@@ -65,7 +65,7 @@ def check_report_finishes(region: RegionView, _evidence: Evidence) -> Passed:
             "too-early",
             seen,
             expected,
-            "That delay is long enough. Did the report run before it took effect? Run `hammer.report(VISITORS)` again.",
+            "That delay is long enough. Now that it has taken effect, run your answer cell again.",
         )
     require_no_blocked_visitors(report)
-    return Passed("The report is finished, although a column was added, and no visitor had to wait.")
+    return Passed("The report finished even though a column was added, and no visitor had to wait.")

@@ -11,12 +11,14 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from itertools import cycle
 from threading import Event
 from typing import Any, NamedTuple
 
 from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.views import plot_style
 from aurora_lab.course.waiting import poll_while_pending
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
@@ -32,7 +34,7 @@ FEEDBACK_SECONDS, FEEDBACK_INTERVAL_SECONDS = 15.0, 1.2
 REPORT_SECONDS, CHANGE_DELAY_SECONDS, VISIT_INTERVAL_SECONDS = 6.0, 0.7, 0.15
 """The report's duration, the time from its start to the schema change, and the time between visitors."""
 PRICE, OLD_PRICE = 100, 90
-"""The last bidders raise an earlier bid from OLD_PRICE to PRICE.
+"""Each bidder bids a different price from PRICE up. The last bidders raise an earlier bid of OLD_PRICE.
 
 A lagging reader then returns an outdated row instead of none, so only comparing LSNs reveals the lag.
 """
@@ -40,8 +42,8 @@ MAX_FRESH_READ_SHARE = 0.2
 """On an idle machine, at most this share of customers see their bid on a page that doesn't wait for replication."""
 CUSTOMERS = 100
 BUSY_MACHINE_MESSAGE = (
-    "That hardly shows the bug. This machine is busy, so the readers often caught up before the page was loaded. "
-    "Trying again, with the readers held back:"
+    "This machine is busy, so the readers often caught up before the page was loaded, which hides the bug. "
+    "Trying again, with more replica lag:"
 )
 DURABLE_LSN_SQL = "select durable_lsn from aurora_replica_status() where session_id = 'MASTER_SESSION_ID'"
 AUCTION_SCHEMA_SQL = (
@@ -148,14 +150,16 @@ class AuctionScenario(Scenario):
             for number, bidder in enumerate(bidders):
                 if number == bidders_without_lag:
                     stack.enter_context(self._block_reader_replay(writer))
-                writer.execute(insert_bid if number < BIDDERS_WITHOUT_LAG else raise_bid, [PRICE, bidder])
+                writer.execute(
+                    insert_bid if number < BIDDERS_WITHOUT_LAG else raise_bid, [PRICE + number, bidder]
+                )
                 ((lsn,),) = writer.execute(DURABLE_LSN_SQL).fetchall()
                 started_at = time.monotonic()
                 row = first_row_values(page(bidder, lsn))
                 views.append(
                     PageView(
                         bidder,
-                        bool(row) and OLD_PRICE not in row,
+                        PRICE + number in row,
                         _serving_instance(row),
                         time.monotonic() - started_at,
                     )
@@ -164,7 +168,7 @@ class AuctionScenario(Scenario):
             writer.cursor().executemany(insert, [(name, *row) for row in views])
         fresh_by_instance = Counter(view.served_by for view in views if view.is_fresh)
         durations = sorted(view.seconds for view in views)
-        answers = ", ".join(f"{instance} {count}" for instance, count in fresh_by_instance.items())
+        answers = ", ".join(f"{instance} ({count})" for instance, count in fresh_by_instance.items())
         print_line(
             f"{fresh_by_instance.total()} of {BIDDERS} bidders saw their own bid. Served by: {answers or 'none'}.\n"
             f"The page took {durations[BIDDERS // 2]:.3f} s for most of them, and {durations[-1]:.3f} s for the "
@@ -173,7 +177,7 @@ class AuctionScenario(Scenario):
         return fresh_by_instance.total()
 
     def run_rival_bids(self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any]) -> None:
-        """On each of ten lots, Ann bids 100 and Bo bids 90 right after. Then the catalog is read."""
+        """On each of ten lots, Ann bids, and then Bo bids less and finally more. Then the catalog is read."""
         last = self.cluster.query("select greatest(100, max(lot)) from bids") or [(100,)]
         first, readers = last[0][0] + 1, list[str]()
         self.cluster.query("delete from rounds")  # first, since `bid` may raise
@@ -182,19 +186,18 @@ class AuctionScenario(Scenario):
             for lot in range(first, first + ROUNDS):
                 if lot == first + ROUNDS - LAGGING_ROUNDS:
                     stack.enter_context(self._block_reader_replay(writer))
-                for bidder, price in (("Ann", 100), ("Bo", 90)):
-                    bid(lot, bidder, price)
+                for bidder, difference in (("Ann", 0), ("Bo", -10), ("Bo", 10)):
+                    bid(lot, bidder, opening_price(lot) + difference)
                 readers.append(_serving_instance(first_row_values(catalog())))
                 self.cluster.query("insert into rounds (lot) values (%s)", lot)
-        accepted = dict(
-            self.cluster.query("select bidder, count(*) from bids where lot >= %s group by bidder", first)
-            or []
-        )
+        stored = self.cluster.query("select lot, price from bids where lot >= %s", first) or []
+        too_low = sum(price < opening_price(lot) for lot, price in stored)
         self.cluster.query("delete from pages where evening = 'catalog'")
         for instance in readers:
             self.cluster.query("insert into pages (evening, by) values ('catalog', %s)", instance)
         print_line(
-            f"Of {ROUNDS} bids each, {accepted.get('Ann', 0)} of Ann's and {accepted.get('Bo', 0)} of Bo's were taken. "
+            f"Accepted: {len(stored) - too_low} of {2 * ROUNDS} valid bids, and {too_low} of {ROUNDS} bids that were "
+            "too low. "
             f"The catalog came from {', '.join(sorted(set(readers))) or 'nowhere'}."
         )
 
@@ -271,7 +274,7 @@ class AuctionScenario(Scenario):
             insert = "insert into visits values (%s, %s, %s, %s, %s)"
             writer.cursor().executemany(insert, [((rows or [(0,)])[0][0], host, *visit) for visit in visits])
         plot_visits(visits, change_at, seconds)
-        print_line(f"The report {'is finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
+        print_line(f"The report {'finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
 
     def tear_down(self) -> None:
         """Close the idle sessions, and delete the cluster with its instances, endpoints and parameter group."""
@@ -361,6 +364,11 @@ class AuctionScenario(Scenario):
         visits.append((at, time.monotonic() - started_at, served_by))
 
 
+def opening_price(lot: int) -> int:
+    """Return Ann's bid on a lot. It varies, so that only a comparison with the stored bids sorts out Bo's."""
+    return PRICE + 30 * (lot % ROUNDS)
+
+
 def has_too_many_fresh_reads(fresh_reads: int, customers: int) -> bool:
     """Return whether so many customers saw their bid that the stale-read bug hardly shows."""
     return fresh_reads > customers * MAX_FRESH_READ_SHARE
@@ -384,23 +392,20 @@ def _serving_instance(row: Sequence[Any]) -> str:
 
 def plot_visits(visits: Sequence[tuple[float, float, str]], change_at: float, ended_at: float) -> None:
     """Plot how long each visitor waited. A visit is (arrival, duration, serving instance), with times in seconds."""
-    import matplotlib.pyplot as plt  # noqa: PLC0415 - slow to import, and most cells don't plot
-
-    _, axes = plt.subplots(figsize=(9, 2.8), layout="constrained")
-    for number, name in enumerate(sorted({served_by for *_, served_by in visits})):
+    figure, axes = plot_style.subplots(height=3.4)
+    names = sorted({served_by for *_, served_by in visits})
+    for name, color, marker in zip(names, cycle(plot_style.COLORS), cycle("o^sD")):
         points = [(at, seconds) for at, seconds, served_by in visits if served_by == name]
-        arrivals, durations = zip(*points, strict=True)
-        axes.scatter(arrivals, durations, s=22, color=f"C{number}", label=name)
-    axes.axvline(change_at, c="gray", ls=":")
-    axes.annotate(" new column", (change_at, 1), xycoords=("data", "axes fraction"), va="top", color="gray")
-    axes.axvline(ended_at, c="gray", ls="--")
-    axes.annotate(
-        "report ends ", (ended_at, 1), xycoords=("data", "axes fraction"), va="top", ha="right", color="gray"
-    )
+        axes.scatter(*zip(*points, strict=True), s=28, color=color, marker=marker, label=name, clip_on=False)
+    arrival, longest, _ = max(visits, key=lambda visit: visit[1], default=(0.0, 0.0, ""))
     axes.set(
-        xlabel="seconds since the report began",
+        title="How long each visitor waited, by instance",
+        xlabel="seconds since the report started",
         ylabel="seconds waited",
-        ylim=(0, max([1.0, *(seconds for _, seconds, _ in visits)]) * 1.1),
+        xlim=(0, ended_at * 1.03),
+        ylim=(0, 1.3 * max(1.0, longest)),
     )
-    axes.legend(loc="upper left", bbox_to_anchor=(1, 1), fontsize="small", frameon=False)
-    plt.show()
+    plot_style.mark_span(axes, change_at, ended_at, "from the schema change to the end of the report")
+    if visits:
+        plot_style.annotate(axes, f"longest wait: {longest:.2f} s", arrival, longest)
+    plot_style.show(figure)

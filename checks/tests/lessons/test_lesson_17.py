@@ -17,7 +17,7 @@ from psycopg.rows import dict_row
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
-from aurora_lab.course.scenarios.lesson_17 import AuctionScenario
+from aurora_lab.course.scenarios.lesson_17 import AuctionScenario, opening_price
 from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 
@@ -149,7 +149,7 @@ def test_report_delays_only_its_reader_and_finishes_with_longer_delay(
         DBParameterGroupName=last, Parameters=[{**setting, "ApplyMethod": "immediate"}]
     )
     auction.run_report_during_ddl(instances[other]["Endpoint"]["Address"])
-    assert "The report is finished." in capsys.readouterr().out
+    assert "The report finished." in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("value", ["b e", "B, E", "eb", ["b", "e"], "b&e", "b and e"])
@@ -204,7 +204,7 @@ def test_pages_without_instance_name_fail_as_no_name() -> None:
 
 def test_card_for_early_fallback_advises_polling_reader() -> None:
     pages = [*10 * [(True, "hammer-2", 0.01)], *20 * [(True, "hammer-1", 0.01)]]
-    assert "keep asking the reader" in LESSON["17.2"].explain_mistake(
+    assert "keep polling the reader" in LESSON["17.2"].explain_mistake(
         raised_mistake("17.2", fake_region({"pages": pages}))
     )
 
@@ -214,10 +214,21 @@ def test_page_that_never_waits_fails_even_with_fast_readers() -> None:
     assert raised_mistake("17.2", fake_region({"pages": pages})).name == "no-wait"
 
 
+def region_with_bids(*differences: int) -> Any:
+    """Return a fake region whose stored bids differ from each lot's opening price by these amounts."""
+    bids = [(lot, opening_price(lot) + difference) for lot in range(10) for difference in differences]
+    return fake_region({"rounds": [(lot,) for lot in range(10)], "bids": bids, "pages": [("",)]})
+
+
 def test_empty_catalog_card_asks_about_return_value() -> None:
-    lots = [(lot,) for lot in range(10)]
-    region = fake_region({"rounds": lots, "bids": [(lot, "Ann") for (lot,) in lots], "pages": [("",)]})
-    assert "still return" in raised_mistake("17.3", region).explanation
+    assert "still return" in raised_mistake("17.3", region_with_bids(0, 10)).explanation
+
+
+@pytest.mark.parametrize(
+    ("differences", "mistake"), [((0, -10, 10), "taken"), ((10,), "refused"), ((0,), "constant")]
+)
+def test_bid_has_to_accept_exactly_the_higher_bids(differences: tuple[int, ...], mistake: str) -> None:
+    assert raised_mistake("17.3", region_with_bids(*differences)).name == mistake
 
 
 def test_card_for_unsolved_exercise_does_not_reveal_blocking_session() -> None:
