@@ -7,10 +7,10 @@
 #     title: What is it waiting for?
 #     minutes: 60
 #     objectives:
-#       - read a database's load, and tell from it what sessions wait for
-#       - find the one session or statement that all the others wait for
-#       - fix it while everybody keeps working, and without hurting anybody else
-#     when_late: Skip 16.4. Nothing else depends on it. (16.6 comes at the end, for anyone with 10 more minutes.)
+#       - read a plot of database load, and tell what the sessions are waiting for
+#       - find the session or statement that blocks all the others
+#       - fix the problem while the application keeps running
+#     when_late: Skip 16.4. Nothing else depends on it. (16.6 is an extra, and takes 6 minutes.)
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -20,14 +20,21 @@
 # %% [markdown] picture="16_three_questions.png"
 # ## You're on call
 #
-# ![A session that has something to do is on the CPU, waits for storage, or waits for another session. That's load.
-# An idle session is no load, even if it holds a lock](attachment:16_three_questions.png)
+# ![An active session is on the CPU, waiting for storage, or waiting for a lock. Active sessions are the database load.
+# An idle session isn't part of the load, even if it holds a lock](attachment:16_three_questions.png)
 #
-# A pizzeria runs on Aurora, and tonight the phone will ring five times. Each time, the database is slow or stuck, and
-# the caller has an idea what to do. It's never a good one. You find out what the sessions are waiting for, and fix
-# that, while the pizzeria stays open.
+# A pizzeria runs on Aurora, and tonight you'll get five calls. Each time, the database is slow or stuck, and the caller
+# suggests a fix that won't help. Find out what the sessions are waiting for, and fix that while the pizzeria stays open.
 #
-# The first cell creates the cluster, and opens the doors.
+# The first cell sets the database login for this notebook, creates the cluster, and starts the clients. Six of them are
+# the **tills** (cash registers), which store the orders.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 16.1 | 16.2 | 16.3 | 16.4 | 16.5 | 16.6 |
+# |---|---|---|---|---|---|---|
+# | minutes | 14 | 10 | 12 | 8 | 14 | 6 |
+#
+# 16.6 is an extra, and doesn't count toward the 60 minutes.
 
 # %%
 import os
@@ -37,35 +44,39 @@ import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_16 import PizzeriaScenario
 
 os.environ.update(PGUSER="chef", PGPASSWORD="extra-cheese-16", PGDATABASE="pizza")
 rds = boto3.client("rds")
-pizza = lab.cluster("pizza")  # the lab's tools for this cluster
+pizza = lab.cluster("pizza")
+pizzeria = PizzeriaScenario(pizza)  # the pizzeria's clients and incidents
 
 pizza.create()
-pizza.add("pizza-1")
-pizza.open_pizzeria()  # the programs keep running in the background
+pizza.add_instance("pizza-1")
+rds.modify_db_instance(
+    DBInstanceIdentifier="pizza-1", EnablePerformanceInsights=True, ApplyImmediately=True
+)
+pizzeria.set_up()  # the clients keep running in the background
 time.sleep(15)
-lab.load("pizza-1", minutes=0.25)
+lab.plot_load("pizza-1", minutes=0.25)
 
 # %% [markdown]
-# That's a quiet evening. **Performance Insights** looks once a second at which sessions are active: those that have
-# sent something and don't have an answer yet [7.47]. The plot shows how many there were, and what they were waiting
-# for. `CPU` means that they were working. The list below it names the statements.
+# This is a quiet evening. Once a second, **Performance Insights** samples the active sessions: those that have sent a
+# statement and are waiting for its result. Their average number is the **database load** [7.47].
 #
-# Six tills are selling, and the accountant is adding up the orders. Still, few sessions are ever busy at the same moment.
-# A healthy session is mostly idle.
+# The plot splits the load by **wait event**, which names what a session is waiting for. `CPU` means that it's working.
+# The list below the plot shows the statements with the most load.
 
 # %% [markdown]
 # ## 1 · Everything is slow
 #
-# Three programs look up old orders: `loyalty` by customer, `delivery` by phone number, `vouchers` by voucher. Since this
-# morning, one of them has been very popular, and somebody forgot the index it needs.
+# Three programs look up old orders: `loyalty` by customer, `delivery` by phone number, and `vouchers` by voucher. One of
+# them has become very popular, and the index that it needs is missing.
 #
-# **Predict.** What will most of the load be?
+# **Predict.** What makes up most of the load?
 #
-# - **a** waiting for storage: it has to read the whole table
-# - **b** waiting for locks: the tills write to the same table
+# - **a** waiting for storage, because it reads the whole table
+# - **b** waiting for locks, because the tills write to the same table
 # - **c** CPU
 
 # %% predict="16.1"
@@ -76,25 +87,25 @@ choice = "c"
 lab.predict("16.1", choice)
 
 # %%
-pizza.incident(1, seed=16)  # takes about 10 seconds
-lab.load("pizza-1", minutes=0.12)
+pizzeria.start_incident(1, seed=16)  # takes about 10 seconds
+lab.plot_load("pizza-1", minutes=0.12)
+lab.reveal("16.1")
 
 # %% [markdown]
-# ### 16.1 Name it, fix it, harm nobody
+# ### 16.1 Add the missing index
 #
 # For each incident, the check asks three questions:
 #
-# 1. **Did you find the cause?** Put the wait and the program into `cause_1`, as in `"XactSync", "loyalty"`.
-# 2. **Does the fix hold?** The lookups need an index on `orders`. `pizza.ask("...")` runs SQL as the owner of the
-#    tables.
-# 3. **Was anybody harmed?** The tills are selling, and each sale is an `insert` into `orders`. They must be able to do
-#    that at any moment, **even while you build the index**.
+# 1. **Did you find the cause?** Put the wait event and the program in `cause_1`, for example `"XactSync", "loyalty"`.
+# 2. **Does the fix work?** The lookups need an index on `orders`. `pizza.query("...")` runs SQL as the tables' owner.
+# 3. **Did it disrupt other clients?** The tills must be able to insert into `orders` at all times, **even while you
+#    build the index**.
 
 # %% exercise="16.1"
-cause_1 = "?", "?"  # the wait, and the program behind it
+cause_1 = "?", "?"  # the wait event, and the program that causes it
 ### BEGIN SOLUTION
 cause_1 = "CPU", "vouchers"
-pizza.ask("create index concurrently on orders (voucher)")
+pizza.query("create index concurrently on orders (voucher)")
 ### END SOLUTION
 
 # %% check="16.1"
@@ -102,30 +113,30 @@ lab.check("16.1")
 
 # %%
 time.sleep(6)
-lab.load("pizza-1", minutes=0.5)  # before and after
+lab.plot_load("pizza-1", minutes=0.5)  # before and after
 
 # %% [markdown]
-# The table fits into memory, so nobody waits for storage: each lookup just reads 60,000 rows. A bigger instance would
-# have read them faster, for more money, until the table had grown again.
+# The table fits in memory, so nobody waited for storage. Each lookup simply scanned 60,000 rows. A larger instance would
+# only have hidden the problem until the table grew again.
 #
-# A plain `create index` locks the table against writes until it's done [7.50]. Here that's a moment. On a table that has
-# grown for years, it can be an hour.
+# A plain `create index` blocks writes to the table until it finishes [7.50]. Here that takes a moment, but on a large
+# table it can take an hour.
 
 # %% [markdown] tags=["instructor"]
-# **16.1, 10 minutes.** Most people write a plain `create index` first, and the check tells them. Ask how long their
-# largest table would have been locked.
+# **16.1.** Expect a plain `create index` at first; the card explains the problem. Ask how long their largest table would
+# have been locked.
 
 # %% [markdown]
-# ## 2 · Nothing moves
+# ## 2 · Everything is stuck
 #
-# A program has begun a transaction, changed some rows, and then forgotten about it. The connection is open, and it's
-# doing nothing at all. The tills need the same rows.
+# A program has started a transaction, changed some rows, and never committed. Its connection is open, but idle. The
+# tills need the same rows.
 #
-# **Predict.** Where will you see this session in the plot?
+# **Predict.** Where does this session appear in the plot?
 #
-# - **a** it's the largest part of the load
+# - **a** as the largest part of the load
 # - **b** nowhere
-# - **c** it's one of many that wait for a lock
+# - **c** as one of many that are waiting for a lock
 
 # %% predict="16.2"
 choice = "?"
@@ -135,60 +146,59 @@ choice = "b"
 lab.predict("16.2", choice)
 
 # %%
-pizza.incident(2, seed=16)
-lab.load("pizza-1", minutes=0.12)
+pizzeria.start_incident(2, seed=16)
+lab.plot_load("pizza-1", minutes=0.12)
+lab.reveal("16.2")
 
 # %% [markdown]
-# The load only shows the victims. For the rest, ask PostgreSQL: `pg_stat_activity` has a row for each session, and
-# `pg_blocking_pids` says which others it's waiting for.
+# The load only shows the sessions that are blocked. To find the blocker, query `pg_stat_activity`, which has a row for
+# each session. A session's ID is its **pid**, and `pg_blocking_pids` lists the sessions that block it.
 
 # %%
-WHO = """
+SESSIONS = """
 select pid, application_name as program, state, wait_event,
-  pg_blocking_pids(pid) as blocked_by, left(query, 45) as query
+  pg_blocking_pids(pid) as blocked_by, left(query, 24) as query
 from pg_stat_activity
 where backend_type = 'client backend' and usename <> 'rdsadmin' and pid <> pg_backend_pid()
 order by xact_start"""
-pizza.table(WHO)
+pizza.query(SESSIONS)
 
 # %% [markdown]
-# ### 16.2 End one session
+# ### 16.2 End the blocking session
 #
-# Three programs are `idle in transaction`, and two of them have every right to be: they're reading, and nobody waits
-# for them.
+# Three programs are `idle in transaction`, but two of them have only read data, and aren't blocking anyone.
 #
-# 1. Put the wait and the program into `cause_2`.
-# 2. End that program's session, and no other. PostgreSQL has two functions for that. `pg_cancel_backend(pid)` stops the
-#    statement that a session is running. `pg_terminate_backend(pid)` closes its connection.
+# 1. Put the wait event and the blocking program in `cause_2`.
+# 2. End that program's session, and no other. `select pg_cancel_backend(pid)` cancels the statement that a session is
+#    running. `select pg_terminate_backend(pid)` closes its connection. Which one do you need?
 
 # %% exercise="16.2"
 cause_2 = "?", "?"
 ### BEGIN SOLUTION
 cause_2 = "transactionid", "stocktake"
-pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity
+pizza.query("""select pg_terminate_backend(pid) from pg_stat_activity
   where application_name = 'stocktake'""")
 ### END SOLUTION
-pizza.table(WHO)
+pizza.query(SESSIONS)
 
 # %% check="16.2"
 lab.check("16.2")
 
 # %% [markdown]
-# All the tills were waiting, and none of them was the problem. So don't look at who waits: follow `blocked_by` until you
-# get to a session that nobody blocks.
+# All the tills were waiting, but none of them was the cause. Follow `blocked_by` until you reach a session that isn't
+# blocked itself.
 #
-# A restart would have "helped", too. But it would have thrown out everybody, and you'd never have found the cause.
+# A reboot would have worked, too. But it would have disconnected every client, and you'd never have found the cause.
 
 # %% [markdown] tags=["instructor"]
-# **16.2, 8 minutes.** Ask what the usual reasons are: a debugger at a breakpoint, a call to another service in the
-# middle of a transaction, a query window that somebody left open over lunch.
+# **16.2.** Ask for the usual reasons: a debugger at a breakpoint, a call to another service in the middle of a
+# transaction, or a query window left open over lunch.
 
 # %% [markdown]
-# ## 3 · A line at every till
+# ## 3 · A row that everyone updates
 #
-# The tills get new software. The boss wants to see the day's takings (the money that has come in) at any moment, so
-# each sale adds its price to **one row**. Here's the program. `pay()` waits until the customer has found their card and
-# paid: a tenth of a second.
+# The tills get new software. The owner wants a running total of the day's sales, so each sale adds its price to the
+# **single row** of the table `takings`. Here is the code. `pay()` waits for the customer's card, which takes 0.1 seconds.
 
 
 # %%
@@ -200,7 +210,7 @@ def sell(session, price, pay):
 
 
 # %% [markdown]
-# **Predict.** With one till, that's almost 10 pizzas a second. How many will it be with six?
+# **Predict.** One till sells almost 10 pizzas per second. How many do six tills sell?
 #
 # - **a** still 10
 # - **b** about 30
@@ -214,25 +224,23 @@ choice = "a"
 lab.predict("16.3", choice)
 
 # %%
-PACE = """select round(count(*) / 5.0, 1) as pizzas_a_second from orders
+THROUGHPUT = """select round(count(*) / 5.0, 1) as pizzas_per_second from orders
 where at > clock_timestamp() - interval '5 seconds'"""
-pizza.incident(3, seed=16, till=sell)
-lab.load("pizza-1", minutes=0.12)
-print()
-pizza.table(WHO)
-print()
-pizza.table(PACE)
+pizzeria.start_incident(3, seed=16, till=sell)
+lab.plot_load("pizza-1", minutes=0.12)
+print(pizza.query(SESSIONS))
+print(pizza.query(THROUGHPUT))
+lab.reveal("16.3")
 
 # %% [markdown]
-# ### 16.3 Get them moving
+# ### 16.3 Hold the lock briefly
 #
-# It's the same wait as before, but this time there's nobody to throw out: the one in front is a till, too, and a
-# different one each time you look. What has to change is the program.
+# It's the same wait event as before, but ending a session won't help: the tills take turns blocking each other. You have
+# to change the code.
 #
 # 1. Name the cause in `cause_3`.
-# 2. Change `sell` so that the tills hardly ever wait for each other. `pizza.deploy` gives it to the running tills, as
-#    often as you like.
-# 3. The boss is watching: `takings` must match the orders at any moment, and every customer has to pay.
+# 2. Change `sell` so that the tills rarely wait for each other. `pizzeria.deploy` installs it on the running tills.
+# 3. `takings` must always match the orders, and every customer has to pay before their order is stored.
 
 # %% exercise="16.3"
 cause_3 = "?", "?"
@@ -257,27 +265,28 @@ def sell(session, price, pay):
 
 
 ### END SOLUTION
-pizza.deploy(till=sell)
+pizzeria.deploy(till=sell)
 
 # %% check="16.3"
 lab.check("16.3")
 
 # %%
 time.sleep(5)
-pizza.table(PACE)
+pizza.query(THROUGHPUT)
 
 # %% [markdown]
-# A row is locked from the `update` to the end of the transaction. So anything slow belongs **before** the transaction,
-# and the row that everybody wants comes **last**. More tills would only have made the line longer.
+# A row stays locked from the `update` until the end of the transaction. So do slow work **before** the transaction, and
+# update the busiest row **last**. More tills would only have made the lock queue longer.
 
 # %% [markdown] tags=["instructor"]
-# **16.3, 10 minutes.** There are other good answers: several rows for the takings, of which each sale picks one, or no
-# row at all and a `sum` when the boss asks. Ask which they'd choose for a thousand tills.
+# **16.3.** There are other good answers: spread the total over several rows, or compute a `sum` when the owner asks. Ask
+# which they'd choose for a thousand tills.
 
 # %% [markdown]
-# ## 4 · Minutes behind
+# ## 4 · Inserts that fall behind
 #
-# The scooters report where they are, a hundred positions at a time. This program stores them:
+# The delivery scooters report their positions, a hundred at a time. The program `scooters` stores them with this
+# function. Its connection is in autocommit mode, so each statement is committed separately.
 
 
 # %%
@@ -287,12 +296,10 @@ def save(session, positions):
 
 
 # %% [markdown]
-# The connection is in autocommit mode: each statement is committed by itself.
-#
 # **Predict.** What does `save` spend most of its time on?
 #
 # - **a** writing the rows
-# - **b** waiting until the storage has confirmed a commit
+# - **b** waiting for storage to confirm each commit
 # - **c** waiting for the other scooters
 
 # %% predict="16.4"
@@ -303,14 +310,15 @@ choice = "b"
 lab.predict("16.4", choice)
 
 # %%
-pizza.incident(4, seed=16, scooters=save)
-lab.load("pizza-1", minutes=0.12)
+pizzeria.start_incident(4, seed=16, scooters=save)
+lab.plot_load("pizza-1", minutes=0.12)
+lab.reveal("16.4")
 
 # %% [markdown]
-# ### 16.4 Wait once
+# ### 16.4 Commit less often
 #
-# Name the cause in `cause_4`. Then change `save` so that it waits **once** for a hundred positions, not a hundred times.
-# Don't lose any.
+# Name the cause in `cause_4`. Then change `save` so that it waits only **once** for a hundred positions, and still stores
+# all of them.
 
 # %% exercise="16.4"
 cause_4 = "?", "?"
@@ -332,27 +340,27 @@ def save(session, positions):
 
 
 ### END SOLUTION
-pizza.deploy(scooters=save)
+pizzeria.deploy(scooters=save)
 
 # %% check="16.4"
 lab.check("16.4")
 
 # %% [markdown]
-# On Aurora, `XactSync` means that a session waits until the storage has confirmed its commit [7.49]. The storage has
-# six copies in three AZs, and four of them have to answer [1.4]. A faster instance doesn't make that trip any shorter.
-# What helps is making it less often.
+# `XactSync` means that a session is waiting for Aurora's storage to confirm its commit [7.49]. Four of the six copies,
+# which are spread over three Availability Zones, have to respond [1.4]. A faster instance doesn't shorten that round
+# trip, so commit less often.
 
 # %% [markdown]
-# ## 5 · Nobody can order
+# ## 5 · A schema change blocks everyone
 #
-# The accountant's report reads all orders, and takes hours. It only reads, and the tills never noticed. Then somebody
-# started a **migration**: a new column for `orders`, which takes no more than a moment.
+# The accountant's report reads all orders, and runs for hours. That has never bothered the tills. Then somebody starts a
+# **migration** that adds a column to `orders`, which normally takes a moment.
 #
-# **Predict.** The migration has to wait for the report. What about the tills?
+# **Predict.** The migration has to wait for the report. What happens to the tills?
 #
-# - **a** they keep selling: reading doesn't block writing
-# - **b** they wait for the report
-# - **c** they wait for the migration, although it hasn't even begun
+# - **a** they keep selling, because reads don't block writes
+# - **b** they are blocked by the report
+# - **c** they are blocked by the migration, even though it is only waiting
 
 # %% predict="16.5"
 choice = "?"
@@ -362,25 +370,25 @@ choice = "c"
 lab.predict("16.5", choice)
 
 # %%
-pizza.incident(5, seed=16)
-lab.load("pizza-1", minutes=0.12)
-print()
-pizza.table(WHO)
+pizzeria.start_incident(5, seed=16)
+lab.plot_load("pizza-1", minutes=0.12)
+print(pizza.query(SESSIONS))
+lab.reveal("16.5")
 
 # %% [markdown]
-# ### 16.5 Try, and step aside
+# ### 16.5 Migrate with a lock timeout
 #
-# 1. Name the cause in `cause_5`. Careful: who are the tills waiting for?
-# 2. Let people order again. The report must go on: it has been running for hours.
-# 3. The new column is needed tonight: `alter table orders add column gift boolean`. The report takes a short break now
-#    and then. So try, give up **after a moment**, and try again.
+# 1. Name the cause in `cause_5`. Which program is blocking the tills?
+# 2. Unblock the tills, without ending the report.
+# 3. Add the column yourself: `alter table orders add column gift boolean`. The report releases its lock now and then, so
+#    retry in a loop, and keep each attempt short.
 #
-# Run `set lock_timeout = '300ms'` first, and any statement in that session gives up after waiting that long for a lock.
-# In Python, that's the error `psycopg.errors.LockNotAvailable`.
+# After `set lock_timeout = '300ms'`, a statement fails if it waits that long for a lock. The setting only applies to its
+# own session, so use `session.execute("...")`. In Python, the error is `psycopg.errors.LockNotAvailable`.
 
 # %% exercise="16.5"
 cause_5 = "?", "?"
-session = psycopg.connect(host=pizza.about()["Endpoint"], autocommit=True)
+session = psycopg.connect(host=pizza.describe()["Endpoint"], autocommit=True)
 ### BEGIN SOLUTION
 cause_5 = "relation", "migration"
 session.execute("""select pg_cancel_backend(pid) from pg_stat_activity
@@ -391,7 +399,7 @@ while True:
         session.execute("alter table orders add column gift boolean")
         break
     except psycopg.errors.LockNotAvailable:
-        print("Not now.")
+        print("The table is still locked. Retrying.")
         time.sleep(0.5)
 ### END SOLUTION
 session.close()
@@ -400,46 +408,31 @@ session.close()
 lab.check("16.5")
 
 # %% [markdown]
-# Locks are given out in order. The migration needs the table to itself, so it waits for the report, and whoever comes
-# after it waits behind it, even if they'd get along with the report. That's how a statement that takes a millisecond
-# can stop a whole company.
+# Sessions wait for a lock in order, in a **lock queue**. The migration needs an exclusive lock, so it waits for the
+# report. Every later statement waits behind the migration, even if it has no conflict with the report. That's how a tiny
+# schema change can cause an outage.
 
 # %% [markdown] tags=["instructor"]
-# **16.5, 12 minutes.** This one hits the careful teams, who test their migrations: on a test database, there's no
-# accountant. Ask whether their migration tool sets a `lock_timeout`.
+# **16.5.** This also happens to teams that test their migrations, because a test database has no long reports. Ask
+# whether their migration tool sets a `lock_timeout`.
 
 # %% [markdown]
-# ## What to take away
+# ## If you have time: end idle transactions automatically
 #
-# | most of the load is | it's probably | what helps |
-# |---|---|---|
-# | `CPU` | a statement that reads far too much | the index it needs, built `concurrently` |
-# | `Lock: transactionid`, and the one in front is idle | a forgotten transaction | end that session |
-# | `Lock: transactionid`, and the one in front keeps changing | a row that everybody wants | lock it last, and briefly |
-# | `IO: XactSync` | a commit for each row | one for many rows |
-# | `Lock: relation` | a change to a table, waiting in line | cancel it, and try again with a `lock_timeout` |
+# (Otherwise, skip to "The whole evening".) Tonight, the program from 16.2 will leave its transaction open again, while
+# you're asleep. By default, Aurora only ends it after 24 hours [7.51].
 #
-# Three questions, always in this order: What is it waiting for? Who's in front? What's the smallest thing that helps?
+# ### 16.6 Set a timeout
 #
-# To practice, begin an incident again with another `seed`. In the first two, another program may be the cause.
-
-# %% [markdown]
-# ## If you have time: sleep well
-#
-# (If you don't, skip to "The whole evening".) Tonight, the program from 16.2 will forget its transaction again, and nobody's
-# there to end it. Aurora would do it by itself, but only after 24 hours [7.51].
-#
-# ### 16.6 Let PostgreSQL end it
-#
-# Have PostgreSQL end it after 2 seconds. The setting is `idle_in_transaction_session_timeout`, and each program signs
-# in as a database user with the same name: `alter role NAME set SETTING = '2s'`. The two programs that are only reading
-# still need their time.
+# Make PostgreSQL end that transaction after 2 seconds, with the setting `idle_in_transaction_session_timeout`. Each
+# program logs in as a database user of the same name, so use `alter role NAME set SETTING = '2s'`. The other programs
+# must not be affected.
 
 # %% exercise="16.6"
 ### BEGIN SOLUTION
-pizza.ask("alter role stocktake set idle_in_transaction_session_timeout = '2s'")
+pizza.query("alter role stocktake set idle_in_transaction_session_timeout = '2s'")
 ### END SOLUTION
-pizza.night(seed=16)
+pizzeria.start_unattended_incident(seed=16)
 
 # %% check="16.6"
 lab.check("16.6")
@@ -447,34 +440,75 @@ lab.check("16.6")
 # %% [markdown]
 # ## The whole evening
 #
-# Before you close: here's all of it in one plot. Can you tell the incidents apart by their colors?
+# Here are all the incidents in one plot. Can you tell them apart by their wait events?
+#
+# For more practice, start incident 1 or 2 again with another `seed`. A different program may be the cause.
 
 # %%
-lab.load("pizza-1", minutes=60)
+lab.plot_load("pizza-1", minutes=60)
 
 # %% [markdown]
 # ## Clean up
+#
+# This stops the clients, and deletes the cluster. It skips the final snapshot: never do that in production.
 
 # %%
-pizza.close_pizzeria()
+pizzeria.tear_down()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - Ask what the sessions are waiting for, who is blocking them, and what the smallest fix is.
+# - High `CPU` often means a missing index. Build it `concurrently`.
+# - `Lock: transactionid` is a row lock. End the blocker if it's idle; otherwise, hold the lock for less time.
+# - `IO: XactSync` means many commits. Write more rows per transaction.
+# - `Lock: relation` often means a waiting schema change. Cancel it, and retry with a `lock_timeout`.
+
+# %% [markdown]
+# ## Commands for work
+#
+# Turn on Performance Insights, and list the top wait events and statements of the last five minutes:
+#
+# ```sh
+# instance=pizza-1
+# aws rds modify-db-instance --db-instance-identifier "$instance" --enable-performance-insights \
+#   --apply-immediately
+# aws rds wait db-instance-available --db-instance-identifier "$instance"
+#
+# resource=$(aws rds describe-db-instances --db-instance-identifier "$instance" \
+#   --query 'DBInstances[0].DbiResourceId' --output text)
+# now=$(date +%s)
+# for group in db.wait_event db.sql_tokenized; do
+#   aws pi describe-dimension-keys --service-type RDS --identifier "$resource" --metric db.load.avg \
+#     --start-time $((now - 300)) --end-time "$now" --group-by "Group=$group,Limit=5"
+# done
+# ```
+#
+# Then find the blocker. End it with `select pg_terminate_backend(PID)`, or cancel its statement with
+# `select pg_cancel_backend(PID)`.
+#
+# ```sql
+# select pid, application_name, state, wait_event, pg_blocking_pids(pid) as blocked_by,
+#   now() - xact_start as transaction_age, left(query, 60) as query
+# from pg_stat_activity where backend_type = 'client backend' order by xact_start;
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | sessions that wait for locks, and who blocks them | the pizzeria's programs | your own |
+# | sessions that wait for locks, and their blockers | the pizzeria's programs | your own programs |
 # <!-- held by test_idle_transaction_blocks_tills_until_terminated_or_timed_out, test_ddl_behind_report_stalls_tills_unless_it_has_lock_timeout | test_deploy_replaces_running_till_and_rejects_broken_versions, test_tear_down_stops_programs_even_after_cluster_was_deleted -->
-# | the load, from a look at the sessions every second | Performance Insights, behind the same API | its console, which is CloudWatch Database Insights now [13.16] |
+# | the load, sampled once a second | Performance Insights, behind the same API | its console, which is now CloudWatch Database Insights [13.16] |
 # <!-- held by test_lock_wait_appears_in_db_load_by_statement_and_wait_event | test_lock_wait_appears_in_db_load_by_statement_and_wait_event -->
-# | an index that's built while others write | all instances share your machine's CPU | an instance class has its own |
+# | an index that is built while others write | all instances share your machine's CPU | each instance has its own CPUs |
 # <!-- held by test_concurrent_index_fixes_seq_scan_without_stopping_tills | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
-# | a commit that waits for four of six log copies | the copies are on this machine, and PostgreSQL calls this wait `SyncRep` | three AZs, and the time it takes to reach them |
+# | a commit that waits for four of six log copies | the copies are on this machine, and PostgreSQL calls this wait `SyncRep` | three Availability Zones, and the latency between them |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->
 
 # %% [markdown]
 # ## One more question
 #
-# Think of the last time that a database of yours was slow. What did you do first, and do you know what it was waiting
-# for?
+# Think of the last time one of your databases was slow. What did you do first, and do you know what it was waiting for?

@@ -30,11 +30,11 @@ RECONNECT_TIMEOUT_SECONDS = 5.0
 """How long to wait for disconnected tills to reconnect."""
 ERROR_REPORT_SECONDS = 0.5
 """The time that a disconnected program needs to reconnect and record its error."""
-RETRY_ADVICE = "To start over, run the cell with `pizza.incident` again, and then your answer."
+RETRY_ADVICE = "To start over, run the cell that starts the incident, and then your answer."
 PROGRAMS = (*PROGRAM_USERS, MIGRATION_PROGRAM)
-EXPECTED_CAUSE = "The wait that makes up most of the load, and the program behind it: two words."
+EXPECTED_CAUSE = "Two words: the wait event with the most load, and the program that causes it."
 
-START_INCIDENT_2_CODE = "pizza.incident(2, seed=16)\n"
+START_INCIDENT_2_CODE = "pizzeria.start_incident(2, seed=16)\n"
 WITH_TRANSACTION_CODE = "with session.transaction():"
 
 
@@ -67,9 +67,9 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
     if not rows or rows[0][0] != number:
         raise Mistake(
             "other-incident",
-            "A different incident is in progress at the pizzeria, or none is.",
+            "This exercise's incident isn't in progress.",
             f"Incident {number}.",
-            f"Run the cell with `pizza.incident({number}, ...)` again, and then your answer.",
+            f"Run the cell with `pizzeria.start_incident({number}, ...)` again, and then your answer.",
         )
     ((_, seed, instance_classes, started_at, ended_by),) = rows
     time.sleep(ERROR_REPORT_SECONDS)
@@ -82,8 +82,7 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
             "closed",
             "None of the tills is connected.",
             "The tills keep selling while you work.",
-            "Has the kernel been restarted? The programs run in the kernel, and stop when it does. "
-            + RETRY_ADVICE,
+            "The programs run in the notebook's kernel, so they stop if it restarts. " + RETRY_ADVICE,
         )
     return ActiveIncident(
         number, choose_culprit(number, seed), instance_classes, from_epoch(started_at), ended_by
@@ -103,9 +102,9 @@ def verify_cause(region: RegionView, incident: ActiveIncident, evidence: Evidenc
             "not-named",
             f"`{variable}` is {str(answer)[:80]}.",
             EXPECTED_CAUSE,
-            "`lab.load` shows the wait, and `pizza.table(WHO)` the programs."
+            "The plot shows the wait event, and `pizza.query(SESSIONS)` lists the programs."
             if incident.number > 1
-            else "The plot shows the wait, and the list below it the statement with the most load.",
+            else "The plot shows the wait event, and the list below it shows the statement with the most load.",
         )
     seen = f"`{variable}` is {' and '.join(str(part).strip()[:60] for part in parts)}."
     terms = [str(term).rpartition(":")[2].strip().lower() for term in parts]
@@ -115,9 +114,9 @@ def verify_cause(region: RegionView, incident: ActiveIncident, evidence: Evidenc
         raise Mistake(
             "other-wait",
             seen,
-            "The wait that makes up most of the load.",
-            "Look at the legend of the plot: the largest area counts. Use the second word, as `transactionid` in "
-            "`Lock: transactionid`. If the plot is old, run its cell again.",
+            "The wait event with the most load.",
+            "Find the largest area in the plot, and use its name from the legend. For `IO: DataFileRead`, for "
+            "example, that would be `DataFileRead`.",
         )
     program = (
         _find_program_by_pid(region, int(program_or_pid))
@@ -134,9 +133,9 @@ def verify_cause(region: RegionView, incident: ActiveIncident, evidence: Evidenc
         raise Mistake(
             "other-program",
             f"{seen} That session belongs to {program}." if program_or_pid.isdecimal() else seen,
-            "The program that all the others wait for, or that causes the load.",
-            "With locks, `blocked_by` says whom the others are waiting for. Without locks, it's the program whose "
-            "statement has the most load.",
+            "The program that blocks the others, or that causes the load.",
+            "For a lock, `blocked_by` shows which session is blocking the others. Otherwise, look for the program "
+            "whose statement has the most load.",
         )
     return wait_events[wait_event]
 
@@ -173,13 +172,13 @@ def require_instances_unchanged(region: RegionView, incident: ActiveIncident) ->
             "another-instance",
             f"There's a new instance: {format_names(added)}.",
             "Only the original instances.",
-            "A reader takes no writes, and none of this load moves to it by itself. Delete it: it costs money.",
+            "A reader can't take writes, and no load moves to it automatically. Delete it, because it costs money.",
         )
     if classes.items() - incident.instance_classes.items():
         raise Mistake(
             "bigger",
             f"The instances are {format_names(f'{name} ({size})' for name, size in classes.items())}.",
-            f"The class they had: {format_names(incident.instance_classes.values())}.",
+            f"Their original class: {format_names(incident.instance_classes.values())}.",
             "Hardware isn't the problem here. Change the class back. " + RETRY_ADVICE,
         )
     ((server_start_epoch,),) = query_writer(
@@ -190,7 +189,7 @@ def require_instances_unchanged(region: RegionView, incident: ActiveIncident) ->
             "restarted",
             "The writer was restarted during the incident.",
             "The writer keeps running.",
-            "A restart cuts off everybody, and the cause comes back with the program. " + RETRY_ADVICE,
+            "A reboot disconnects every client, and doesn't fix the cause. " + RETRY_ADVICE,
         )
 
 
@@ -208,10 +207,9 @@ def require_no_program_errors(region: RegionView) -> None:
         program, error = next(iter(errors.items()))
         raise Mistake(
             "harmed",
-            f"Errors in {format_names(errors)}. {program} says: {error}",
+            f"Errors in {format_names(errors)}. {program} reports: {error}",
             "Only the program that caused the incident is affected.",
-            "Did your fix disconnect these programs, or does one of your functions sometimes fail? Errors stay "
-            "on record. " + RETRY_ADVICE,
+            "Errors from earlier attempts during this incident count, too. " + RETRY_ADVICE,
         )
 
 

@@ -16,45 +16,45 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
 
 @exercise(
     "16.2",
-    "Nothing moves",
+    "End the blocking session",
     leaves="",
     hints=[
-        "Which session appears in every other session's `blocked_by`, and isn't blocked itself?",
+        "Which pid appears in `blocked_by`, and belongs to a session that isn't blocked itself?",
         "It isn't running anything, so there's nothing to cancel. Its pid is in the first column.",
-        'Nearly all of it:\ncause_2 = "transactionid", "..."\n'
-        'pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
+        'Fill in the blanks:\ncause_2 = "transactionid", "..."\n'
+        'pizza.query("""select pg_terminate_backend(pid) from pg_stat_activity\n'
         '  where application_name = \'...\'""")',
     ],
     wrong={
         "still-there": Wrong(
-            _NAME_CAUSE + 'pizza.ask("""select pg_cancel_backend(pid) from pg_stat_activity\n'
+            _NAME_CAUSE + 'pizza.query("""select pg_cancel_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'stocktake\'""")\n',
             (
-                "Did you cancel the session? Canceling stops a statement, and this session isn't running one: close "
-                "its connection with `pg_terminate_backend`. If you did that, was it the right pid? Each time the "
-                "incident begins, the pids change: `pizza.table(WHO)` shows them."
+                "An idle session has no statement to cancel, so use `pg_terminate_backend`. The pids change whenever "
+                "the incident starts: `pizza.query(SESSIONS)` shows the current ones."
             ),
         ),
         "harmed": Wrong(
-            _NAME_CAUSE + 'pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
+            _NAME_CAUSE + 'pizza.query("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where state = \'idle in transaction\'""")\n',
             (
-                "The tills are selling again, but you've also disconnected a session that wasn't blocking anybody. "
-                "Run the cell with `pizza.incident` again, and end only the session that the tills are `blocked_by`."
+                "The tills are selling again, but a session that wasn't blocking anyone was disconnected, too. Start "
+                "the incident again, and end only the session that blocks the tills."
             ),
             START_INCIDENT_2_CODE,
         ),
         "restarted": Wrong(
-            _NAME_CAUSE + 'rds.reboot_db_instance(DBInstanceIdentifier="pizza-1")\npizza.settle()\n',
-            "A restart cuts off all the programs to get rid of one. Run the cell with `pizza.incident` again, and end "
-            "that one session.",
+            _NAME_CAUSE
+            + 'rds.reboot_db_instance(DBInstanceIdentifier="pizza-1")\npizza.wait_until_available()\n',
+            "A reboot disconnects all programs to get rid of one. Start the incident again, and end only that "
+            "program's session.",
             START_INCIDENT_2_CODE,
         ),
         "other-program": Wrong(
-            'cause_2 = "transactionid", "till"\npizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
+            'cause_2 = "transactionid", "till"\npizza.query("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'till\'""")\n',
-            "Follow `blocked_by`, from a till to the session that nobody blocks: the numbers are pids. (If you've "
-            "ended any other sessions, run the cell with `pizza.incident` again.)",
+            "Follow the pids in `blocked_by`, from a till to the session that isn't blocked. If you have already "
+            "ended other sessions, start the incident again.",
             START_INCIDENT_2_CODE,
         ),
     },
@@ -63,14 +63,12 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
     prediction=Prediction(
         "abc",
         "b",
-        "The plot counts sessions that have something to do [7.47]. This one has nothing to do, and it holds the rows "
-        "that all the others need.",
-        tempting="**c**. It has to do with a lock, so it must be in there somewhere. But it's the one that doesn't "
-        "wait.",
-        ask="What in your programs can stop between `begin` and `commit`?",
-        question="A plot shows a database's load: which sessions are active, and what they're waiting for. A "
-        "program has begun a transaction, changed some rows, and then forgotten about it. The tills need the "
-        "same rows. Where will you see the program's session in the plot?",
+        "The load only counts active sessions [7.47]. This one is idle, although it holds the locks that the others "
+        "need.",
+        tempting="**c**. It's involved in a lock conflict, but it's the one session that isn't waiting.",
+        ask="What can make your programs pause between `begin` and `commit`?",
+        question="A program has started a transaction, changed some rows, and never committed. Other clients need the "
+        "same rows. Where does the program's session appear in a plot of the database load?",
     ),
 )
 def check_blocking_session_ended(region: RegionView, evidence: Evidence) -> Passed:
@@ -81,10 +79,8 @@ def check_blocking_session_ended(region: RegionView, evidence: Evidence) -> Pass
     if count_sessions(region, incident.culprit):
         raise Mistake(
             "still-there",
-            f"The transaction of {incident.culprit} is still open, and the tills wait for it.",
+            f"The transaction of {incident.culprit} is still open, and is blocking the tills.",
             "That program's session is terminated.",
         )
     require_no_program_errors(region)
-    return Passed(
-        f"{wait_event}, because of {incident.culprit}. You ended one session, and nobody else lost theirs."
-    )
+    return Passed(f"{wait_event}, caused by {incident.culprit}. You ended that session, and no other.")

@@ -4,6 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.pizzeria_schema import TILLS
 from aurora_lab.course.scenarios.pizzeria_workloads import PAID_LATE_MESSAGE
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 from .common import (
     POLL_SECONDS,
@@ -20,6 +21,9 @@ from .common import (
 MAX_WAITING_TILLS = TILLS / 3
 """The highest accepted average of tills waiting for a lock. Some waits happen by chance."""
 
+ORDER_TIMEOUT_SECONDS = 5.0
+"""The time to wait for a new order. The tills store several a second."""
+
 _INSERT_ORDER = '    session.execute("insert into orders (price) values (%s)", [price])'
 _UPDATE_TAKINGS = '    session.execute("update takings set total = total + %s", [price])'
 _RESTART_INCIDENT = """
@@ -29,7 +33,7 @@ def sell(session, price, pay):
         pay()
         session.execute("insert into orders (price) values (%s)", [price])
 
-pizza.incident(3, seed=16, till=sell)
+pizzeria.start_incident(3, seed=16, till=sell)
 """
 
 
@@ -43,70 +47,67 @@ def sell(session, price, pay):
 {body}
 
 
-pizza.deploy(till=sell)
+pizzeria.deploy(till=sell)
 """
 
 
 @exercise(
     "16.3",
-    "A line at every till",
+    "Hold the lock briefly",
     leaves="",
     hints=[
-        "How long does a till keep the row with the takings locked, and what is it doing in the meantime?",
-        "A lock lasts until the end of its transaction. What doesn't have to be in the transaction?",
-        "Nearly all of it:\n"
+        "How long does a till keep the row in `takings` locked, and what does it do in the meantime?",
+        "A lock is held until the transaction ends. Which step doesn't have to be in the transaction?",
+        "Fill in the blank:\n"
         "def sell(session, price, pay):\n"
         "    pay()\n"
         "    with session.transaction():\n"
-        "        ...  # the order first, the takings last",
+        "        ...  # insert the order, and then update the total",
     ],
     wrong={
         "still-in-line": Wrong(
             _deploy_sell_code(WITH_TRANSACTION_CODE, _INSERT_ORDER, _UPDATE_TAKINGS, "    pay()"),
-            "The row with the takings is locked from the `update` until the transaction ends. Is `pay()` still in "
-            "between? Then move it out. If you have, did `pizza.deploy` say that the new version is in use?",
+            "The row is locked from the `update` until the transaction ends, so `pay()` must not run during that time. "
+            "Also check that `pizzeria.deploy` reported that the new version is in use.",
+        ),
+        "skipped-orders": Wrong(
+            _deploy_sell_code(WITH_TRANSACTION_CODE, "    pay()"),
+            "`sell` still has to insert the order, and commit it. Start the incident again, and then run your answer.",
+            _RESTART_INCIDENT,
         ),
         "books": Wrong(
             _deploy_sell_code("pay()", WITH_TRANSACTION_CODE, _INSERT_ORDER),
-            (
-                "Each sale has to store both the order and the takings, in one transaction. If your `sell` already "
-                "does, an earlier version may have caused the mismatch: run the cell with `pizza.incident` again, "
-                "and then your answer."
-            ),
+            "Each sale has to insert the order and update the total, in one transaction. A mismatch from an earlier "
+            "version remains, so start the incident again, and then run your answer.",
             _RESTART_INCIDENT,
         ),
         "paid-late": Wrong(
             _deploy_sell_code(WITH_TRANSACTION_CODE, _INSERT_ORDER, _UPDATE_TAKINGS, "pay()"),
-            (
-                "Does `sell` call `pay()` first? If it already does, an earlier version caused this, and errors stay "
-                "on record. Once `sell` is right, run the cell with `pizza.incident` again, and then your answer."
-            ),
+            "`sell` has to call `pay()` before it commits the order. Errors from an earlier version count, too, so "
+            "start the incident again, and then run your answer.",
             _RESTART_INCIDENT,
         ),
         "other-wait": Wrong(
             'cause_3 = "tuple", "till"\n',
-            "Look at the plot and its list: the largest area counts, and its second word is the wait. (A few "
-            "sessions may wait for a `tuple`, because they aren't even next in line for the row. That's not most of "
-            "the load.)",
+            "Use the wait event with the largest area in the plot. Sessions further back in the lock queue may wait "
+            "for a `tuple`, but they aren't most of the load.",
         ),
         "another-instance": Wrong(
-            'cause_3 = "transactionid", "till"\npizza.add("pizza-2")\n',
-            "A reader can't sell: it refuses every `insert`. And with a second writer, if there were one, the tills "
-            "would still need the same row. Delete `pizza-2`, and change `sell`.",
-            'pizza.remove("pizza-2")\n',
+            'cause_3 = "transactionid", "till"\npizza.add_instance("pizza-2")\n',
+            "A reader rejects every `insert`, so it can't help the tills. Delete the new instance, and change `sell`.",
+            'pizza.delete_instances("pizza-2")\n',
         ),
     },
     variables=("cause_3",),
     prediction=Prediction(
         "abc",
         "a",
-        "Only one till can hold the row, and it keeps it while its customer pays. The others wait, so six sell no "
-        "more than one.",
-        tempting="**c**. Six tills, six times as much. That's how they were sold.",
-        ask="Which row in your database does every request write to?",
-        question="Each sale adds its price to one row, the day's takings, and commits once the customer has "
-        "paid, a tenth of a second later. With one till, that's almost 10 pizzas a second. How many will it be "
-        "with six?",
+        "Only one till at a time can lock the row, and it holds the lock while its customer pays. So six tills sell "
+        "no more than one.",
+        tempting="**c**. People expect six clients to do six times the work.",
+        ask="Is there a row in your database that every request updates?",
+        question="Each sale updates the same row, and commits 0.1 seconds later, once the customer has paid. One "
+        "client sells almost 10 pizzas per second. How many do six clients sell?",
     ),
 )
 def check_lock_contention_fixed(region: RegionView, evidence: Evidence) -> Passed:
@@ -128,9 +129,14 @@ def check_lock_contention_fixed(region: RegionView, evidence: Evidence) -> Passe
             "Every customer pays before their order is stored.",
         )
     require_no_program_errors(region)
+    last_order = query_writer(region, query := "select max(id) from orders")
+    if not wait_until(lambda: query_writer(region, query) != last_order, ORDER_TIMEOUT_SECONDS, POLL_SECONDS):
+        raise Mistake(
+            "skipped-orders", "No order has been stored for several seconds.", "The tills keep selling."
+        )
     return Passed(
-        f"{wait_event}, because of the tills themselves. On average, {waiting:.1f} of {TILLS} wait now, and the "
-        "books are right."
+        f"{wait_event}, caused by the tills themselves. On average, {waiting:.1f} of {TILLS} are waiting now, and "
+        "the total matches the orders."
     )
 
 
@@ -142,8 +148,8 @@ def _require_takings_match_orders(region: RegionView) -> None:
     if total != sold:
         raise Mistake(
             "books",
-            f"The takings are {total or 0:,.0f}, and the orders add up to {sold or 0:,.0f}.",
-            "The same amount, at any moment.",
+            f"The total in `takings` is {total or 0:,.0f}, but the orders add up to {sold or 0:,.0f}.",
+            "The same amount, at all times.",
         )
 
 

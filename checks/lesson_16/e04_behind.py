@@ -25,7 +25,7 @@ def save(session, positions):
     {_FOR_EACH_POSITION}
     {_INSERT}
 
-pizza.incident(4, seed=16, scooters=save)
+pizzeria.start_incident(4, seed=16, scooters=save)
 """
 
 
@@ -39,18 +39,18 @@ def save(session, positions):
 {body}
 
 
-pizza.deploy(scooters=save)
+pizzeria.deploy(scooters=save)
 """
 
 
 @exercise(
     "16.4",
-    "Minutes behind",
+    "Commit less often",
     leaves="",
     hints=[
         "In autocommit mode, every statement is a transaction, and ends with a commit.",
-        "You've seen a block in `sell` that turns several statements into one transaction.",
-        "Nearly all of it:\n"
+        "`sell` used a `with` block to run several statements in one transaction.",
+        "Fill in the blanks:\n"
         "def save(session, positions):\n"
         "    with session.transaction():\n"
         "        ...  # the loop, as it was",
@@ -58,8 +58,8 @@ pizza.deploy(scooters=save)
     wrong={
         "still-single": Wrong(
             _deploy_save_code('session.execute("set synchronous_commit = off")', _FOR_EACH_POSITION, _INSERT),
-            "Each commit is one more trip to the storage. Put the whole loop into one transaction. If you have, did "
-            "`pizza.deploy` say that the new version is in use?",
+            "Each commit is a round trip to storage, so put the whole loop in one transaction. Also check that "
+            "`pizzeria.deploy` reported that the new version is in use.",
         ),
         "lost": Wrong(
             _deploy_save_code(
@@ -70,28 +70,27 @@ pizza.deploy(scooters=save)
         ),
         "no-commit": Wrong(
             _deploy_save_code('session.execute("begin")', _FOR_EACH_POSITION, _INSERT),
-            "Does `save` begin a transaction, and never commit it? If it already commits, an earlier version may "
-            "have left one open: `pizza.deploy` keeps the connections. Once `save` is right, run the cell with "
-            "`pizza.incident` again, and then your answer.",
+            "`save` has to commit each transaction that it starts. One that an earlier version left open stays open, "
+            "so start the incident again, and then run your answer.",
             _RESTART_INCIDENT,
         ),
         "unlogged": Wrong(
-            'pizza.ask("alter table positions set unlogged")\n'
+            'pizza.query("alter table positions set unlogged")\n'
             + _deploy_save_code(_FOR_EACH_POSITION, _INSERT),
-            "Now nobody waits for the storage, because nothing gets there: after a crash or a failover, the table is "
-            "empty. Undo it with `alter table positions set logged`, and put the loop into one transaction.",
-            'pizza.ask("alter table positions set logged")\n',
+            "An unlogged table is fast, but it is empty after a crash or a failover. Undo that with "
+            "`alter table positions set logged`, and put the loop in one transaction.",
+            'pizza.query("alter table positions set logged")\n',
         ),
     },
     variables=("cause_4",),
     prediction=Prediction(
         "abc",
         "b",
-        "In autocommit mode, each `insert` is a transaction, and each commit has to reach the storage before the next "
-        "row can follow.",
+        "In autocommit mode, each `insert` is a transaction, and each commit has to reach storage before the next "
+        "row is sent.",
         tempting="**a**. `save` does nothing but write rows.",
         ask="Does your framework commit after every statement? How would you find out?",
-        question="Scooters report where they are. For each position, `save` sends an `insert` to Aurora, in "
+        question="For each position of a scooter, `save` sends one `insert` to Aurora, in "
         "autocommit mode. What does it spend most of its time on?",
     ),
 )
@@ -104,9 +103,7 @@ def check_commits_batched(region: RegionView, evidence: Evidence) -> Passed:
         region, "select relpersistence::text from pg_class where oid = 'positions'::regclass"
     )
     if persistence != "p":
-        raise Mistake(
-            "unlogged", "The table `positions` is unlogged.", "A table that survives the writer's death."
-        )
+        raise Mistake("unlogged", "The table `positions` is unlogged.", "A table that survives a crash.")
     _require_new_positions(region)
     ((count, distinct, commits, expected_count),) = query_writer(
         region,
@@ -135,9 +132,7 @@ def check_commits_batched(region: RegionView, evidence: Evidence) -> Passed:
             "One commit for each call of `save`.",
         )
     require_no_program_errors(region)
-    return Passed(
-        f"{wait_event}, because of the scooters. {count} positions take {commits} commits now, not {count}."
-    )
+    return Passed(f"{wait_event}, caused by the scooters. {count} positions now take only {commits} commits.")
 
 
 def _require_new_positions(region: RegionView) -> None:
@@ -157,13 +152,12 @@ def _require_new_positions(region: RegionView) -> None:
         INSERT_TIMEOUT_SECONDS,
     ):
         raise Mistake(
-            "no-commit", f"{seen} All that time, the scooters have had a transaction open.", expected
+            "no-commit", f"{seen} The scooters have had a transaction open the whole time.", expected
         )
     require_no_program_errors(region)
     raise Mistake(
         "nothing-stored",
         seen,
         expected,
-        "Does `save` run its `insert`, with the positions as it gets them? Does it roll back? "
-        + RETRY_ADVICE,
+        "`save` has to insert the positions unchanged, and must not roll back. " + RETRY_ADVICE,
     )

@@ -17,24 +17,21 @@ MAX_QUEUE_SECONDS = 2.5
 """The longest that a session may wait behind the `alter table`."""
 
 _NAME_CAUSE = 'cause_5 = "relation", "migration"\n'
-_CANCEL_MIGRATION = """pizza.ask(\"\"\"select pg_cancel_backend(pid) from pg_stat_activity
+_CANCEL_MIGRATION = """pizza.query(\"\"\"select pg_cancel_backend(pid) from pg_stat_activity
   where application_name = 'migration'\"\"\")
 """
-_RESTART_INCIDENT = "pizza.incident(5, seed=16)\n"
+_RESTART_INCIDENT = "pizzeria.start_incident(5, seed=16)\n"
 
 
 @exercise(
     "16.5",
-    "Nobody can order",
+    "Migrate with a lock timeout",
     leaves="",
     hints=[
-        (
-            "Which session arrived last before everything stopped? Start there: nothing is lost if that one tries "
-            "again later."
-        ),
-        "`pg_cancel_backend(pid)` stops the migration's statement. Then run `alter table` yourself, in a session with "
-        "a `lock_timeout`, and in a loop.",
-        "Nearly all of it:\n"
+        "Which pid is in the tills' `blocked_by`? That session hasn't done any work yet, so it's safe to cancel.",
+        "`pg_cancel_backend(pid)` cancels the migration's statement. Then run `alter table` yourself, in a loop, in a "
+        "session with a `lock_timeout`.",
+        "Fill in the blanks:\n"
         "session.execute(\"set lock_timeout = '300ms'\")\n"
         "while True:\n"
         "    try:\n"
@@ -46,28 +43,25 @@ _RESTART_INCIDENT = "pizza.incident(5, seed=16)\n"
     wrong={
         "other-program": Wrong(
             'cause_5 = "relation", "accountant"\n',
-            "The tills got along with the report for hours, and they don't block each other. Who's in their "
-            "`blocked_by`? (If you've ended any other sessions, run the cell with `pizza.incident` again.)",
+            "The report ran for hours without blocking the tills. Which pid is in their `blocked_by`? If you have "
+            "already ended other sessions, start the incident again.",
         ),
         "report-lost": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION.replace("cancel", "terminate").replace("migration", "accountant"),
-            (
-                "The report has to start over, after hours of work. Run the cell with `pizza.incident` again, and "
-                "end only the session that can try again at no cost."
-            ),
+            "The report has lost hours of work. Start the incident again, and cancel only the session that hasn't "
+            "done any work yet.",
             _RESTART_INCIDENT,
         ),
         "no-column": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION,
-            "People can order again. Now for the column: run `alter table` in a session with a short `lock_timeout`, "
-            "again and again, until it gets through.",
+            "The tills are selling again. Now add the column: run `alter table` in a session with a short "
+            "`lock_timeout`, and retry until it succeeds.",
             _RESTART_INCIDENT,
         ),
         "queued-again": Wrong(
-            _NAME_CAUSE + _CANCEL_MIGRATION + 'pizza.ask("alter table orders add column gift boolean")\n',
-            "While `alter table` waits, it blocks everybody, as the migration did. Did it have a short "
-            "`lock_timeout`, set in the same session? (Each `pizza.ask` is a new one.) Run the cell with "
-            "`pizza.incident` again, and then your answer.",
+            _NAME_CAUSE + _CANCEL_MIGRATION + 'pizza.query("alter table orders add column gift boolean")\n',
+            "While `alter table` waits, it blocks everyone else. It needs a short `lock_timeout` in the same session, "
+            "and each `pizza.query` opens a new one. Start the incident again, and then run your answer.",
             _RESTART_INCIDENT,
         ),
     },
@@ -76,10 +70,12 @@ _RESTART_INCIDENT = "pizza.incident(5, seed=16)\n"
     prediction=Prediction(
         "abc",
         "c",
-        "Locks are given out in order. The migration is next, and it needs the table to itself, so everybody queues "
-        "behind it.",
-        tempting="**a**. It's what everybody has learned about PostgreSQL, and it's true: the report blocks nobody.",
+        "Locks are granted in order. The migration is first in the lock queue, and needs an exclusive lock, so "
+        "everyone else waits behind it.",
+        tempting="**a**. It's true that reads don't block writes: the report alone blocks nobody.",
         ask="What would your migration tool have done here?",
+        question="A report has been reading a table for hours. A migration that adds a column to that table has to "
+        "wait for it. What happens to clients that insert into the table?",
     ),
 )
 def check_lock_queue_cleared(region: RegionView, evidence: Evidence) -> Passed:
@@ -90,9 +86,9 @@ def check_lock_queue_cleared(region: RegionView, evidence: Evidence) -> Passed:
     if count_sessions(region, incident.culprit):
         raise Mistake(
             "still-queuing",
-            "The migration is still waiting, and so is everybody behind it.",
+            "The migration is still waiting, and so is everyone behind it.",
             "The migration's statement is canceled.",
-            "`select pg_cancel_backend(PID)` ends a session's statement. `pizza.table(WHO)` shows the pid.",
+            "`select pg_cancel_backend(PID)` cancels a session's statement. `pizza.query(SESSIONS)` shows the pid.",
         )
     if not count_sessions(region, REPORT_PROGRAM) or REPORT_PROGRAM in errors_by_program(region):
         raise Mistake("report-lost", "The accountant's report was ended.", "The report keeps running.")
@@ -107,10 +103,10 @@ def check_lock_queue_cleared(region: RegionView, evidence: Evidence) -> Passed:
     if longest > MAX_QUEUE_SECONDS:
         raise Mistake(
             "queued-again",
-            f"`orders` got its column, and once more, everybody queued behind it: for {longest:.0f} s.",
+            f"The column was added, but the tills waited in the lock queue for {longest:.0f} s.",
             "Nobody waits for longer than a moment.",
         )
     return Passed(
-        f"{wait_event}, because of the {incident.culprit}. The column is there, the report is still running, "
-        "and nobody had to queue for it."
+        f"{wait_event}, caused by the {incident.culprit}. The column was added, the report is still running, "
+        "and nobody had to wait long."
     )

@@ -12,42 +12,41 @@ from .common import (
 
 def _set_timeout_code(target: str, value: str = "2s") -> str:
     return (
-        f"pizza.ask(\"alter {target} set idle_in_transaction_session_timeout = '{value}'\")\n"
-        "pizza.night(seed=16)\n"
+        f"pizza.query(\"alter {target} set idle_in_transaction_session_timeout = '{value}'\")\n"
+        "pizzeria.start_unattended_incident(seed=16)\n"
     )
 
 
 def _reset_timeout_code(target: str) -> str:
-    return f'pizza.ask("alter {target} reset idle_in_transaction_session_timeout")\n'
+    return f'pizza.query("alter {target} reset idle_in_transaction_session_timeout")\n'
 
 
 @exercise(
     "16.6",
-    "Sleep well",
+    "Set a timeout",
     hints=[
-        "The setting belongs to one user: the one whose program forgets to end its transaction.",
+        "Set the timeout for just one user: the one whose program leaves its transaction open.",
         "In 16.2 you found out which program that is. Its user has the same name.",
-        "Nearly all of it: `pizza.ask(\"alter role ... set idle_in_transaction_session_timeout = '2s'\")`",
+        "Fill in the blank: `pizza.query(\"alter role ... set idle_in_transaction_session_timeout = '2s'\")`",
     ],
     wrong={
         "woken": Wrong(
             _set_timeout_code("role till"),
-            "Before the night begins, is the timeout set for the user of the forgetful program? Is it as short "
-            "as 2 seconds? (The tills don't need one: they never forget.)",
+            "Set a timeout of 2 seconds for the user of the program that leaves its transaction open. Do that "
+            "before the cell's last line.",
             _reset_timeout_code("role till"),
         ),
         "harmed": Wrong(
             _set_timeout_code("database pizza"),
-            "Does the setting apply to other users, too? If you've set it for the database, take that back with `alter "
-            "database pizza reset idle_in_transaction_session_timeout`; for another user, it's `alter role NAME "
-            "reset all`. Then run your answer again.",
+            "The timeout must not apply to other users. To remove it from the database, use `alter database pizza "
+            "reset all`. To remove it from a user, use `alter role NAME reset all`. Then run your answer again.",
             _reset_timeout_code("database pizza"),
         ),
         "no-night": Wrong(
-            "pizza.ask(\"alter role stocktake set idle_in_transaction_session_timeout = '2s'\")\n"
+            "pizza.query(\"alter role stocktake set idle_in_transaction_session_timeout = '2s'\")\n"
             + START_INCIDENT_2_CODE,
-            "Run your whole answer cell, down to `pizza.night`, and no `pizza.incident` after it: that resets the "
-            "users' settings.",
+            "Run your whole answer cell, including its last line. Don't start another incident after it, because "
+            "that resets the users' settings.",
         ),
     },
 )
@@ -56,8 +55,8 @@ def check_idle_transaction_timeout(region: RegionView, _evidence: Evidence) -> P
     if not query_writer(region, "select 1 from incidents where ended_by is not null"):
         raise Mistake(
             "no-night",
-            "The night hasn't begun.",
-            "A night that you sleep through: `pizza.night(seed=16)`.",
+            "The unattended incident hasn't run.",
+            "A run of `pizzeria.start_unattended_incident(seed=16)`.",
         )
     incident = require_incident(region, 2)
     require_instances_unchanged(region, incident)
@@ -65,14 +64,14 @@ def check_idle_transaction_timeout(region: RegionView, _evidence: Evidence) -> P
         raise Mistake(
             "by-hand",
             f"The session of {incident.culprit} was ended, but not by a timeout: {incident.ended_by}",
-            "PostgreSQL ends the session by itself, within a few seconds.",
-            "Did you end it yourself? Tonight, you're asleep.",
+            "PostgreSQL ends the session automatically, within a few seconds.",
+            "Don't end the session yourself. Let the timeout do it.",
         )
     if not incident.ended_by:
         raise Mistake(
             "woken",
-            f"The transaction of {incident.culprit} was still open when the phone rang.",
-            "PostgreSQL ends the transaction by itself, within a few seconds.",
+            f"The transaction of {incident.culprit} was still open at the end of the test.",
+            "PostgreSQL ends the transaction automatically, within a few seconds.",
         )
     require_no_program_errors(region)
-    return Passed(f"PostgreSQL ended the transaction of {incident.culprit} by itself, and no other.")
+    return Passed(f"PostgreSQL ended the transaction of {incident.culprit} automatically, and no other.")

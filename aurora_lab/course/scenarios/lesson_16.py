@@ -79,14 +79,16 @@ class PizzeriaScenario(Scenario):
             for program in self._start_programs(2, seed, {}, keep_settings=True)
             if not program.reconnects
         )
-        print_line(f"Good night. {blocker.program} leaves its transaction open, and all the tills wait.")
+        print_line(f"{blocker.program} has left its transaction open, and all the tills are blocked.")
         started_at = time.monotonic()
         ended = wait_until(lambda: not blocker.is_alive(), NIGHT_SECONDS, 0.05)
         blocked_seconds = time.monotonic() - started_at
         time.sleep(COMPLAINT_SECONDS * load_factor())
         self.cluster.query("update incidents set ended_by = %s", blocker.error)
         if ended:
-            print_line(f"After {blocked_seconds:.0f} seconds, the tills are selling again. PostgreSQL says:")
+            print_line(
+                f"After {blocked_seconds:.0f} seconds, the tills are selling again. PostgreSQL reports:"
+            )
             print_line(blocker.error)
         else:
             print_line(f"After {blocked_seconds:.0f} seconds, the tills are still waiting. The phone rings.")

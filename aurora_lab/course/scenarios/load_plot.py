@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
+from itertools import cycle
 from typing import Any
 
 from aurora_lab.course.output import print_line
+from aurora_lab.course.views import plot_style
 
 MAX_WAIT_EVENTS, MAX_STATEMENTS = 6, 5
 MAX_STATEMENT_CHARS = 90
@@ -13,12 +15,14 @@ LONG_PLOT_SECONDS = 300.0
 """A plot that covers more than this many seconds is labeled in minutes."""
 CPU = "CPU"
 COLORS_BY_WAIT_TYPE = {
-    CPU: ("#2f7d32",),
-    "IO": ("#3866b6", "#7f9fd4", "#b9c9e8"),
-    "Lock": ("#c4622d", "#e39a6f", "#7d3d1b", "#f0c4a8"),
+    CPU: ("#009e73",),
+    "IO": ("#56b4e9", "#0072b2", "#b9dcf2"),
+    "Lock": ("#e69f00", "#d55e00", "#f5d699", "#f0b48a"),
 }
-OTHER_COLORS = ("#6b7280", "#a3a9b3", "#3f4550", "#cfd3d9")
+OTHER_COLORS = ("#a3a9b3", "#cfd3d9", "#7d8490", "#e8eaed")
 """Grays for all other wait types, so that CPU, storage waits and lock waits stand out by their color."""
+WAIT_HATCHES = ("///", "...", "xxx", "\\\\\\", "ooo", "---")
+"""One for each wait event in a plot, so that it can be read without color. The CPU has none."""
 
 
 def show_database_load(instance: str, minutes: float) -> None:
@@ -67,7 +71,7 @@ def show_database_load(instance: str, minutes: float) -> None:
         },
     )
     names = [key["Dimensions"]["db.wait_event.name"] for key in response["PartitionKeys"]]
-    print_line("load  mostly            statement")
+    print_line("load  top wait event    statement")
     for key in response["Keys"]:
         _, top_wait = max(zip(key["Partitions"], names, strict=True))
         statement = " ".join(key["Dimensions"]["db.sql_tokenized.statement"].split())
@@ -75,8 +79,6 @@ def show_database_load(instance: str, minutes: float) -> None:
 
 
 def _plot_load(name: str, by_wait: list[dict[str, Any]], end: datetime) -> None:
-    import matplotlib.pyplot as plt  # noqa: PLC0415
-
     # Stack the CPU at the bottom, and the waits above it.
     by_wait = sorted(by_wait, key=lambda item: item["Key"]["Dimensions"]["db.wait_event.name"] != CPU)
     offsets = [(point["Timestamp"] - end).total_seconds() for point in by_wait[0]["DataPoints"]]
@@ -90,19 +92,46 @@ def _plot_load(name: str, by_wait: list[dict[str, Any]], end: datetime) -> None:
     # Skip the time before the first load, when the instance may not have existed.
     first = next((index for index, load in enumerate(zip(*values, strict=True)) if any(load)), 0)
     unit, seconds = ("minutes", 60) if offsets[first] < -LONG_PLOT_SECONDS else ("seconds", 1)
-    times = [second / seconds for second in offsets[first:]]
+    # A sample is drawn from the previous time to its own, so the first one needs a start.
+    times = [second / seconds for second in (offsets[first] - 1, *offsets[first:])]
     wait_types = [item["Key"]["Dimensions"]["db.wait_event.type"] for item in by_wait]
     colors = [
         _wait_color(wait_type, wait_types[:index].count(wait_type))
         for index, wait_type in enumerate(wait_types)
     ]
-    _, axes = plt.subplots(figsize=(9, 2.8), layout="constrained")
-    areas = [series[first:] for series in values]
-    axes.stackplot(times, areas, labels=labels, colors=colors, step="pre")
-    axes.set(title=name, xlabel=unit, ylabel="active sessions", xlim=(times[0], 0), ylim=(0, None))
+    figure, axes = plot_style.subplots(height=3.0)
+    areas = [[0.0, *series[first:]] for series in values]
+    layers = axes.stackplot(
+        times, areas, labels=labels, colors=colors, step="pre", edgecolor="#333333", linewidth=0
+    )
+    wait_layers = [layer for layer, label in zip(layers, labels, strict=True) if label != CPU]
+    for layer, hatch in zip(wait_layers, cycle(WAIT_HATCHES)):
+        layer.set_hatch(hatch)
+    peak = max(map(sum, zip(*areas, strict=True)))
+    axes.set(
+        title=f"Database load of {name}",
+        xlabel=f"{unit} before now",
+        ylabel="active sessions",
+        xlim=(times[0], 0),
+        ylim=(0, 1.3 * max(peak, 1.0)),
+    )
+    _label_top_wait(axes, times, areas, labels)
     # Put the legend outside the axes so that it hides no data. Reverse it to match the stacking order.
     axes.legend(loc="upper left", bbox_to_anchor=(1, 1), fontsize="small", frameon=False, reverse=True)
-    plt.show()
+    plot_style.show(figure)
+
+
+def _label_top_wait(axes: Any, times: list[float], areas: list[list[float]], labels: list[str]) -> None:
+    """Point at the wait event with the largest share of the load, at its most central peak."""
+    totals = [sum(series) for series in areas]
+    if not any(totals):
+        return
+    top = totals.index(max(totals))
+    highest = [index for index, load in enumerate(areas[top]) if load == max(areas[top])]
+    index = min(highest, key=lambda index: abs(index - len(times) / 2))
+    x = (times[index - 1] + times[index]) / 2
+    y = sum(series[index] for series in areas[: top + 1])
+    plot_style.annotate(axes, f"{totals[top] / sum(totals):.0%} of the load is {labels[top]}", x, y, (0, 20))
 
 
 def _wait_color(wait_type: str, index: int) -> str:

@@ -64,7 +64,7 @@ INCIDENTS = {
         IDLE_TRANSACTION_PROGRAMS,
     ),
     3: Incident(
-        "The new till software is out, and there's a line at every till. Do we need more tills?",
+        "Since the software update, there's a line at every till. Do we need more tills?",
         ("transactionid",),
         ("till",),
         updated_program="till",
@@ -92,8 +92,8 @@ def find_incident_error(number: int, functions: Collection[str]) -> str:
         return ""
     if updated_program:
         return (
-            f"Incident {number} needs a function from your notebook: pizza.incident({number}, seed=16, "
-            f"{updated_program}=...)"
+            f"Incident {number} needs a function from your notebook: "
+            f"pizzeria.start_incident({number}, seed=16, {updated_program}=...)"
         )
     return f"Incident {number} doesn't take a function from your notebook."
 

@@ -148,10 +148,12 @@ def blocks_by_exercise(submission: Any, original: Any) -> dict[str, ExerciseBloc
 def test_cell_between_exercises_runs_before_next_experiment() -> None:
     """If the added cell ran after the given one, its incident would replace the one that 16.2 is about."""
     blocks = blocks_by_exercise(
-        *lesson_with_added_cells("16", {"# before and after": ["pizza.incident(1, seed=3)"]})
+        *lesson_with_added_cells("16", {"# before and after": ["pizzeria.start_incident(1, seed=3)"]})
     )
     before = [source.partition("\n")[0] for source in sources(blocks["16.2"].before_answer)]
-    assert before.index("pizza.incident(1, seed=3)") < before.index("pizza.incident(2, seed=16)")
+    assert before.index("pizzeria.start_incident(1, seed=3)") < before.index(
+        "pizzeria.start_incident(2, seed=16)"
+    )
     assert len(blocks["16.2"].answer) == 1
 
 
@@ -164,7 +166,7 @@ def test_added_map_and_hint_calls_are_left_out_of_answer() -> None:
 
 def test_copy_of_given_cell_in_answer_is_run_again() -> None:
     submission, original = lesson_with_added_cells("16", {"cause_2 = ": ["second try"]})
-    given = next(item for item in submission.cells if item.source.startswith("pizza.incident(2"))
+    given = next(item for item in submission.cells if item.source.startswith("pizzeria.start_incident(2"))
     submission.cells.insert(
         [item.source for item in submission.cells].index("second try"), copy.deepcopy(given)
     )

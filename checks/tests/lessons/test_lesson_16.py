@@ -37,6 +37,7 @@ def run_exercise_check(
     sizes = {f"pizza-{each + 1}": SIZE for each in range(instances_before)}
     answers = {
         "select max(number)": ([(number,)] for number in count()),
+        "select max(id)": ([(number,)] for number in count()),
         **rows,
         "seed": [(number, 16, sizes, 2.0, ended_by)],
         "ended_by is not null": [] if ended_by is None else [(1,)],
@@ -104,6 +105,11 @@ def test_intermittently_wrong_totals_fail() -> None:
     cause = ["transactionid", "tills"]
     assert run_exercise_check("16.3", cause, takings=[(7, 7)]).passed
     assert run_exercise_check("16.3", cause, takings=chain([[(7, 7)]] * 5, repeat([(7, 9)]))).name == "books"
+
+
+def test_sell_that_stores_nothing_fails() -> None:
+    rows: dict[str, Any] = {"takings": [(7, 7)], "select max(id)": [(60_000,)]}
+    assert run_exercise_check("16.3", ["transactionid", "till"], **rows).name == "skipped-orders"
 
 
 @pytest.mark.parametrize(
