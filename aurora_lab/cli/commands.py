@@ -114,6 +114,9 @@ COMMANDS_BY_AUDIENCE = {
         "handout": Subcommand(
             "aurora_lab.cli.teaching.build", "Copy the course without its solutions, for a graded class."
         ),
+        "kit": Subcommand(
+            "aurora_lab.cli.teaching.build", "Write slides and printable notes for a workshop."
+        ),
         "notes": Subcommand(
             "aurora_lab.cli.teaching.build",
             "Print a lesson's instructor notes: timing, answers and known mistakes.",

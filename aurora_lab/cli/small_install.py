@@ -23,6 +23,7 @@ COURSE_COMMANDS = frozenset(
         "serve",
         "build",
         "notes",
+        "kit",
         "handout",
         "aws",
         "grade",

@@ -11,12 +11,15 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import cache
 from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
+from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
+from aurora_lab.course.review import read_prediction
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 from aurora_lab.emulator.client.client import RegionError, stop_region
 from aurora_lab.emulator.controlplane.home import Home
@@ -29,7 +32,7 @@ TEACHER_USER = "teacher"
 STUCK_SECONDS = 600
 """A learner who has made no attempt at an exercise for this long may need help."""
 STUCK_FAILURES = 5
-"""A learner who has failed an exercise this many times may need help."""
+"""A learner with this many failed checks and hints for an unsolved exercise may need help."""
 MAX_SHIFT_AGE_SECONDS = 12 * 3600
 """How long a shift is shown after its last update."""
 
@@ -50,6 +53,13 @@ class Attempts:
     prediction: str
     last_attempt_at: str = ""
     """The time of the last attempt. It is empty in the records of earlier releases."""
+    hints: int = 0
+    last_seen: str = ""
+    """What the last failed check saw. It is empty in the records of earlier releases."""
+
+    @property
+    def mistake_text(self) -> str:
+        return self.last_seen or self.last_mistake.replace("-", " ")
 
 
 @old_names(at="current_exercise", done="is_done", night="shift")
@@ -69,18 +79,20 @@ class LearnerStatus:
     def current_exercise(self) -> str:
         """The exercise that was tried last; empty if none was."""
         tried = {
-            name: attempts for name, attempts in self.attempts.items() if attempts.passed or attempts.failures
+            name: attempts
+            for name, attempts in self.attempts.items()
+            if attempts.passed or attempts.failures or attempts.hints
         }
         return max(tried, key=lambda name: (tried[name].last_attempt_at, name), default="")
 
     @property
     def is_stuck(self) -> bool:
-        """Whether the learner has been inactive for a long time, or has failed too often."""
+        """Whether the learner has been inactive for a long time, or has needed many attempts and hints."""
         if self.is_done or self.idle_seconds is None:
             return False
         last = self.attempts.get(self.current_exercise)
-        failed_too_often = last is not None and not last.passed and last.failures >= STUCK_FAILURES
-        return failed_too_often or self.idle_seconds > STUCK_SECONDS
+        struggles = last is not None and not last.passed and last.failures + last.hints >= STUCK_FAILURES
+        return struggles or self.idle_seconds > STUCK_SECONDS
 
 
 def learner_homes(folder: Path) -> dict[str, Home]:
@@ -159,6 +171,8 @@ def teacher_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) ->
                     "passed": attempts.passed,
                     "failed": attempts.failures,
                     "mistake": attempts.last_mistake,
+                    "seen": attempts.mistake_text,
+                    "hints": attempts.hints,
                 }
                 for exercise, attempts in learner.attempts.items()
             },
@@ -177,6 +191,7 @@ def teacher_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) ->
             "lesson": f"{entry.number} {entry.title}",
             "notebook": entry.path.name,
             "exercises": entry.exercises,
+            "about": _describe_exercises(entry),
             "learners": rows,
             "predictions": _predictions_by_exercise(learners, entry),
         }
@@ -192,6 +207,7 @@ def projector_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) 
         {
             "lesson": f"{entry.number} {entry.title}",
             "learners": len(learners),
+            "about": _describe_exercises(entry),
             "solved": {
                 exercise: sum(
                     exercise in learner.attempts and learner.attempts[exercise].passed for learner in learners
@@ -202,6 +218,22 @@ def projector_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) 
             "income": _total_income(learners),
         }
     )
+
+
+@cache
+def _describe_exercises(entry: CatalogEntry) -> dict[str, dict[str, Any]]:
+    """Return each exercise's title, and the question and options of its prediction. Answers are left out."""
+    lesson = load_lesson(find_places().checks_path(entry.number))
+    descriptions = {}
+    for exercise in entry.exercises:
+        question, options = read_prediction(entry.path, exercise)
+        descriptions[exercise] = {
+            "title": lesson[exercise].title,
+            "extra": exercise in entry.optional_exercises,
+            "question": question,
+            "options": options,
+        }
+    return descriptions
 
 
 def _total_income(learners: Iterable[LearnerStatus]) -> list[list[int]]:
@@ -240,7 +272,7 @@ def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry
 
 def _parse_attempts(entry: dict[str, Any]) -> Attempts:
     mistakes, last = entry.get("mistakes"), entry.get("last")
-    failed = entry.get("tries", 0)
+    failed, hints = entry.get("tries", 0), entry.get("hints", 0)
     if not isinstance(last, dict):  # earlier releases stored only a count for each mistake
         most_common = (
             max(mistakes, key=lambda name: mistakes[name]) if isinstance(mistakes, dict) and mistakes else ""
@@ -252,6 +284,8 @@ def _parse_attempts(entry: dict[str, Any]) -> Attempts:
         str(last.get("mistake", "")),
         str(entry.get("prediction", "")),
         max(str(last.get("at", "")), str(entry.get("passed", ""))),
+        hints if isinstance(hints, int) else 0,
+        str(last.get("seen", "")),
     )
 
 

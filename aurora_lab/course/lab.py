@@ -145,7 +145,7 @@ class Lab(LabHelpers, MySqlHelpers):
             record.record_pass(exercise)
             record_solved(self._home, exercise)
             return self._passed_card(metadata, record, verdict)
-        record.record_failure(exercise, verdict["name"])
+        record.record_failure(exercise, verdict["name"], verdict["seen"])
         return self._failed_card(metadata, record, verdict)
 
     @_card_instead_of_error

@@ -89,11 +89,11 @@ class LessonRecord:
     def record_evidence(self, exercise: str, evidence: Mapping[str, Any]) -> None:
         self._update_entry(exercise, lambda entry: entry.setdefault("evidence", {}).update(evidence))
 
-    def record_failure(self, exercise: str, mistake: str) -> None:
+    def record_failure(self, exercise: str, mistake: str, seen: str = "") -> None:
         def increment_failures(entry: dict[str, Any]) -> None:
             entry["tries"] = entry.get("tries", 0) + 1
             entry["mistakes"] = Counter(entry.get("mistakes", {})) + Counter([mistake])
-            entry["last"] = {"mistake": mistake, "at": iso_timestamp()}
+            entry["last"] = {"mistake": mistake, "at": iso_timestamp(), "seen": seen}
 
         self._update_entry(exercise, increment_failures)
 

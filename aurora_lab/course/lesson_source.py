@@ -35,6 +35,8 @@ SOLUTION_BEGIN = "### BEGIN SOLUTION"
 SOLUTION_END = "### END SOLUTION"
 HELD_BY = re.compile(r"\n<!-- held by (.*) -->")
 """Matches the comment that names the tests for a row of the honesty table."""
+OPTIONAL_HEADING = "If you have time"
+"""Exercises under a heading that contains this text are optional."""
 ROLE_BY_MARKER = {"exercise": "answer", "predict": "prediction", "check": "check"}
 GIVEN, REAL_AWS, INSTRUCTOR = "given", "real-aws", "instructor"
 _TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"

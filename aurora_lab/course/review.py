@@ -77,11 +77,14 @@ def load_question(paths: CoursePaths, exercise: str) -> Question:
 
 def read_prediction(notebook: Path, exercise: str) -> tuple[str, dict[str, str]]:
     """Return a prediction's question as the lesson asks it, and its options by letter. Raises NotebookError."""
-    prose = _read_prediction_markdown(notebook, exercise)
+    question, options = parse_prediction(_read_prediction_markdown(notebook, exercise))
+    return strip_emphasis(question), {letter: strip_emphasis(option) for letter, option in options.items()}
+
+
+def parse_prediction(prose: str) -> tuple[str, dict[str, str]]:
+    """Return the question and the options, as Markdown, from the cell above a prediction's cell."""
     paragraph = _parse_question_text(prose).rpartition("\n\n")[2]
-    question = " ".join(paragraph.removeprefix("**Predict** first.").split())
-    options = {letter: strip_emphasis(option) for letter, option in _parse_options(prose)}
-    return strip_emphasis(question), options
+    return " ".join(paragraph.removeprefix("**Predict** first.").split()), dict(_parse_options(prose))
 
 
 def _read_prediction_markdown(notebook: Path, exercise: str) -> str:

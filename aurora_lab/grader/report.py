@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -258,19 +258,21 @@ def format_junit(submissions: Sequence[Submission]) -> str:
     return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
 
 
-def format_markdown(submissions: Sequence[Submission], changes: Sequence[Sequence[str]] = ()) -> str:
-    """Return a table of all submissions, followed by the results of each.
+def format_markdown(
+    submissions: Sequence[Submission], changes: Sequence[Sequence[str]] = (), summary: Iterable[str] = ()
+) -> str:
+    """Return the lines of `summary`, a table of all submissions, and the results of each.
 
     `changes` has a row for each adjustment by the teacher: learner, exercise, points and reason.
     """
-    lines = ["# Grades", "", "| notebook | points |", "|---|---|"]
+    lines = ["# Grades", "", *summary, "| notebook | points |", "|---|---|"]
     for submission in submissions:
         points = (
             "not graded"
             if submission.trouble
             else f"{submission.points} of {submission.max_points}{submission.points_breakdown}"
         )
-        lines.append(f"| {_escape_markdown(submission.name)} | {points} |")
+        lines.append(f"| {escape_markdown(submission.name)} | {points} |")
     if changes:
         lines += [
             "",
@@ -280,13 +282,13 @@ def format_markdown(submissions: Sequence[Submission], changes: Sequence[Sequenc
             "|---|---|---|---|",
         ]
         lines += [
-            f"| {' | '.join(_escape_markdown(' '.join(cell.split())) for cell in line)} |" for line in changes
+            f"| {' | '.join(escape_markdown(' '.join(cell.split())) for cell in line)} |" for line in changes
         ]
     for submission in submissions:
-        lines += ["", f"## {_escape_markdown(submission.name)}", ""]
-        lines += [_escape_markdown(submission.trouble)] if submission.trouble else []
+        lines += ["", f"## {escape_markdown(submission.name)}", ""]
+        lines += [escape_markdown(submission.trouble)] if submission.trouble else []
         lines += (
-            [f"A newer file could not be graded: {_escape_markdown(submission.newer)}"]
+            [f"A newer file could not be graded: {escape_markdown(submission.newer)}"]
             if submission.newer
             else []
         )
@@ -297,17 +299,17 @@ def format_markdown(submissions: Sequence[Submission], changes: Sequence[Sequenc
         )
         for result in submission.results:
             lines.append(
-                f"- [{'x' if result.passed else ' '}] {_escape_markdown(exercise_title(result))}: "
-                f"{_escape_markdown(result.seen)}"
+                f"- [{'x' if result.passed else ' '}] {escape_markdown(exercise_title(result))}: "
+                f"{escape_markdown(result.seen)}"
             )
             if not result.passed and result.explanation:
-                lines.append(f"  {_escape_markdown(result.explanation)}")
+                lines.append(f"  {escape_markdown(result.explanation)}")
         if submission.sandbox:
-            lines += ["", f"Graded {_escape_markdown(submission.sandbox)}."]
+            lines += ["", f"Graded {escape_markdown(submission.sandbox)}."]
     return "\n".join(lines) + "\n"
 
 
-def _escape_markdown(text: str) -> str:
+def escape_markdown(text: str) -> str:
     """Escape untrusted text so that it can't form links, images, table cells or HTML tags."""
     for character in "|<[!":
         text = text.replace(character, "&lt;" if character == "<" else f"\\{character}")

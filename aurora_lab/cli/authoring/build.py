@@ -38,6 +38,7 @@ from aurora_lab.course.lesson_source import (
     GIVEN,
     INSTRUCTOR,
     LEARNER_ROLES,
+    OPTIONAL_HEADING,
     FrontMatter,
     LessonSource,
     SourceCell,
@@ -51,9 +52,6 @@ from aurora_lab.grader.fresh_region import fresh_region
 
 NBGRADER_SCHEMA_VERSION = 3
 CELL_TIMEOUT_SECONDS = 120
-
-OPTIONAL_HEADING = "If you have time"
-"""Exercises under a heading that contains this text are optional."""
 
 GITHUB_URL = "https://github.com/"
 COLAB_LINK = """\

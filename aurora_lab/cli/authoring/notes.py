@@ -1,54 +1,54 @@
-"""Formats a lesson's instructor notes: remarks, predictions, answers and known mistakes."""
+"""Formats a lesson's instructor notes: the plan, and each task with its minutes, prediction, answer and mistakes."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from aurora_lab.course.exercises import Exercise, Lesson
-from aurora_lab.course.lesson_source import INSTRUCTOR, LessonSource, find_solution
+from aurora_lab.cli.authoring.outline import MINUTES_TABLE, Step, read_steps
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.lesson_source import INSTRUCTOR, LessonSource
 
 
 def format_instructor_notes(source: LessonSource, lesson: Lesson) -> str:
-    """Return a lesson's notes as Markdown: its instructor cells, and each exercise with its answers."""
+    """Return a lesson's notes as Markdown."""
     front_matter = source.front_matter
+    steps = {step.exercise.id: step for step in read_steps(source, lesson)}
     blocks = [
         f"# {front_matter.lesson} · {front_matter.title}: notes for instructors",
-        f"{front_matter.minutes} minutes, {len(lesson.exercises)} exercises. When late: {front_matter.when_late}",
-        "\n".join(
-            ["Afterwards a learner can:", "", *(f"- {exercise}" for exercise in front_matter.objectives)]
-        ),
+        f"{front_matter.minutes} minutes, {len(steps)} exercises. If you are late: {front_matter.when_late}",
+        "\n".join(["Afterward, a learner can:", "", *(f"- {item}" for item in front_matter.objectives)]),
+        _format_plan(list(steps.values())),
     ]
-    question = ""
     for cell in source.cells:
         if cell.role == INSTRUCTOR:
-            blocks.append(cell.source)
-        elif cell.kind == "markdown":
-            question = _extract_prediction_question(cell.source) or question
+            blocks.append(MINUTES_TABLE.sub("", cell.source).strip())
         elif cell.role == "answer":
-            exercise = lesson[cell.exercise]
-            blocks.append(f"## {exercise.id} {exercise.title}")
-            if prediction := exercise.prediction:
-                blocks += [question, f"It's **{prediction.right}**. {prediction.why}"]
-                blocks += [f"Tempting: {prediction.tempting}"] if prediction.tempting else []
-                blocks += [f"Ask: {prediction.ask}"] if prediction.ask else []
-            blocks += _format_answers(exercise, find_solution(source, cell.exercise))
-    return "\n\n".join(blocks) + "\n"
+            blocks += _format_step(steps[cell.exercise])
+    return "\n\n".join(filter(None, blocks)) + "\n"
 
 
-def _extract_prediction_question(prose: str) -> str:
-    """Return the prediction question in a cell, without the instructions for answering it."""
-    match = re.search(r"\*\*Predict.*?(?=\n\n(?!- )|\Z)(?:\n\n- .*?(?=\n\n|\Z))?", prose, re.DOTALL)
-    return match[0] if match else ""
+def _format_plan(steps: Sequence[Step]) -> str:
+    lines, elapsed = ["| starts at minute | minutes | exercise |", "|---|---|---|"], 0
+    for step in steps:
+        start = "extra" if step.is_optional else elapsed
+        lines.append(f"| {start} | {step.minutes or ''} | {step.exercise.id} {step.exercise.title} |")
+        elapsed += 0 if step.is_optional else step.minutes or 0
+    return "\n".join(lines)
 
 
-def _format_answers(exercise: Exercise, answer: str) -> Iterator[str]:
-    language = "bash" if answer.startswith("%%bash") else "python"
-    yield f"```{language}\n{answer}\n```"
-    yield "\n".join(
-        [
-            "Known mistakes:",
-            "",
-            *(f"- `{name}`: {wrong.explanation}" for name, wrong in exercise.wrong.items()),
-        ]
-    )
+def _format_step(step: Step) -> Iterator[str]:
+    exercise = step.exercise
+    details = [
+        *([f"{step.minutes} minutes"] if step.minutes else []),
+        *(["extra"] if step.is_optional else []),
+    ]
+    yield f"## {exercise.id} {exercise.title}" + (f" ({', '.join(details)})" if details else "")
+    if prediction := exercise.prediction:
+        yield f"**Predict.** {step.question}"
+        yield "\n".join(f"- **{letter}** {option}" for letter, option in step.options.items())
+        yield f"It's **{prediction.right}**. {prediction.why}"
+        yield prediction.tempting and f"Tempting: {prediction.tempting}"
+        yield prediction.ask and f"Ask: {prediction.ask}"
+    yield from ("### Task", step.task, "### Answer", f"```{step.language}\n{step.solution}\n```")
+    yield "### Known mistakes"
+    yield "\n".join(f"- `{name}`: {wrong.explanation}" for name, wrong in exercise.wrong.items())

@@ -1,4 +1,4 @@
-"""The build, notes and handout commands, which generate material from the lesson sources."""
+"""The build, notes, kit and handout commands, which generate material from the lesson sources."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
 @click.command("notes")
 @click.argument("lesson")
 def notes_command(lesson: str) -> None:
-    """Print the instructor's notes of LESSON (a number) as Markdown: timing, answers, known mistakes."""
+    """Print the instructor's notes of LESSON (a number) as Markdown: tasks, minutes, answers, known mistakes."""
     from aurora_lab.cli.authoring.notes import format_instructor_notes  # noqa: PLC0415
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415 - slow import
     from aurora_lab.course.lesson_source import SourceError, read_source  # noqa: PLC0415
@@ -62,6 +62,30 @@ def notes_command(lesson: str) -> None:
     except SourceError as error:
         raise CommandError(str(error)) from error
     click.echo(format_instructor_notes(source, load_lesson(paths.checks_path(number))), nl=False)
+
+
+@click.command("kit")
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
+@click.argument("lessons", nargs=-1, metavar="[LESSON]…")
+def kit_command(folder: Path, lessons: tuple[str, ...]) -> None:
+    """Write slides and printable notes for each LESSON (default: all) to FOLDER. They work offline, in a browser."""
+    from aurora_lab.cli.authoring.kit import write_kit  # noqa: PLC0415 - slow import
+    from aurora_lab.course.lesson_source import SourceError  # noqa: PLC0415
+
+    paths = find_places()
+    if folder.name.isdecimal() and not folder.exists():
+        raise CommandError(
+            f"Name the folder first, and then the lessons: aurora-lab kit FOLDER {folder.name}"
+        )
+    try:
+        index = write_kit(paths, _resolve_lesson_numbers(paths, lessons), folder.expanduser())
+    except (CourseError, SourceError) as error:
+        raise CommandError(str(error)) from error
+    except OSError as error:
+        raise CommandError(
+            f"The kit can't be written to {folder} ({error}). Choose another folder."
+        ) from error
+    click.echo(f"Open {index} in a browser.")
 
 
 @click.command("handout")

@@ -24,6 +24,7 @@ from aurora_lab.course.classroom import (
     read_class_status,
 )
 from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
+from aurora_lab.course.review import read_prediction
 from aurora_lab.course.shift.record import income_sparkline
 from aurora_lab.emulator.controlplane.home import Home
 
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 DEFAULT_LEARNERS_DIR = Path("~/aurora-workshop/learners")
 """Where the JupyterHub in `docker/workshop` keeps the learners' folders."""
 POLL_SECONDS = 1.0
+BAR_WIDTH = 24
 MAX_PARALLEL_CHECKPOINTS = 4
 
 
@@ -131,7 +133,7 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Rende
     from rich.text import Text  # noqa: PLC0415
 
     has_shifts = any(learner.shift for learner in learners)
-    headers = ["learner", *entry.exercises, "last move", *(["income by the minute"] if has_shifts else [])]
+    headers = ["learner", *entry.exercises, "last active", *(["income by the minute"] if has_shifts else [])]
     table = Table(*headers, title=f"{entry.number} {entry.title}", box=None)
     for learner in learners:
         cells = []
@@ -156,11 +158,17 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Rende
 
 def _predictions_chart(learners: list[LearnerStatus], exercise: str) -> RenderableType:
     from rich.table import Table  # noqa: PLC0415
+    from rich.text import Text  # noqa: PLC0415
 
     counts = count_predictions(learners, exercise)
-    table = Table("", "", "", title=f"Predictions for {exercise}", box=None, show_header=False)
-    for letter, count in sorted(counts.items()):
-        table.add_row(letter, "█" * (count * 40 // max(counts.values())), str(count))
+    question, options = read_prediction(find_places().notebook_path(exercise.partition(".")[0]), exercise)
+    title = Text(f"Predictions for {exercise}: {question}" if question else f"Predictions for {exercise}")
+    table = Table("", "", "", "", title=title, box=None, show_header=False)
+    for letter in sorted({*options, *counts}):
+        bar = "█" * (counts[letter] * BAR_WIDTH // len(learners))
+        table.add_row(
+            Text(letter), Text(options.get(letter, "")), bar, f"{counts[letter]} of {len(learners)}"
+        )
     if not counts:
         table.add_row("", "Nobody has predicted anything yet.", "")
     return table

@@ -19,7 +19,7 @@ from zipfile import ZIP_DEFLATED, ZipFile
 from aurora_lab.course.cards import Card, Status
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.lesson_info import format_points_breakdown
+from aurora_lab.grader.lesson_info import extra_exercise_ids, format_points_breakdown
 from aurora_lab.grader.report import Submission, exercise_title
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.gradebook import format_points
@@ -34,6 +34,8 @@ PAGE_TEMPLATE = """<!doctype html>
 :root {{ color-scheme: light dark }}
 body {{ font: 16px/1.5 system-ui, sans-serif; max-width: 820px; margin: 2em auto; padding: 0 1em }}
 h2 {{ margin-top: 2em }}
+table {{ border-collapse: collapse }}
+th, td {{ padding: .2em 1.5em .2em 0; border-bottom: 1px solid #8886; text-align: left }}
 details {{ margin: 0 0 1em 19px }}
 pre {{ white-space: pre-wrap; overflow-wrap: anywhere; font-size: 14px }}
 @media print {{ body {{ margin: 0 }} h2, div {{ break-inside: avoid }} }}
@@ -115,7 +117,9 @@ def _render_page(
         remarks[submission.content] for submission in submissions if submission.content in remarks
     )
     parts = [f"<p><b>{html.escape(remark)}</b></p>" for remark in page_remarks]
-    for grade in sorted(grades, key=lambda grade: grade.attempt.lesson):
+    grades = sorted(grades, key=lambda grade: grade.attempt.lesson)
+    parts += [_render_overview(grades)] if grades else []
+    for grade in grades:
         parts.append(_render_lesson_summary(grade))
         parts += [
             _render_attempt(submission, grade)
@@ -129,10 +133,33 @@ def _render_page(
     return PAGE_TEMPLATE.format(mark=GENERATOR_TAG, title=html.escape(student), body="\n".join(parts))
 
 
+def _render_overview(grades: Sequence[FinalGrade]) -> str:
+    """Render a row for each lesson, with the core exercises that are worth another look."""
+    rows = []
+    for grade in grades:
+        lesson, extras = grade.attempt.lesson, extra_exercise_ids(grade.attempt.lesson)
+        missed = [
+            exercise
+            for exercise, points in max_points_by_exercise(lesson).items()
+            if exercise not in extras and grade.exercise_points.get(exercise, 0) < points
+        ]
+        cells = (
+            _lesson_title(lesson),
+            f"{format_points(grade.points)} / {grade.attempt.of}",
+            ", ".join(missed),
+        )
+        rows.append(f"<tr>{''.join(f'<td>{html.escape(cell)}</td>' for cell in cells)}</tr>")
+    return f"<table><tr><th>Summary</th><th>Points</th><th>Missed</th></tr>{''.join(rows)}</table>"
+
+
+def _lesson_title(lesson: str) -> str:
+    return SHIFT_TITLE if lesson == SHIFT_LESSON_NUMBER else f"Lesson {lesson}"
+
+
 def _render_lesson_summary(grade: FinalGrade) -> str:
     """Render a lesson's points and the teacher's adjustments."""
     lesson, earned = grade.attempt.lesson, grade.attempt.exercises
-    text = SHIFT_TITLE if lesson == SHIFT_LESSON_NUMBER else f"Lesson {lesson}"
+    text = _lesson_title(lesson)
     suffix = format_points_breakdown(lesson, grade.exercise_points, max_points_by_exercise(lesson))
     lines = [f"<h2>{text}: {format_points(grade.points)} of {grade.attempt.of} points{suffix}</h2>"]
     for change in grade.changes:

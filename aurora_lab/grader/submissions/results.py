@@ -10,6 +10,11 @@ from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 from aurora_lab.grader.report import Submission, format_markdown
 from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, Adjustments, read_adjustments
+from aurora_lab.grader.submissions.class_summary import (
+    find_missed_exercises,
+    format_class_summary,
+    format_most_missed,
+)
 from aurora_lab.grader.submissions.column_roles import normalize_text
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.gradebook import (
@@ -67,7 +72,10 @@ def write_class_results(
         for item in grades
         for change in item.changes
     ]
-    (folder / "grades.md").write_text(format_markdown(submissions, changes), encoding="utf-8")
+    missed = find_missed_exercises(learners, grades)
+    markdown = format_markdown(submissions, changes, format_class_summary(grades, missed))
+    (folder / "grades.md").write_text(markdown, encoding="utf-8")
+    messages.notes += format_most_missed(missed)
     late = sorted({item.student for item in grades if item.attempt.late})
     if late and not any(line.is_for_late for line in adjustments.entries):
         messages.notes.append(

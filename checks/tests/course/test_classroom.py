@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import json
 import os
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -102,13 +103,25 @@ def test_checkpoint_evidence_is_neither_activity_nor_pass(learners: Path) -> Non
     assert not any(statuses[name].attempts["05.5"].passed for name in ("bo", "cy"))
 
 
+def test_hints_count_toward_being_stuck_and_teacher_sees_what_the_check_saw(learners: Path) -> None:
+    record = LessonRecord(Home(learners / "cy" / "region"), "05")
+    for _ in range(3):
+        record.record_failure("05.2", "other-class", "Its class is db.t4g.medium.")
+        record.advance_hint("05.2", 3)
+    entry = select_lesson("05", [], read_catalog(find_places().lessons))
+    cy = json.loads(teacher_view_json(read_class_status(learners, "05"), entry))["learners"][2]
+    assert cy["stuck"]
+    assert (cy["tries"]["05.2"]["hints"], cy["tries"]["05.2"]["seen"]) == (3, "Its class is db.t4g.medium.")
+
+
 def test_projector_view_has_counts_but_no_names_or_mistakes(learners: Path) -> None:
     entry = select_lesson("05", [], read_catalog(find_places().lessons))
     text = projector_view_json(read_class_status(learners, "05"), entry)
     view = json.loads(text)
     assert (view["learners"], view["solved"]["05.1"], view["solved"]["05.2"]) == (3, 1, 0)
     assert view["predictions"] == {"05.1": {"a": 1, "c": 1}}
-    assert "ann" not in text
+    assert set(view["about"]["05.1"]["options"]) == {"a", "b", "c"}
+    assert not re.search(r"\bann\b", text)
     assert "no-database" not in text
 
 

@@ -8,6 +8,7 @@ import pytest
 from playwright.sync_api import Page, Route, expect, sync_playwright
 
 from aurora_lab.course.classroom import projector_view_json, read_class_status, teacher_view_json
+from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.shift.record import ShiftRecord, save_shift
 from aurora_lab.emulator.controlplane.home import Home
@@ -39,6 +40,7 @@ def test_pages_draw_income_per_minute_and_escape_learner_names(tmp_path: Path) -
     save_shift(Home(tmp_path / NAME / "region"), ShiftRecord(7, 45, "2027-01-02", 5, [], 150, 300, INCOME))
     (tmp_path / "bo" / "region").mkdir(parents=True)
     entry = read_catalog(find_places().lessons)[0]
+    LessonRecord(Home(tmp_path / "bo" / "region"), "00").record_prediction("00.3", "b")
     learners = read_class_status(tmp_path, entry.number)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
@@ -52,4 +54,9 @@ def test_pages_draw_income_per_minute_and_escape_learner_names(tmp_path: Path) -
         projector = browser.new_page()
         open_page(projector, "room_page.html", projector_view_json(learners, entry))
         expect(projector.locator("#night path")).to_have_attribute("d", BARS)
+        bars = projector.locator("#votes i")
+        expect(bars).to_have_count(3)
+        assert [bar.get_attribute("style") for bar in bars.all()] == [
+            f"--share: {share}%;" for share in (0, 50, 0)
+        ]
         browser.close()

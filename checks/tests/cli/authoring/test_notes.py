@@ -11,10 +11,11 @@ import pytest
 from aurora_lab.cli.authoring.build import build_learner_notebook, build_solved_notebook
 from aurora_lab.cli.authoring.lint import lint_lesson
 from aurora_lab.cli.authoring.notes import format_instructor_notes
+from aurora_lab.cli.authoring.outline import read_steps
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import find_solution, read_source
+from aurora_lab.course.lesson_source import read_source
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 
@@ -26,7 +27,7 @@ def test_instructor_cell_is_in_notes_and_solution_but_not_in_learner_notebook(tm
     note = '# %% [markdown] tags=["instructor"]\n# Say this loudly. ' + "word " * 130
     path = tmp_path / "05_noted.py"
     (tmp_path / "pictures").symlink_to(PLACES.solutions / "pictures")
-    path.write_text(text.replace("# %%\nimport os", f"{note}\n\n# %%\nimport os"))
+    path.write_text(text.replace("\n# %%\n", f"\n{note}\n\n# %%\n", 1))
     source, lesson = read_source(path), load_lesson(PLACES.checks_path("05"))
     assert lint_lesson(source, lesson) == []
     assert "Say this loudly" not in notebooks.dumps(build_learner_notebook(source, lesson))
@@ -51,8 +52,12 @@ def test_notes_list_options_and_tempting_wrong_answer_of_each_prediction(number:
 def test_notes_contain_every_exercise_with_solution_and_mistakes(number: str) -> None:
     source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
     notes = click.testing.CliRunner().invoke(main, ["notes", number]).stdout
-    for item in lesson.exercises.values():
+    steps = list(read_steps(source, lesson))
+    assert len(steps) == len(lesson.exercises)
+    for step in steps:
+        item = step.exercise
         assert f"## {item.id} {item.title}" in notes
-        assert find_solution(source, item.id) in notes
+        assert step.task and step.task in notes
+        assert step.solution and step.solution in notes
         assert all(wrong.explanation in notes for wrong in item.wrong.values())
     assert source.front_matter.when_late in notes

@@ -137,7 +137,10 @@ def test_ten_concurrent_learners_start_and_only_teacher_sees_class_page(hub: Hub
     teacher = sign_in(hub.url, "teacher", (hub.folder / "teacher-password").read_text())
     status = json.loads(teacher.fetch_page("services/class/now"))
     assert [row["name"] for row in status["learners"]] == names
-    assert status["learners"][3]["tries"]["05.1"] == {"passed": False, "failed": 1, "mistake": "no-database"}
+    assert (
+        status["learners"][3]["tries"]["05.1"].items()
+        >= {"passed": False, "failed": 1, "mistake": "no-database"}.items()
+    )
     assert "The class" in teacher.fetch_page("services/class/")
     with pytest.raises(urllib.error.HTTPError) as raised:
         sign_in(hub.url, "learner3", password).fetch_page("services/class/now")

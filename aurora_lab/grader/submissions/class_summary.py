@@ -1,0 +1,92 @@
+"""Summarizes a graded class for its teacher: each learner's points, and the exercises that most learners missed."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from aurora_lab.grader.grade import Result
+from aurora_lab.grader.report import escape_markdown, exercise_title
+from aurora_lab.grader.submissions.grade_store import is_same_file
+from aurora_lab.grader.submissions.gradebook import format_points
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.scoring import FinalGrade
+
+MAX_PRINTED_EXERCISES = 3
+
+
+@dataclass(frozen=True, slots=True)
+class MissedExercise:
+    title: str
+    learners: int
+    """How many learners were graded on it."""
+    wrong: int
+    unanswered: int
+    common_mistake: str
+    """The explanation of the most frequent mistake, or ""."""
+    common_mistake_count: int
+
+
+def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) -> list[MissedExercise]:
+    """Return the exercises that somebody missed, the worst first. Only each learner's counted attempt is used.
+
+    An extra that a learner left unanswered isn't missed.
+    """
+    counted = {(grade.learner_key, grade.attempt.lesson): grade.attempt for grade in grades}
+    by_exercise: defaultdict[str, list[Result]] = defaultdict(list)
+    for submission in learners.submissions:
+        key = (learners.learner_for(submission).key, submission.lesson)
+        if key in counted and is_same_file(submission.as_attempt(), counted[key]):
+            del counted[key]  # the same file may be in two downloads
+            core = submission.without_extras.results
+            for result in submission.results:
+                if result.answered or result in core:
+                    by_exercise[result.exercise].append(result)
+    missed = [
+        _summarize(results) for results in by_exercise.values() if not all(each.passed for each in results)
+    ]
+    return sorted(missed, key=lambda item: (-item.wrong - item.unanswered, -item.wrong, item.title))
+
+
+def format_most_missed(missed: Sequence[MissedExercise]) -> list[str]:
+    """Return a line for the terminal, unless there is only one learner or nobody missed anything."""
+    top = [
+        f"{item.title} ({item.wrong + item.unanswered} of {item.learners})"
+        for item in missed[:MAX_PRINTED_EXERCISES]
+        if item.learners > 1
+    ]
+    return [f"Most missed: {'; '.join(top)}. grades.md has the common mistakes."] if top else []
+
+
+def format_class_summary(grades: Sequence[FinalGrade], missed: Sequence[MissedExercise]) -> Iterator[str]:
+    """Yield the lines of Markdown that open `grades.md`."""
+    if missed:
+        yield from ("## What most learners missed", "")
+        yield "| exercise | missed by | wrong | not answered | most common mistake |"
+        yield "|---|---|---|---|---|"
+        for item in missed:
+            mistake = item.common_mistake and f"{item.common_mistake_count}×: {item.common_mistake}"
+            count = f"{item.wrong + item.unanswered} of {item.learners}"
+            yield _format_row(item.title, count, str(item.wrong), str(item.unanswered), mistake)
+        yield ""
+    if grades:
+        yield from ("## Learners", "", "| learner | lesson | points |", "|---|---|---|")
+        for grade in grades:
+            points = f"{format_points(grade.points)} of {grade.attempt.of}"
+            yield _format_row(grade.student, grade.attempt.lesson, points)
+        yield from ("", "## Files", "")
+
+
+def _summarize(results: Sequence[Result]) -> MissedExercise:
+    failed = [result for result in results if not result.passed]
+    wrong = [result for result in failed if result.answered]
+    name, count = next(iter(Counter(result.name for result in wrong).most_common(1)), ("", 0))
+    mistake = next((result.explanation or result.seen for result in wrong if result.name == name), "")
+    return MissedExercise(
+        exercise_title(results[0]), len(results), len(wrong), len(failed) - len(wrong), mistake, count
+    )
+
+
+def _format_row(*cells: str) -> str:
+    return f"| {' | '.join(escape_markdown(' '.join(cell.split())) for cell in cells)} |"

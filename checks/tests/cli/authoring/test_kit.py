@@ -1,0 +1,83 @@
+"""Tests the slides and printable notes that `aurora-lab kit` writes."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from html import unescape
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+from playwright.sync_api import sync_playwright
+
+from aurora_lab.cli.authoring.kit import render_slides, write_kit
+from aurora_lab.cli.main import main
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
+from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
+from support.course.lesson_sources import load_source
+
+PLACES = find_places()
+
+
+@pytest.mark.parametrize("number", PLACES.lesson_numbers())
+def test_slides_ask_each_prediction_before_they_answer_it(number: str) -> None:
+    lesson = load_lesson(PLACES.checks_path(number))
+    slides = render_slides(load_source(number), lesson).split("<section>")
+    for exercise in lesson.exercises.values():
+        if prediction := exercise.prediction:
+            index = next(index for index, slide in enumerate(slides) if f"{exercise.id} · Predict" in slide)
+            assert re.findall(r'<li class="(\w*)"><b>(\w)', slides[index]) == [
+                ("", letter) for letter in prediction.letters
+            ]
+            assert re.findall(r'"right"><b>(\w)', slides[index + 1]) == [prediction.right]
+
+
+def test_kit_needs_no_network_and_its_links_work(tmp_path: Path) -> None:
+    result = CliRunner().invoke(main, ["kit", str(tmp_path / "kit"), "5"])
+    assert result.exit_code == 0, result.output
+    pages = {path.name: path.read_text(encoding="utf-8") for path in (tmp_path / "kit").iterdir()}
+    assert set(pages) == {"index.html", "05_slides.html", "05_notes.html"}
+    addresses = {address for page in pages.values() for address in re.findall(r'(?:href|src)="([^"]*)', page)}
+    assert {address for address in addresses if not address.startswith("data:")} == set(pages) - {
+        "index.html"
+    }
+    assert "data:image/png" in pages["05_slides.html"]
+
+
+def test_markup_in_a_lesson_stays_text() -> None:
+    source = load_source("05")
+    front_matter = replace(source.front_matter, title="<script>", objectives=("use <script>",))
+    slides = render_slides(replace(source, front_matter=front_matter), load_lesson(PLACES.checks_path("05")))
+    assert "<script>" not in slides
+    assert unescape(slides).count("<script>") == 2
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"), [(["05"], "Name the folder first"), (["kit", "77"], "no source of lesson 77")]
+)
+def test_wrong_arguments_are_refused_before_anything_is_written(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], message: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert message in CliRunner().invoke(main, ["kit", *arguments]).output
+    assert not (tmp_path / arguments[0]).exists()
+
+
+@pytest.mark.browser
+@pytest.mark.ci("the slides in a browser", unless="aurora_lab/cli/authoring/templates/")
+def test_no_slide_is_cut_off_and_arrow_keys_turn_the_page(tmp_path: Path) -> None:
+    path = require_chromium()
+    write_kit(PLACES, PLACES.lesson_numbers(), tmp_path)
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
+        page = browser.new_page(viewport={"width": 1280, "height": 720})
+        for slides in sorted(tmp_path.glob("*_slides.html")):
+            page.goto(slides.as_uri())
+            assert not page.evaluate(
+                "slides.filter((each) => each.scrollHeight > each.clientHeight).length"
+            ), slides
+        page.keyboard.press("ArrowRight")
+        page.wait_for_function("scrollY === innerHeight")
+        browser.close()

@@ -1,0 +1,41 @@
+"""Tests the summary of a graded class."""
+
+from __future__ import annotations
+
+from support.grader.graded_class import GradedClass
+
+
+def read_rows(graded_class: GradedClass, heading: str) -> list[list[str]]:
+    text = (graded_class.folder / "grades" / "grades.md").read_text(encoding="utf-8")
+    table = text.partition(f"## {heading}\n\n")[2].partition("\n\n")[0]
+    return [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()[2:]]
+
+
+def test_summary_lists_people_and_ranks_exercises_by_counted_attempts(graded_class: GradedClass) -> None:
+    for name, solved in (
+        ("ann/first.ipynb", 0),
+        ("ann/second.ipynb", 6),
+        ("bo/work.ipynb", 4),
+        ("cy/work.ipynb", 5),
+    ):
+        graded_class.submit(name, solved)
+    output = graded_class.grade().output
+    assert [row[:2] for row in read_rows(graded_class, "What most learners missed")] == [
+        ["00.6 A title", "2 of 3"],
+        ["00.5 A title", "1 of 3"],
+    ]
+    assert read_rows(graded_class, "Learners") == [
+        ["ann", "00", "6 of 6"],
+        ["bo", "00", "4 of 6"],
+        ["cy", "00", "5 of 6"],
+    ]
+    assert "Most missed: 00.6 A title (2 of 3); 00.5 A title (1 of 3)." in output
+    feedback = (graded_class.folder / "grades" / "feedback" / "bo.html").read_text(encoding="utf-8")
+    assert "<td>4 / 6</td><td>00.5, 00.6</td>" in feedback.partition("<h2>")[0]
+
+
+def test_class_without_mistakes_has_no_list_of_missed_exercises(graded_class: GradedClass) -> None:
+    for name in ("ann", "bo"):
+        graded_class.submit(f"{name}/work.ipynb", 6)
+    assert "Most missed" not in graded_class.grade().output
+    assert not read_rows(graded_class, "What most learners missed")
