@@ -21,7 +21,7 @@ from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
 from aurora_lab.course.review import read_prediction
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
-from aurora_lab.emulator.client.client import RegionError, stop_region
+from aurora_lab.emulator.client.client import RegionError, begin_stopping_region
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.moved import keep_old_names, old_names
 
@@ -108,11 +108,13 @@ def learner_homes(folder: Path) -> dict[str, Home]:
 def stop_regions(folder: Path) -> None:
     """Stop every region of the class, including those that a checkpoint started for learners who are signed out.
 
-    They are stopped sequentially, because the hub calls this at exit, when Python can't start threads.
+    All are asked first, so that they stop concurrently. The hub calls this at exit, when Python can't start threads.
     """
-    for name, home in _all_homes(folder).items():
+    waits = {name: begin_stopping_region(home) for name, home in _all_homes(folder).items()}
+    for name, wait_until_stopped in waits.items():
         try:
-            stop_region(home)
+            if wait_until_stopped is not None:
+                wait_until_stopped()
         except RegionError as error:
             sys.stderr.write(f"The region of {name} is still running: {error}\n")
 

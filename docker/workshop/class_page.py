@@ -6,6 +6,7 @@ progress that each learner's region has recorded, as `aurora-lab class` does.
 
 import json
 import os
+import signal
 import sys
 from pathlib import Path
 from urllib.parse import urlparse
@@ -71,6 +72,8 @@ class ProgressHandler(AdminOnlyHandler):
 
 
 if __name__ == "__main__":
+    # The hub stops its services with SIGINT. There is nothing to save, and Python would print a traceback.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     prefix, address = os.environ["JUPYTERHUB_SERVICE_PREFIX"], urlparse(os.environ["JUPYTERHUB_SERVICE_URL"])
     handlers = [
         (prefix, PageHandler, {"file": "class_page.html"}),

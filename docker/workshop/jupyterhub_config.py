@@ -66,6 +66,9 @@ c.ConfigurableHTTPProxy.command = [sys.executable, "-c", PROXY_SCRIPT, "--proxy-
 with socket.socket() as probe:
     probe.bind(("127.0.0.1", 0))
     port = probe.getsockname()[1]
+c.JupyterHub.service_check_interval = (
+    0  # The check only logs, and raises if it runs while the hub is stopping.
+)
 c.JupyterHub.services = [
     {
         "name": "class",

@@ -13,7 +13,6 @@ from markdown_it import MarkdownIt
 
 from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.authoring.outline import (
-    COMMANDS_HEADING,
     SUMMARY_HEADING,
     Step,
     find_first_picture,
@@ -74,9 +73,8 @@ def _slides(source: LessonSource, lesson: Lesson) -> Iterator[str]:
     for step in steps:
         if step.exercise.prediction:
             yield from _prediction_slides(step)
-    for heading in (SUMMARY_HEADING, COMMANDS_HEADING):
-        if text := read_section(source, heading):
-            yield _render_markdown(f"## {heading}\n\n{text}")
+    if summary := read_section(source, SUMMARY_HEADING):
+        yield _render_markdown(f"## {SUMMARY_HEADING}\n\n{summary}")
 
 
 def _render_agenda(steps: Sequence[Step]) -> str:

@@ -182,9 +182,17 @@ def start_region(
 
 def stop_region(home: Home) -> bool:
     """Stop the region and its servers, cleanly if possible. Return False if none was running. Raise RegionError."""
+    wait_until_stopped = begin_stopping_region(home)
+    if wait_until_stopped is not None:
+        wait_until_stopped()
+    return wait_until_stopped is not None
+
+
+def begin_stopping_region(home: Home) -> Callable[[], None] | None:
+    """Ask the region to stop. Return a function that waits for that, or None if no region was running."""
     info = home.info()
     if info is None or not _is_process_alive(home, info):
-        return False
+        return None
     process = psutil.Process(info.pid)
     try:
         _send_request(info, "stop", {}, seconds=PROBE_TIMEOUT_SECONDS)
@@ -193,6 +201,10 @@ def stop_region(home: Home) -> bool:
         with contextlib.suppress(psutil.NoSuchProcess):
             process.resume()
             process.terminate()
+    return lambda: _wait_or_kill(home, info, process)
+
+
+def _wait_or_kill(home: Home, info: RegionInfo, process: psutil.Process) -> None:
     if not _wait_for_exit(process, STOP_TIMEOUT_SECONDS):
         with contextlib.suppress(psutil.NoSuchProcess):
             process.kill()
@@ -203,7 +215,6 @@ def stop_region(home: Home) -> bool:
         stop_orphans(home, (info.runtime,))
     with contextlib.suppress(psutil.Error):
         process.wait(0)
-    return True
 
 
 def _wait_for_exit(process: psutil.Process, seconds: float) -> bool:

@@ -192,10 +192,15 @@ def test_teacher_is_not_listed_but_stop_regions_includes_teacher(
 ) -> None:
     (learners / TEACHER_USER / "region").mkdir(parents=True)
     assert [item.name for item in read_class_status(learners, "05")] == ["ann", "bo", "cy"]
-    stopped: list[Home] = []
-    monkeypatch.setattr("aurora_lab.course.classroom.stop_region", stopped.append)
+    steps: list[str] = []
+
+    def begin_stopping(home: Home) -> object:
+        steps.append(home.folder.parent.name)
+        return lambda: steps.append("wait")
+
+    monkeypatch.setattr("aurora_lab.course.classroom.begin_stopping_region", begin_stopping)
     stop_regions(learners)
-    assert {home.folder.parent.name for home in stopped} == {"ann", "bo", "cy", TEACHER_USER}
+    assert steps == ["ann", "bo", "cy", TEACHER_USER, *["wait"] * 4]
 
 
 def test_views_show_shift_income_unless_record_is_old_or_corrupt(learners: Path) -> None:

@@ -137,10 +137,8 @@ def test_ten_concurrent_learners_start_and_only_teacher_sees_class_page(hub: Hub
     teacher = sign_in(hub.url, "teacher", (hub.folder / "teacher-password").read_text())
     status = json.loads(teacher.fetch_page("services/class/now"))
     assert [row["name"] for row in status["learners"]] == names
-    assert (
-        status["learners"][3]["tries"]["05.1"].items()
-        >= {"passed": False, "failed": 1, "mistake": "no-database"}.items()
-    )
+    attempts = status["learners"][3]["tries"]["05.1"]
+    assert (attempts["passed"], attempts["failed"], attempts["mistake"]) == (False, 1, "no-database")
     assert "The class" in teacher.fetch_page("services/class/")
     with pytest.raises(urllib.error.HTTPError) as raised:
         sign_in(hub.url, "learner3", password).fetch_page("services/class/now")
@@ -238,3 +236,4 @@ def test_hub_shutdown_stops_regions_of_signed_out_learners() -> None:
         running_hub.process.send_signal(signal.SIGINT)
         running_hub.process.wait(TIMEOUT_SECONDS)
         assert [client.find_running_region(running_hub.home(name)) for name in ("ann", "bo")] == [None, None]
+        assert "Traceback" not in (running_hub.folder / "hub.log").read_text()

@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
+import pytest
+
 from support.grader.graded_class import GradedClass
+
+
+@pytest.fixture
+def graded_class(tmp_path: Path) -> GradedClass:
+    return GradedClass(tmp_path)
 
 
 def read_rows(graded_class: GradedClass, heading: str) -> list[list[str]]:
