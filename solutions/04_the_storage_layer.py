@@ -10,7 +10,7 @@
 #       - say how many storage nodes can fail before a commit has to wait, and before a read does
 #       - read SCL, PGCL, VCL and VDL, and calculate each from the one before
 #       - explain why there are six copies, why a commit needs four, and why repairs are quick
-#     when_late: Skip 04.6. Nothing else needs it. 04.3, 04.8 and 04.9 are extra, beyond the 60 minutes.
+#     when_late: Skip 04.6. Nothing else depends on it. 04.3, 04.8 and 04.9 are extras, beyond the 60 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -23,66 +23,61 @@
 # ![A writer sends log records to six storage nodes, two in each of three AZs; four of them have answered; a reader
 # gets the log, too](attachment:04_six_nodes.png)
 #
-# A weather service stores measurements. Its writer sends the log of all changes to six storage nodes. A commit is
-# confirmed once **four** of them have it (the write **quorum**); **three** are enough to find it again (the read
-# quorum) [1.4].
+# A weather service stores measurements in Aurora. The writer records each change in the **log**, and sends the log to six
+# **storage nodes**. A commit is confirmed once four of them have it: that's the **write quorum**. Three, the **read
+# quorum**, are enough to recover it [1.4].
 #
-# On AWS, you never see these nodes. Here, you get to take them away, one by one.
-#
-# Start with a writer in `us-west-2a`, a reader in `us-west-2b`, and no instance in `us-west-2c`. All three AZs have
-# storage nodes.
+# On AWS, you never see these nodes. In the lab, you can make them fail. The first cell creates a writer in `us-west-2a`
+# and a reader in `us-west-2b`. The third AZ has only storage nodes.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 04.1 | 04.2 | 04.3 | 04.4 | 04.5 | 04.6 | 04.7 | 04.8 | 04.9 |
+# |---|---|---|---|---|---|---|---|---|---|
+# | minutes | 9 | 9 | 9 | 10 | 13 | 8 | 9 | 8 | 8 |
 
 # %%
 import os
 import time
-from functools import partial
 
 import boto3
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_04 import StorageScenario
 
 os.environ.update(PGUSER="observer", PGPASSWORD="rain-gauge-6", PGDATABASE="weather")
-rds = boto3.client("rds")
-rds.create_db_cluster(
-    DBClusterIdentifier="weather",
-    Engine="aurora-postgresql",
-    DatabaseName="weather",
-    MasterUsername="observer",
-    MasterUserPassword="rain-gauge-6",
-)
 weather = lab.cluster("weather")
-weather.add("weather-1", "us-west-2a")
-weather.add("weather-2", "us-west-2b")
+storage = StorageScenario(weather)  # runs this lesson's experiments
+
+weather.create()
+weather.add_instance("weather-1", "us-west-2a")
+weather.add_instance("weather-2", "us-west-2b")
+WRITER = weather.describe()["Endpoint"]
+READER = weather.describe()["ReaderEndpoint"]
 lab.map()
 
 # %% [markdown]
-# (The map already shows VCL, VDL, and SCL. Ignore them for now: parts 3 and 4 explain them.)
-#
-# `Commit(7)` sends measurement 7 in the background, so the notebook doesn't have to wait for it. Its method `look()`
-# tells you whether it's confirmed. `mend()` repairs everything you've broken, and `ask` returns the rows of a query.
+# Some commits in this lesson will hang. `lab.run_in_background` runs a statement without blocking the notebook, and
+# `print_state()` shows whether it has been confirmed. Here is measurement 0:
 
 # %%
-cluster = weather.about()
-os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
-os.environ["READ"] = """select aurora_db_instance_identifier() as asked, number, at
-  from measurements where number = 1"""
+weather.query("""create table if not exists measurements (
+  number integer primary key, at timestamptz default clock_timestamp())""")
 INSERT = """insert into measurements values (%s)
   on conflict (number) do update set at = now()"""
-ask, mend = weather.ask, partial(lab.mend, os.environ["WRITER"])
-Commit = partial(lab.later, os.environ["WRITER"], INSERT)
+READ = """select aurora_db_instance_identifier() as instance, number
+  from measurements where number = 1"""
 
-ask("""create table if not exists measurements (
-  number integer primary key, at timestamptz default clock_timestamp())""")
-Commit(0).look()
+commit = lab.run_in_background(WRITER, INSERT, 0)
+commit.print_state()
 
 # %% [markdown]
 # ## 1 · An AZ fails
 #
-# **Predict.** The AZ `us-west-2c` fails, taking two of the six storage nodes with it. What happens to the next commit?
+# **Predict.** The AZ `us-west-2c` fails, with two of the six storage nodes. What happens to the next commit?
 #
 # - **a** it waits until they're back
 # - **b** it's confirmed as usual
-# - **c** it's confirmed, after the database has waited a few seconds for the two nodes
+# - **c** it's confirmed, but only after a timeout of a few seconds
 
 # %% predict="04.1"
 choice = "?"
@@ -92,42 +87,41 @@ choice = "b"
 lab.predict("04.1", choice)
 
 # %% [markdown]
-# ### 04.1 Commit without an AZ
+# ### 04.1 Commit during an AZ outage
 #
-# 1. Make it fail: `lab.fault("az", "us-west-2c")`.
-# 2. Send measurement 1, and check on it: `first = Commit(1)`, then `first.look()`.
+# 1. Take the AZ down: `lab.fault("az", "us-west-2c")`.
+# 2. Insert measurement **1** in the background, as above, and print its state.
 #
 # Leave the AZ down.
 
 # %% exercise="04.1"
 ### BEGIN SOLUTION
 lab.fault("az", "us-west-2c")
-first = Commit(1)
-first.look()
+commit = lab.run_in_background(WRITER, INSERT, 1)
+commit.print_state()
 ### END SOLUTION
 
 # %% check="04.1"
 lab.check("04.1")
 
 # %%
-time.sleep(1)  # until the region has looked at its storage nodes
+time.sleep(1)  # until the lab has polled its storage nodes
 lab.map()
 
 # %% [markdown]
-# Any two of the six can fail, and writes go on [1.5]. Nobody had to notice the loss first, and nobody waited for the
-# missing nodes: four answers came in, and that was enough.
+# Writes continue when any two nodes fail [1.5]. The writer doesn't even have to detect the failure: it only waits for the
+# first four replies.
 #
-# ## 2 · And one more
+# ## 2 · A third node fails
 #
-# The AZ is still out. Now a third node dies, in another AZ. That leaves three of six. The reader in `us-west-2b` is
-# fine.
+# The AZ is still down. Now a node in another AZ fails too, which leaves three. Both instances are healthy.
 #
-# **Predict.** What happens to commits, and to reads?
+# **Predict.** What happens to commits and reads?
 #
 # - **a** both fail with an error
-# - **b** commits wait, reads go on
-# - **c** both go on: three nodes plus the reader have the log, and that makes four
-# - **d** commits go on, reads wait
+# - **b** commits wait, and reads still work
+# - **c** both still work, because the reader counts as a fourth copy
+# - **d** commits still work, and reads wait
 
 # %% predict="04.2"
 choice = "?"
@@ -137,69 +131,121 @@ choice = "b"
 lab.predict("04.2", choice)
 
 # %% [markdown]
-# ### 04.2 Break it, and repair it with one call
+# ### 04.2 Lose the write quorum, and restore it
 #
-# 1. Kill the storage node `a2`: use `lab.fault` as before, but with `"storage-node"`. (Is a cluster from another lesson
-#    still running? Then add `cluster="weather"`, here and below.)
-# 2. Send measurement 2, and check on it: `second = Commit(2)`.
-# 3. While it's waiting, read measurement 1 through the writer and through the reader. The query is in `$READ`, and psql
-#    runs it: `!psql -h "$WRITER" -c "$READ"`.
-# 4. Bring back **one** storage node, and only one (add `"undo"` as the third argument). Check on measurement 2 until
-#    it's confirmed: `second.look(10)`.
+# 1. Kill a node: `lab.fault("storage-node", "a2")`. (If another lesson's cluster still exists, add `cluster="weather"`.)
+# 2. Insert measurement **2** in the background, and print its state.
+# 3. While it waits, read through both endpoints: `print(lab.query(WRITER, READ))`, and the same with `READER`.
+# 4. Bring back only that node: `lab.fault("storage-node", "a2", "undo")`.
+# 5. Wait up to 10 seconds for the commit: `commit.print_state(10)`.
 
 # %% exercise="04.2"
 ### BEGIN SOLUTION
 lab.fault("storage-node", "a2")
-second = Commit(2)
-second.look()
-# !psql -h "$WRITER" -c "$READ"
-# !psql -h "$READER" -c "$READ"
+commit = lab.run_in_background(WRITER, INSERT, 2)
+commit.print_state()
+print(lab.query(WRITER, READ))
+print(lab.query(READER, READ))
 lab.fault("storage-node", "a2", "undo")
-second.look(10)
+commit.print_state(10)
 ### END SOLUTION
 
 # %% check="04.2"
 lab.check("04.2")
 
 # %% [markdown] tags=["instructor"]
-# **04.2, 6 minutes.** Someone will try to bring back `c1`, and read that its AZ is out. Have them explain why one node
-# was enough. Anyone who runs `count(*)` through the reader will see measurement 2 before it's confirmed: here, a reader
-# gets its log from the writer. On Aurora, a reader applies nothing beyond the VDL [2.38]; the table at the end says so.
+# **04.2.** Someone will try to bring back `c1`, whose AZ is down. Ask why one node was enough. A `count(*)` on the
+# reader shows measurement 2 before it's confirmed, because the lab's reader gets its log from the writer. On Aurora, a
+# reader applies nothing beyond the VDL [2.38].
 
 # %% [markdown]
-# There was no error, and nothing was lost [1.5]. The commit waited as long as it had to, and the fourth answer released
-# it. The reader's copy didn't count: readers follow asynchronously, to keep their caches current [1.3].
+# There was no error, and nothing was lost [1.5]. The commit simply waited for a fourth reply. The reader doesn't count as
+# a copy: it only uses the log to update its cache [1.3].
 #
-# Bring back the AZ.
+# Bring back all AZs and nodes:
 
 # %%
-mend()
+lab.restore_storage(WRITER)
 
 # %% [markdown]
-# ## 3 · How far along is each node?
+# ## If you have time: a slow node
 #
-# The writer numbers its log records in order. That number is the **LSN**, the log sequence number [2.20].
+# (Otherwise, skip to part 3.) Nodes are slow more often than they fail. Inside `with lab.slow_storage_node("b1",
+# "weather"):`, the node `b1` keeps pausing for half a second. `storage.time_commits(name)` commits rows for three
+# seconds, and times each commit.
 #
-# Whenever a node answers, it says: "I have everything up to this LSN." That's the node's **SCL**, its segment complete
-# LSN [2.22]. A node that hangs gets nothing new, so its SCL stays behind.
+# **Predict.** All six nodes are up, but `b1` is slow. What happens to the commits?
 #
-# Let's watch that. The next cell pauses three nodes, one after another, and sends a measurement after each.
+# - **a** each one waits for `b1`, for up to half a second
+# - **b** most are as fast as before
+# - **c** one in six waits for `b1`
+
+# %% predict="04.3"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("04.3", choice)
 
 # %%
+weather.query("""create table if not exists pace (
+  series text, at timestamptz default clock_timestamp())""")
+
+# %% [markdown]
+# ### 04.3 Time commits with a slow node
+#
+# Call `storage.time_commits` three times, with these names:
+#
+# 1. `"well"`: all six nodes are healthy.
+# 2. `"one_slow"`: inside the `with` block, so that `b1` is slow.
+# 3. `"no_spare"`: inside the `with` block again. But first pause `c1` and `c2`, as in
+#    `lab.fault("storage-node", "c1", "pause")`.
+
+# %% exercise="04.3"
+### BEGIN SOLUTION
+storage.time_commits("well")
+with lab.slow_storage_node("b1", "weather"):
+    storage.time_commits("one_slow")
+lab.fault("storage-node", "c1", "pause")
+lab.fault("storage-node", "c2", "pause")
+with lab.slow_storage_node("b1", "weather"):
+    storage.time_commits("no_spare")
+### END SOLUTION
+lab.restore_storage(WRITER)
+storage.plot_commits()
+
+# %% check="04.3"
+lab.check("04.3")
+
+# %% [markdown]
+# A commit takes as long as the **fourth**-fastest node, so the two slowest never matter. With the single standby of
+# lesson 02, every commit waits for that one machine.
+
+# %% [markdown]
+# ## 3 · How much of the log is safe?
+#
+# Each log record has a position, its **LSN** (log sequence number) [2.20]. Each node tells the writer up to which LSN it
+# has the whole log. That's the node's **SCL** (segment complete LSN) [2.22].
+#
+# The next cell pauses three nodes, one after another, and inserts a measurement after each. A paused node receives
+# nothing, so its SCL falls behind.
+
+# %%
+lab.restore_storage(WRITER)
 for number, node in ((11, "c1"), (12, "c2"), (13, "b1")):
     lab.fault("storage-node", node, "pause", "weather")
-    waiting = Commit(number)
-    waiting.look(1)
-os.environ["NODES"] = """select storage_node, state, (scl - '0/0')::bigint as scl
+    waiting = lab.run_in_background(WRITER, INSERT, number)
+    waiting.print_state(1)
+NODES = """select storage_node, state, (scl - '0/0')::bigint as scl
   from aurora_lab_storage_nodes() order by scl"""
-# !psql -h "$WRITER" -c "$NODES"
+weather.query(NODES)
 
 # %% [markdown]
-# The numbers are large because an LSN here is a byte position in PostgreSQL's log. Only their order matters.
+# The LSNs are large because they count bytes. Only their order matters.
 #
-# **Predict.** The nodes don't agree, but the writer needs one number: how far is the log safe? Whose SCL is that?
+# **Predict.** The nodes disagree. Up to which node's SCL is the log safe enough to confirm commits?
 #
-# - **a** `c1`'s, the lowest: all six have that much
+# - **a** `c1`'s, the lowest: all six nodes have that much
 # - **b** the highest: at least one node has it
 # - **c** `b1`'s
 
@@ -211,66 +257,58 @@ choice = "c"
 lab.predict("04.4", choice)
 
 # %% [markdown]
-# ### 04.4 Compute it
+# ### 04.4 Compute the PGCL
 #
-# The log is safe as far as **at least four** nodes have it. The six nodes are called a protection group, so that position
-# is the **PGCL**, the protection group complete LSN [2.23].
+# The six nodes form a **protection group**. The highest LSN that **at least four** of them have is the **PGCL**
+# (protection group complete LSN) [2.23].
 #
-# Write the function that finds it among six SCLs. The cell tries it on the real nodes and on `SETS`, and asks the
-# database for its own answer. (Looking for 04.3? It's an extra, near the end.)
-
-# %%
-SETS = [
-    [90, 90, 90, 90, 90, 90],
-    [50, 40, 60, 10, 30, 20],
-    [7, 100, 100, 100, 8, 9],
-]
+# Write the function that finds it in a list of six SCLs. Then run the cell below it, which tests your function, and
+# compares its result with the database's.
 
 
 # %% exercise="04.4"
-mine = others = ...
-
-
 def pgcl(scls):
-    """The highest position that at least four of six have reached."""
+    """Return the highest position that at least four of the six have reached."""
     ### BEGIN SOLUTION
     return sorted(scls, reverse=True)[3]
     ### END SOLUTION
 
 
-mine = pgcl([scl for _, _, scl in ask(os.environ["NODES"])])
-others = [pgcl(each) for each in SETS]
-((theirs,),) = ask("select (pgcl - '0/0')::bigint from aurora_lab_volume_status()")
-print("mine:", mine, "theirs:", theirs, "the other sets:", others)
+# %%
+mine = others = pgcl_trials = None
+SETS = [[90, 90, 90, 90, 90, 90], [50, 40, 60, 10, 30, 20], [7, 100, 100, 100, 8, 9]]
+pgcl_trials = storage.try_pgcl(pgcl)  # random cases, for the check
+others = [pgcl(scls) for scls in SETS]
+mine = pgcl([scl for node, state, scl in weather.query(NODES)])
+print("Your results:", others, "and for the real nodes:", mine)
+weather.query("select (pgcl - '0/0')::bigint as pgcl from aurora_lab_volume_status()")
 
 # %% check="04.4"
 lab.check("04.4")
 
 # %% [markdown]
-# Measurement 13 is above the PGCL, which is why it's waiting. Three nodes have it, and that's one too few. Bring the
-# others back, and check on it.
+# Measurement 13 is still waiting because it's above the PGCL: only three nodes have it. Bring the others back:
 
 # %%
-mend()
-waiting.look()
+lab.restore_storage(WRITER)
+waiting.print_state()
 
 # %% [markdown]
 # ## 4 · Many groups, one volume
 #
-# One protection group holds 10 GB, and a large volume has thousands of them [1.6]. Each record goes to just one group,
-# and each group has its own PGCL. So how far is the *whole* log safe, without a gap? That's the **VCL**, the volume
-# complete LSN [2.24].
+# A protection group holds 10 GB, so a large volume has thousands [1.6]. Each log record goes to one group, and each group
+# has its own PGCL. The **VCL** (volume complete LSN) is the position up to which *all* records are safe [2.24].
 #
 # | record | 101 | 102 | 103 | 104 | 105 | 106 |
 # |---|---|---|---|---|---|---|
 # | its group | 1 | 2 | 1 | 2 | 1 | 2 |
 # | has four copies | yes | yes | yes | yes | no | no |
 #
-# So the PGCL of group 1 is 103, and the PGCL of group 2 is 104.
+# The PGCL of group 1 is 103, and that of group 2 is 104.
 #
 # **Predict.** What's the VCL?
 #
-# - **a** 103, the lower one
+# - **a** 103, the lower PGCL
 # - **b** 104
 # - **c** 106
 
@@ -282,33 +320,22 @@ choice = "b"
 lab.predict("04.5", choice)
 
 # %% [markdown]
-# ### 04.5 Find two mistakes
-#
-# There's one last step. Some changes take several records, and half of such a change is useless. So the writer marks the
-# last record of each change as a **consistency point** [2.26]. After a crash, the log is kept up to the last such point
-# that's safe. That's the **VDL**, the volume durable LSN [2.28].
+# Some changes take several records, and must be applied completely or not at all. The writer marks the last record of
+# each change as a **consistency point** [2.26]. After a crash, Aurora keeps the log up to the last safe consistency
+# point. That's the **VDL** (volume durable LSN) [2.28].
 
 # %% [markdown]
-# A colleague wrote a function for each. Both are wrong. Fix them:
+# ### 04.5 Fix the VCL and the VDL
 #
-# - `vcl(issued, pgcls)`: go through the records in `issued`, each an (LSN, group). The first one above its group's PGCL
-#   is a gap: return the LSN before it. If there's no gap, return the last LSN.
-# - `vdl(cpls, complete)`: return the highest of the consistency points `cpls` that isn't above the VCL, `complete`. If
-#   there's none, return 0.
-
-# %%
-CASES = [  # the records above; an idle group; a group that is far behind
-    ([(101, 1), (102, 2), (103, 1), (104, 2), (105, 1), (106, 2)], {1: 103, 2: 104}),
-    ([(7, "A"), (8, "A"), (9, "A")], {"A": 9, "B": 3}),  # all of B has been safe since 3
-    ([(1, "A"), (2, "B"), (3, "A"), (4, "A")], {"A": 4, "B": 0}),
-]
-CUTS = [([900, 1000, 1100], 1007), ([20, 30], 30), ([5], 4)]  # points, and the VCL
+# Both functions in the answer cell are wrong. Fix them, and then run the cell below, which tests them.
+#
+# - `vcl(issued, pgcls)`: `issued` lists the records as `(lsn, group)`, and `pgcls[group]` is a group's PGCL. Find the
+#   first record above its group's PGCL, and return the LSN before it. If there's none, return the last LSN.
+# - `vdl(cpls, complete)`: `cpls` lists the consistency points, and `complete` is the VCL. Return the highest point that
+#   isn't above the VCL. If there's none, return 0.
 
 
 # %% exercise="04.5"
-vcls = vdls = ...
-
-
 def vcl(issued, pgcls):
     return min(pgcls.values())
 
@@ -319,8 +346,10 @@ def vdl(cpls, complete):
 
 ### BEGIN SOLUTION
 def vcl(issued, pgcls):
-    missing = [lsn for lsn, group in issued if lsn > pgcls[group]]
-    return missing[0] - 1 if missing else issued[-1][0]
+    for lsn, group in issued:
+        if lsn > pgcls[group]:
+            return lsn - 1
+    return lsn
 
 
 def vdl(cpls, complete):
@@ -328,30 +357,35 @@ def vdl(cpls, complete):
 
 
 ### END SOLUTION
-vcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in CUTS]
+
+# %%
+vcls = vdls = vcl_trials = vdl_trials = None
+CASES = [  # the table above; an idle group B; a group B that has fallen behind
+    ([(101, 1), (102, 2), (103, 1), (104, 2), (105, 1), (106, 2)], {1: 103, 2: 104}),
+    ([(7, "A"), (8, "A"), (9, "A")], {"A": 9, "B": 3}),
+    ([(1, "A"), (2, "B"), (3, "A"), (4, "A")], {"A": 4, "B": 0}),
+]
+CRASHES = [([900, 1000, 1100], 1007), ([20, 30], 30), ([5], 4)]  # points, and the VCL
+vcl_trials, vdl_trials = storage.try_vcl(vcl), storage.try_vdl(vdl)  # random cases
+vcls = [vcl(issued, pgcls) for issued, pgcls in CASES]
+vdls = [vdl(cpls, complete) for cpls, complete in CRASHES]
 print("VCL:", vcls, " VDL:", vdls)
 
 # %% check="04.5"
 lab.check("04.5")
 
 # %% [markdown]
-# If the VCL were the minimum, group `B` in the second case would hold back the whole volume, even though everything it
-# ever received is safe [2.25]. And a commit can be confirmed once the VDL has reached it [2.29].
+# If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25]. Aurora confirms a commit once the
+# VDL has reached it [2.29].
 #
-# The lab's volume is a single group, so here the VCL and the PGCL are the same:
-
-# %%
-# !psql -h "$WRITER" -x -c "select * from aurora_lab_volume_status()"
-
-# %% [markdown]
-# ## 5 · Why six? Why four?
+# ## 5 · Why six copies?
 #
-# What about three copies, one in each AZ, and a quorum of two? That survives the loss of an AZ, too.
+# Three copies, one in each AZ, with a quorum of two would also survive an AZ outage.
 #
-# **Predict.** An AZ is out, and then one more copy is lost. What can you still do with what's left of the three?
+# **Predict.** With those three copies, an AZ is down, and then one more copy fails. What still works?
 #
-# - **a** read, but not write: the same as with six
-# - **b** neither
+# - **a** reads but not writes, as with six copies
+# - **b** neither reads nor writes
 # - **c** both
 
 # %% predict="04.6"
@@ -362,49 +396,47 @@ choice = "b"
 lab.predict("04.6", choice)
 
 # %% [markdown]
-# ### 04.6 Apply four rules
+# ### 04.6 Apply four quorum rules
 #
-# You have V copies, spread evenly over three AZs. A write needs Vw of them, and a read needs Vr. Keep the candidates
-# that follow all four rules:
+# There are `v` copies, spread evenly over three AZs. A write needs `vw` of them, and a read needs `vr`. Make `good` return
+# `True` only if all four rules hold. Then run the cell below it, which tests ten designs.
 #
-# 1. every read overlaps every write: Vr + Vw > V [1.4],
-# 2. any two writes overlap: Vw > V / 2 [1.4],
-# 3. with one AZ down, there are enough copies left to write,
-# 4. with one AZ down and one more copy lost, there are enough left to read.
+# 1. Every read overlaps every write: `vr + vw > v` [1.4].
+# 2. Any two writes overlap: `vw > v / 2` [1.4].
+# 3. With one AZ down, enough copies are left to write.
+# 4. With one AZ down and one more copy lost, enough are left to read.
+
 
 # %% exercise="04.6"
-CANDIDATES = [(3, 2, 2), (3, 3, 1), (6, 4, 2), (6, 4, 3), (6, 4, 4), (6, 5, 2)]  # V, Vw, Vr
-CANDIDATES += [(9, 5, 5), (9, 6, 4), (9, 7, 3), (12, 6, 7)]
-kept = ...
-
-
-def good(v, vw, vr): ...
-
-
-### BEGIN SOLUTION
 def good(v, vw, vr):
+    """Return whether this design follows all four rules."""
+    ### BEGIN SOLUTION
     left = v - v // 3
     return vr + vw > v and vw > v / 2 and left >= vw and left - 1 >= vr
+    ### END SOLUTION
 
 
-### END SOLUTION
-kept = [each for each in CANDIDATES if good(*each)]
-print("kept:", kept)
+# %%
+kept = quorum_trials = None
+CANDIDATES = [(3, 2, 2), (3, 3, 1), (6, 4, 2), (6, 4, 3), (6, 4, 4), (6, 5, 2)]
+CANDIDATES += [(9, 5, 5), (9, 6, 4), (9, 7, 3), (12, 6, 7)]
+quorum_trials = storage.try_quorums(good)  # random cases, for the check
+kept = [(v, vw, vr) for v, vw, vr in CANDIDATES if good(v, vw, vr)]
+print("These designs follow the rules:", kept)
 
 # %% check="04.6"
 lab.check("04.6")
 
 # %% [markdown]
-# With three copies in three AZs, no choice passes. The smallest one that does has **six** copies, with quorums of
-# 4 and 3. (AWS's user guide mentions the six copies. The quorums are from its 2017 and 2018 papers on Aurora
-# [1.7].)
+# No design with three copies passes. The smallest one that does has **six** copies, with quorums of four and three. These
+# quorums come from AWS's papers on Aurora, from 2017 and 2018 [1.7].
 #
-# ## 6 · Racing the next failure
+# ## 6 · Repairs
 #
-# **Predict.** `b1` loses its disk. Who rebuilds its copy?
+# **Predict.** The node `b1` loses its disk. What rebuilds its copy?
 #
-# - **a** you, from a backup
-# - **b** the writer: it sends its whole log again
+# - **a** you do, from a backup
+# - **b** the writer, which sends its whole log again
 # - **c** another storage node
 
 # %% predict="04.7"
@@ -415,81 +447,48 @@ choice = "c"
 lab.predict("04.7", choice)
 
 # %% [markdown]
-# Until it's rebuilt, you're a copy short. How long does that last? You'll measure it. And would it matter if it took
-# longer? There's a model for that. It assumes copies that fail once a year, an AZ that's out for 6 hours, and a repair
-# at the paper's pace: 10 s for 10 GB [2.3]. Run the next two cells, and look at the plot; you can skip their code.
+# Each node's copy is called a **segment**. A larger segment takes longer to repair, which leaves more time for a second
+# failure. The next plot comes from a model: each copy fails once a year, an AZ is down for 6 hours, and repairing 10 GB
+# takes 10 seconds [2.3].
 
 # %%
-import matplotlib.pyplot as plt
-
-from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
-
-
-def risk(gigabytes, needed=3, left=(2, 2)):
-    """The chance that a group loses its read quorum within these 6 hours."""
-    rates = Rates(8766, gigabytes / 3600, 1e15, 1)  # hours; no other AZ fails
-    return lost_within(6, mean_time_to_loss(needed, Placement(left), rates))
-
-
-sizes = [10**power for power in range(5)]
-three = [risk(size, needed=2, left=(1, 1)) for size in sizes]
-figure, axes = plt.subplots(figsize=(6.5, 3.2), layout="constrained")
-axes.plot(sizes, [risk(size) for size in sizes], "o-", label="six copies, 3 to read")
-axes.plot(sizes, three, "s--", label="three copies, 2 to read")
-axes.axhline(1e-8, color="gray", linewidth=1, label="1 in 100 million")
-axes.set(xscale="log", yscale="log", xlabel="segment size (GB)", ylabel="chance of a loss")
-axes.legend()
-plt.show()
-
-
-# %%
-def repair_time(node):
-    """Seconds from the last loss of its copy until it was rebuilt; None before that."""
-    source = {"SourceType": "db-cluster", "SourceIdentifier": "weather"}
-    pages = rds.get_paginator("describe_events").paginate(**source)
-    log = [item for page in pages for item in page["Events"]]
-    at = {item["Message"].partition(" from ")[0].strip("."): item["Date"] for item in log}
-    lost = at.get(f"Storage node {node} has been destroyed")
-    back = at.get(f"Storage node {node} has been rebuilt")
-    return (back - lost).total_seconds() if lost and back and back > lost else None
-
+storage.plot_risk()
 
 # %% [markdown]
-# ### 04.7 Measure a repair, and choose a size
+# ### 04.7 Measure a repair, and choose a segment size
 #
-# 1. Destroy the copy on `b1`: the fault `"storage-node", "b1", "destroy"`.
-# 2. Wait until it's rebuilt, and store how long that took in `seconds`. `repair_time("b1")` reads it from the event
-#    log, and returns `None` until then.
-# 3. Set `segment` to the **largest** of the five `sizes` whose `risk` is under 1 in 100 million, 1e-8.
-
+# 1. Destroy the copy: `lab.fault("storage-node", "b1", "destroy")`.
+# 2. Wait for the repair, and store its duration in `seconds`. `storage.repair_time("b1")` returns it, or `None` until
+#    the repair is done, so call it in a `while` loop.
+# 3. Set `segment` to the **largest** of the plot's five sizes, in GB, at which six copies meet the target.
 
 # %% exercise="04.7"
-seconds, segment = ..., ...
+seconds, segment = None, ...
 ### BEGIN SOLUTION
 lab.fault("storage-node", "b1", "destroy")
-while (seconds := repair_time("b1")) is None:
+while seconds is None:
     time.sleep(0.1)
-segment = max(size for size in sizes if risk(size) < 1e-8)
+    seconds = storage.repair_time("b1")
+segment = 10
 ### END SOLUTION
-print("repaired after", seconds, "s; segments of", segment, "GB")
+print("Repaired after", seconds, "s. Segment size:", segment, "GB")
 
 # %% check="04.7"
 lab.check("04.7")
 
 # %% [markdown]
-# With four copies left, reads stop only after two more losses, and the second has to come *during the first repair*. So
-# a tenth of the repair time is a tenth of the risk. With two of three left, one loss is enough. That's why Aurora has
-# six copies, and small segments that are quickly rebuilt [2.3].
-#
-# That's the lesson. Three exercises are left for when you have time; if you don't, go on to "Clean up".
+# During an AZ outage, four copies are left. The read quorum is lost only if two more fail, the second one *during the
+# repair of the first*. So a repair that's ten times as fast cuts the risk to a tenth. That's why Aurora uses small
+# segments [2.3].
 
 # %% [markdown]
 # ## If you have time: isn't that six times the work?
 #
-# MySQL on ordinary disks writes its log **and its pages**. Aurora sends only the log, to six nodes, and never writes a
-# page [2.32].
+# (Otherwise, skip to "Clean up".) Ordinary MySQL writes its log **and its data pages** to disk. Aurora's writer sends only
+# the log, and the storage nodes build the pages [2.32].
 #
-# **Predict.** How many I/Os per transaction leave the database node, compared with a mirrored MySQL?
+# **Predict.** How many I/Os (write requests) per transaction does Aurora's writer send, compared with MySQL on mirrored
+# disks?
 #
 # - **a** six times as many
 # - **b** about as many
@@ -503,7 +502,7 @@ choice = "c"
 lab.predict("04.8", choice)
 
 # %% [markdown]
-# This is what AWS published in 2017, for 30 minutes of writes to a 100 GB database [2.1]. It's about Aurora **MySQL**
+# AWS published these results in 2017, for 30 minutes of writes to a 100 GB database [2.1]. They're for Aurora **MySQL**
 # [2.11].
 #
 # | | transactions | I/Os per transaction, at the database |
@@ -511,29 +510,28 @@ lab.predict("04.8", choice)
 # | mirrored MySQL | 780,000 | 7.4 |
 # | Aurora with replicas | 27,378,000 | 0.95 |
 #
-# This project has a model that gets the same figures from stated assumptions (two of them were chosen to make it
-# fit). It shows where the I/Os go.
+# The lab has a model that shows where these I/Os go. Two of its assumptions were chosen to match the table.
 
 # %%
 from aurora_lab.models.write_path import LogOnly, PageWrites
 
-RATE = 27_378_000 / 1800  # transactions a second
+RATE = 27_378_000 / 1800  # transactions per second
 aurora, mysql = LogOnly().ios(RATE), PageWrites().ios()
 print(f"{'I/Os per transaction':21} Aurora  MySQL")
 for part in ("log", "binary_log", "pages", "double_write", "total"):
     print(f"{part:21} {getattr(aurora, part):6.2f} {getattr(mysql, part):6.2f}")
+lab.reveal("04.8")
 
 # %% [markdown]
-# ### 04.8 The ratios from the paper
+# ### 04.8 Compute the paper's ratios
 #
-# Use the two rows of the table:
+# From the table, compute:
 #
-# 1. `faster`: how many times more transactions Aurora handled in the same time;
-# 2. `at_database`: how many times fewer I/Os per transaction leave the database;
-# 3. `at_a_node`: how many times fewer I/Os per transaction reach **one** of Aurora's storage nodes, which gets one copy
-#    out of six.
+# 1. `faster`: Aurora's transactions, divided by MySQL's.
+# 2. `at_database`: MySQL's I/Os per transaction, divided by Aurora's.
+# 3. `at_a_node`: the same ratio for **one** storage node, which gets a sixth of Aurora's I/Os.
 #
-# Use the model, `LogOnly(copies=n).ios(RATE).total`:
+# Then use the model, `LogOnly(copies=n).ios(RATE).total`:
 #
 # 4. `most`: the largest number of copies at which Aurora would still send fewer than 7.4 I/Os per transaction.
 
@@ -551,86 +549,8 @@ print(faster, at_database, at_a_node, most)
 lab.check("04.8")
 
 # %% [markdown]
-# The paper gives 35, 7.7 and 46 [2.2]. (7.4 / 0.95 is 7.79; the paper prints 7.7.) Why so few I/Os? Log records are
-# small, and many of them share an I/O. A page is written whole, no matter how little of it changed.
-
-# %% [markdown]
-# ## If you have time: a slow node
-#
-# Dead nodes are the easy case. More often, a node is just slow to answer. `slow("b1")` makes `b1` such a node: while
-# the block under it runs, `b1` hangs for half a second, runs for a moment, and hangs again. `pace` commits as fast as
-# it can for three seconds, and records how long each commit took.
-
-# %%
-import psycopg
-
-slow = partial(lab.slow, cluster="weather")
-ask("""create table if not exists pace (
-  series text, at timestamptz default clock_timestamp())""")
-
-
-def pace(series, seconds=3):
-    """Commit again and again; for each, when it began (s) and how long it took (ms)."""
-    points = []
-    with psycopg.connect(host=os.environ["WRITER"], autocommit=True) as station:
-        station.execute("delete from pace where series = %s", [series])
-        begun = time.monotonic()
-        while (now := time.monotonic() - begun) < seconds:
-            station.execute("insert into pace values (%s)", [series])
-            points.append((now, 1000 * (time.monotonic() - begun - now)))
-    print(f"{series}: {len(points)} commits in {seconds} s")
-    return points
-
-
-# %% [markdown]
-# **Predict.** All six nodes are up, but `b1` is slow. What does that do to the commits?
-#
-# - **a** each waits for `b1`, up to half a second
-# - **b** most take no longer than before
-# - **c** one in six waits for `b1`
-
-# %% predict="04.3"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("04.3", choice)
-
-# %% [markdown]
-# ### 04.3 Three runs
-#
-# 1. `well = pace("well")`, with all six nodes healthy.
-# 2. `one_slow = pace("one_slow")`, inside `with slow("b1"):`, so that `b1` is slow.
-# 3. `no_spare`, also inside `with slow("b1"):`, but with `c1` and `c2` hanging the whole time. Before the run, call
-#    `lab.fault` with a third argument, `"pause"`, for each of them. Now `b1` is one of only four.
-# 4. `mend()`. The last lines of the cell plot what you measured.
-
-# %% exercise="04.3"
-well = one_slow = no_spare = ()
-### BEGIN SOLUTION
-well = pace("well")
-with slow("b1"):
-    one_slow = pace("one_slow")
-lab.fault("storage-node", "c1", "pause")
-lab.fault("storage-node", "c2", "pause")
-with slow("b1"):
-    no_spare = pace("no_spare")
-mend()
-### END SOLUTION
-figure, panels = plt.subplots(1, 3, figsize=(9, 2.8), sharey=True, layout="constrained")
-runs = {"all six healthy": well, "b1 slow": one_slow, "b1 slow, two hang": no_spare}
-for panel, (title, points) in zip(panels, runs.items(), strict=True):
-    panel.scatter([x for x, _ in points], [y for _, y in points], s=5, color="#3867b8")
-    panel.set(title=title, yscale="log", xlabel="seconds")
-panels[0].set_ylabel("time per commit (ms)")
-plt.show()
-
-# %% check="04.3"
-lab.check("04.3")
-
-# %% [markdown]
-# A commit takes as long as the **fourth**-fastest node. So with six nodes, the two slowest don't matter, whichever they
-# are. A standby that every commit waits for, as in lesson 02, leaves no such slack.
+# The paper rounds these down to 35, 7.7 and 46 [2.2]. Aurora needs so few I/Os because log records are small, and many fit
+# into one request. A page is always written in full, however little of it has changed.
 
 # %% [markdown]
 # ## If you have time: what you pay for
@@ -638,7 +558,7 @@ lab.check("04.3")
 # **Predict.** You load 20 MB into the volume, which keeps six copies. How many more MB do you pay for?
 #
 # - **a** 120
-# - **b** 60: pages are stored three times
+# - **b** 60, because pages are stored three times
 # - **c** 20
 
 # %% predict="04.9"
@@ -648,15 +568,17 @@ choice = "c"
 ### END SOLUTION
 lab.predict("04.9", choice)
 
-
 # %%
 from datetime import UTC, datetime, timedelta
 
+LOAD = """create table if not exists history (n integer, at timestamptz, text text);
+  insert into history select n, now(), repeat('x', 970) from generate_series(1, 19500) n"""
+
 
 def used():
-    """The newest value of the metric, in MB; None if there isn't one yet."""
+    """Return the volume's latest size in MB, or None if there's no value yet."""
     now = datetime.now(UTC)
-    found = boto3.client("cloudwatch").get_metric_statistics(
+    datapoints = boto3.client("cloudwatch").get_metric_statistics(
         Namespace="AWS/RDS",
         MetricName="VolumeBytesUsed",
         Dimensions=[{"Name": "DBClusterIdentifier", "Value": "weather"}],
@@ -665,30 +587,26 @@ def used():
         Period=60,
         Statistics=["Maximum"],
     )["Datapoints"]
-    points = sorted((point["Timestamp"], point["Maximum"]) for point in found)
+    points = sorted((point["Timestamp"], point["Maximum"]) for point in datapoints)
     return round(points[-1][1] / 1e6, 1) if points else None
 
 
-os.environ["LOAD"] = """
-  create table if not exists history (n integer, at timestamptz, text text);
-  insert into history select n, now(), repeat('x', 970) from generate_series(1, 19500) n"""
-
 # %% [markdown]
-# ### 04.9 Ask CloudWatch
+# ### 04.9 Measure the billed storage
 #
-# CloudWatch is AWS's service for metrics.
+# `used()` reads the volume's size from CloudWatch, AWS's monitoring service.
 #
-# 1. Store what CloudWatch says now in `before`: `used()`.
-# 2. Load the data: `psql -h "$WRITER" -c "$LOAD"`. Each run adds another 20 MB, so you can run your cell again.
-# 3. The metric lags behind (here, it updates every few seconds). Wait until it has grown, and store it in `after`.
-# 4. Store the monthly price of **100 GB** in `dollars`. Storage costs $0.10 per GB per month (us-east-1, 2026-07)
+# 1. Store the current size in `before`.
+# 2. Load 20 MB: `weather.query(LOAD)`.
+# 3. The metric is updated every few seconds. Wait until it has grown, and store it in `after`.
+# 4. Store the monthly price of **100 GB** of data in `dollars`. Storage costs $0.10 per GB per month (us-east-1, 2026-07)
 #    [8.1].
 
 # %% exercise="04.9"
 before, after, dollars = ..., ..., ...
 ### BEGIN SOLUTION
 before = after = used()
-# !psql -q -h "$WRITER" -c "$LOAD"
+weather.query(LOAD)
 for _ in range(300):
     if after > before + 15:
         break
@@ -702,17 +620,44 @@ print(before, "→", after, "MB;", dollars, "dollars a month for 100 GB")
 lab.check("04.9")
 
 # %% [markdown]
-# "Six full copies of your data" is a simplification. As of 2018, the **log** is stored six times and the **pages**
-# three times, which costs about as much as three full copies, not six [2.55] [2.57]. You pay for one [8.1]. Copying
-# between storage nodes isn't billed as I/O, either [8.32].
+# "Six copies of your data" is a simplification. As of 2018, the **log** is stored six times, but the **pages** only three
+# times [2.55] [2.57]. You pay for one copy [8.1], and the traffic between storage nodes is free [8.32].
 
 # %% [markdown]
 # ## Clean up
+#
+# This deletes the cluster without a final snapshot (a last backup). Don't skip that snapshot in production.
 
 # %%
-mend()
+lab.restore_storage(WRITER)
 weather.delete()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - A commit needs four of six storage nodes, so writes survive an AZ outage.
+# - With three nodes left, commits wait, but no data is lost.
+# - A commit is confirmed once the VDL has reached it. The VDL follows from the nodes' SCLs, through the PGCLs and the VCL.
+# - Storage nodes repair each other, and small segments keep repairs short.
+# - You pay for one copy.
+
+# %% [markdown]
+# ## Commands for work
+#
+# On AWS, you can't see the storage nodes, and the `aurora_lab_…` functions don't exist. You can see the volume's AZs and
+# its size:
+#
+# ```sh
+# aws rds describe-db-clusters --db-cluster-identifier weather \
+#   --query "DBClusters[0].AvailabilityZones"
+#
+# # The billed size in bytes, over the last day
+# NOW=$(date +%s)
+# aws cloudwatch get-metric-statistics --namespace AWS/RDS --metric-name VolumeBytesUsed \
+#   --dimensions Name=DBClusterIdentifier,Value=weather --statistics Maximum --period 3600 \
+#   --start-time "$((NOW - 86400))" --end-time "$NOW"
+# ```
 
 # %% [markdown]
 # ## What was real
@@ -721,11 +666,11 @@ lab.progress()
 # |---|---|---|
 # | a commit waits for 4 of 6 nodes | a node: a process and its log files | disks |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_node_wal_is_trimmed_to_minimum_retained_segments, test_six_nodes_stay_within_memory_limit -->
-# | a node dies or hangs; another repairs it | the loss is noticed after 10 s, sped up | 10 GB in 10 s [2.3] |
+# | a node fails, and another repairs it | the repair starts after 10 lab seconds | 10 GB in 10 s [2.3] |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails, test_destroyed_node_is_rebuilt_from_peers_after_repair_delay | test_destroyed_storage_node_is_rebuilt_after_ten_lab_seconds -->
 # | SCL and PGCL | one protection group: VCL = PGCL | a group for each 10 GB [1.6] |
 # <!-- held by test_volume_lsns_advance_with_quorum_while_failed_nodes_lag | test_sql_functions_report_node_states_quorums_and_lsns -->
-# | a reader does not count | it may show a row whose commit is still waiting | never beyond the VDL [2.38] |
+# | a reader isn't a copy | it may show a row whose commit is still waiting | never beyond the VDL [2.38] |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_reader_shows_row_whose_quorum_commit_still_waits -->
 # | the rules in 04.4 to 04.7 | the paper's table: a model | the measurement [2.1] |
 # <!-- held by test_pgcl_is_highest_lsn_reached_by_four_segments, test_pgcl_and_vcl_match_figure_3_of_2018_aurora_paper, test_writes_survive_az_loss_and_reads_survive_az_plus_one_node, test_simulated_time_to_loss_matches_formula | test_model_reproduces_io_counts_of_2017_aurora_paper -->
@@ -735,5 +680,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# You've looked underneath the instances with Python at hand. On a normal workday, you have a terminal, the AWS CLI, and
-# psql. Can you create a cluster, connect, add a reader, and fail over with just those? In lesson 05, you will.
+# So far, you've mostly used Python. At work, you may have only a terminal. Can you create a cluster, connect, add a reader
+# and fail over with just the AWS CLI and psql? That's lesson 05.

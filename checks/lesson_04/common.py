@@ -1,6 +1,7 @@
 """Shared by the checks of lesson 04: the storage nodes' history, measurements, and notebook code for wrong answers."""
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -111,9 +112,25 @@ def read_case_results(evidence: Evidence, name: str) -> list[float]:
     return read_numbers(evidence, name, CASE_COUNT)
 
 
+def verify_random_cases(evidence: Evidence, name: str, function: str, solve: Callable[..., object]) -> None:
+    """Raise Mistake `constant` if the learner's function was wrong for one of the random cases in a variable.
+
+    Each case holds the arguments, followed by the result. Notebooks of earlier releases have no such variable.
+    """
+    for case in evidence.get(name) or ():
+        *arguments, result = case.values() if isinstance(case, dict) else case
+        if result != (expected := solve(*arguments)):
+            raise Mistake(
+                "constant",
+                f"`{function}({', '.join(map(str, arguments))})` returned {result}.",
+                f"{expected}.",
+                "Your function is right for the examples, but not for this random case. It must work for any input.",
+            )
+
+
 def storage_state_at(history: list[StorageState], at: datetime) -> StorageState:
     return [state for state in history if state.at <= at][-1]
 
 
-def psql_code(statement: str) -> str:
-    return f'!psql -q -h "$WRITER" -c "{statement}"\n'
+def query_code(statement: str) -> str:
+    return f'weather.query("{statement}")\n'

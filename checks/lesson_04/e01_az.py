@@ -3,61 +3,65 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..common import format_names, require_available, require_cluster
-from .common import CLUSTER, FAIL_AZ_CODE, measurement_time, psql_code, storage_history, storage_state_at
+from .common import CLUSTER, FAIL_AZ_CODE, measurement_time, query_code, storage_history, storage_state_at
 
 FAILED_ZONE = "us-west-2c"
 FAILED_NODES = frozenset({"c1", "c2"})
 """The storage nodes of the AZ that fails."""
 
-_SEND_MEASUREMENT = "first = Commit(1)\nfirst.look()\n"
-_RESET = "mend()\n" + psql_code("delete from measurements where number = 1")
+_SEND_MEASUREMENT = "commit = lab.run_in_background(WRITER, INSERT, 1)\ncommit.print_state()\n"
+_RESET = "lab.restore_storage(WRITER)\n" + query_code("delete from measurements where number = 1")
 
 
 @exercise(
     "04.1",
-    "Commit without an AZ",
+    "Commit during an AZ outage",
     hints=[
-        "First break it, then commit. The order matters.",
-        '`lab.fault("az", ...)` takes the name of the AZ. `Commit(1)` sends the measurement; store it in `first`.',
-        'Nearly all of it:\nlab.fault("az", "us-west-2c")\nfirst = Commit(...)\nfirst....',
+        "The order matters: take the AZ down first, and then insert.",
+        "Copy the last two lines of the cell that inserted measurement 0, and change the number.",
+        'Fill in the rest:\nlab.fault("az", "us-west-2c")\ncommit = lab.run_in_background(WRITER, INSERT, '
+        "...)\ncommit.print_state()",
     ],
     wrong={
         "sent-before": Wrong(
             _SEND_MEASUREMENT + FAIL_AZ_CODE,
-            "The AZ is out now, but the stored measurement 1 is from before that. Send it again, with the same number: "
-            "`first = Commit(1)`.",
+            "The AZ is down now, but the stored measurement 1 is from before that. Send it again, with the same "
+            "number: "
+            "`commit = lab.run_in_background(WRITER, INSERT, 1)`.",
             _RESET,
         ),
         "no-fault": Wrong(
             _SEND_MEASUREMENT,
-            "All six nodes were up when you sent it. Take the AZ out first, and then send measurement 1 again.",
+            "All six nodes were up when you sent it. Take the AZ down first, and then send measurement 1 again.",
             _RESET,
         ),
         "one-node": Wrong(
             'lab.fault("storage-node", "c1")\n' + _SEND_MEASUREMENT,
-            "One node is half an AZ. Run `mend()`, take out the whole AZ with the fault `az`, and send measurement 1 "
+            "That's only one node, and an AZ has two. Run `lab.restore_storage(WRITER)`, take down the whole AZ with "
+            "the fault `az`, and send measurement 1 "
             "again.",
             _RESET,
         ),
         "other-az": Wrong(
             'lab.fault("az", "us-west-2b")\n' + _SEND_MEASUREMENT,
-            "`mend()` brings everything back. Then take out `us-west-2c`, the AZ that has only storage nodes, and send "
+            "`lab.restore_storage(WRITER)` brings everything back. Then take down `us-west-2c`, the AZ that has only "
+            "storage nodes, and send "
             "measurement 1 again.",
             _RESET,
         ),
         "back-already": Wrong(
             FAIL_AZ_CODE + _SEND_MEASUREMENT + 'lab.fault("az", "us-west-2c", "undo")\n',
-            "Your measurement was right, but 04.2 begins with the AZ still out. If you haven't done 04.2 yet, take "
-            "the AZ out again.",
+            "Your measurement worked, but 04.2 begins with the AZ still down. If you haven't done 04.2 yet, take "
+            "the AZ down again.",
             _RESET,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "A write needs four of six [1.4]. You can lose any two, even a whole AZ, and writes go on [1.5].",
-        tempting="**a**. Losing a third of your storage sounds like a reason to wait.",
-        ask='Six copies, three AZs. How many would you ask for before you say "saved"?',
+        "A write needs four of six [1.4]. You can lose any two, even a whole AZ, and writes continue [1.5].",
+        tempting="**a**. Losing a third of the storage sounds serious.",
+        ask="Six copies, three AZs. How many would you wait for before you confirm a commit?",
     ),
 )
 def check_commit_without_az(region: RegionView, _evidence: Evidence) -> Passed:
@@ -68,8 +72,9 @@ def check_commit_without_az(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "not-sent" if history[-1].down <= FAILED_NODES else "other-az",
             f"Measurement 1 isn't stored. Down now: {format_names(history[-1].down)}.",
-            f"The AZ {FAILED_ZONE} is out, and measurement 1 was sent without it.",
-            f'`lab.fault("az", "{FAILED_ZONE}")` takes the AZ out; `first = Commit(1)` sends the measurement.',
+            f"The AZ {FAILED_ZONE} is down, and measurement 1 was sent during the outage.",
+            f'`lab.fault("az", "{FAILED_ZONE}")` takes the AZ down, and `commit = lab.run_in_background(WRITER, '
+            "INSERT, 1)` sends the measurement.",
         )
     down = storage_state_at(history, sent_at).down
     if not down >= FAILED_NODES:
@@ -77,13 +82,13 @@ def check_commit_without_az(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "sent-before" if history[-1].down == FAILED_NODES else mistake_name,
             f"When measurement 1 was sent, these storage nodes were down: {format_names(down)}.",
-            f"It's sent while the AZ {FAILED_ZONE} is out.",
+            f"It's sent while the AZ {FAILED_ZONE} is down.",
         )
     if not history[-1].down >= FAILED_NODES:
         raise Mistake(
             "back-already",
             f"The AZ {FAILED_ZONE} is back.",
-            "The AZ is still out, because the next exercise needs it that way.",
+            "The AZ is still down, because the next exercise needs it that way.",
         )
     return Passed(
         f"Measurement 1 was stored without {format_names(FAILED_NODES)}: {AURORA_QUORUM.copies - len(down)} "

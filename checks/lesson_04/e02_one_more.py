@@ -8,46 +8,48 @@ from .common import (
     FAIL_AZ_CODE,
     StorageState,
     measurement_time,
-    psql_code,
+    query_code,
     storage_history,
     storage_state_at,
 )
 
 _KILL_NODE, _RESTORE_NODE = 'lab.fault("storage-node", "a2")\n', 'lab.fault("storage-node", "a2", "undo")\n'
-_SEND_MEASUREMENT = "second = Commit(2)\nsecond.look(1)\n"
-_READ_BOTH_ENDPOINTS = '!psql -h "$WRITER" -c "$READ"\n!psql -h "$READER" -c "$READ"\n'
-_RESET = "mend()\nsecond.look(10)\n" + psql_code("delete from measurements where number = 2") + FAIL_AZ_CODE
+_SEND_MEASUREMENT = "commit = lab.run_in_background(WRITER, INSERT, 2)\ncommit.print_state(1)\n"
+_READ_BOTH_ENDPOINTS = "print(lab.query(WRITER, READ))\nprint(lab.query(READER, READ))\n"
+_RESET = (
+    "lab.restore_storage(WRITER)\ncommit.print_state(10)\n"
+    + query_code("delete from measurements where number = 2")
+    + FAIL_AZ_CODE
+)
 
 
 @exercise(
     "04.2",
-    "Break it, and repair it with one call",
+    "Lose the write quorum, and restore it",
     hints=[
-        "Measurement 2 has to wait, but the notebook doesn't: `look()` returns after two seconds. So the next step "
-        "can go in the same cell.",
-        'To read, run `!psql -h "$WRITER" -c "$READ"`, and the same with `$READER`. To bring a node back, use a '
-        'fault with a third argument: `lab.fault("storage-node", "a2", "undo")`.',
-        "Nearly all of it:\n"
-        'lab.fault("storage-node", "a2")\n'
-        "second = Commit(2)\n"
-        "second.look()\n"
-        '!psql -h "$WRITER" -c "$READ"\n'
-        "... the same through the reader endpoint\n"
-        'lab.fault("storage-node", "a2", ...)\n'
-        "second.look(10)",
+        "Measurement 2 has to wait, but the notebook doesn't, so all five steps can go in one cell.",
+        "Step 2 is the last two lines of 04.1, with the number 2. The reads must come before the `undo`.",
+        "Fill in the rest:\n" + _KILL_NODE + "commit = lab.run_in_background(WRITER, INSERT, ...)\n"
+        "print(lab.query(WRITER, READ))\n"
+        "print(lab.query(..., READ))\n" + _RESTORE_NODE + "commit.print_state(10)",
     ],
     wrong={
         "four-were-left": Wrong(
             _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS + _RESTORE_NODE,
-            "Four nodes are a write quorum, so the commit didn't have to wait. Start over: `mend()`, take the AZ "
+            "Four nodes are a write quorum, so the commit didn't have to wait. Start over: "
+            "`lab.restore_storage(WRITER)`, take the AZ "
             "out, kill `a2`, and send measurement 2 again.",
             _RESET,
         ),
         "nobody-read": Wrong(
-            _KILL_NODE + _SEND_MEASUREMENT + _RESTORE_NODE + "second.look(10)\n" + _READ_BOTH_ENDPOINTS,
+            _KILL_NODE
+            + _SEND_MEASUREMENT
+            + _RESTORE_NODE
+            + "commit.print_state(10)\n"
+            + _READ_BOTH_ENDPOINTS,
             (
-                "The reads only count while the commit is waiting. With the AZ out, kill `a2` again, send "
-                "measurement 2, and read through both `$WRITER` and `$READER` before you bring the node back. The "
+                "The reads only count while the commit is waiting. With the AZ down, kill `a2` again, send "
+                "measurement 2, and read through both `WRITER` and `READER` before you bring the node back. The "
                 "check sees only connections that are opened during the wait."
             ),
             _RESET,
@@ -56,23 +58,26 @@ _RESET = "mend()\nsecond.look(10)\n" + psql_code("delete from measurements where
             _KILL_NODE
             + _SEND_MEASUREMENT
             + _READ_BOTH_ENDPOINTS
-            + 'lab.fault("az", "us-west-2c", "undo")\nsecond.look(10)\n'
+            + 'lab.fault("az", "us-west-2c", "undo")\ncommit.print_state(10)\n'
             + _RESTORE_NODE,
             "That works, but it's more than you needed. One node is enough for a fourth copy, and `a2` isn't in the "
-            "AZ that's out. Take the AZ out again, and repeat this with `a2`.",
+            "AZ that's down. Take the AZ down again, and repeat this with `a2`.",
             _RESET,
         ),
         "mended": Wrong(
-            _KILL_NODE + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS + "mend()\nsecond.look(10)\n",
-            "That repairs everything at once, so you can't tell whether one node was enough. Take the AZ out again, "
+            _KILL_NODE
+            + _SEND_MEASUREMENT
+            + _READ_BOTH_ENDPOINTS
+            + "lab.restore_storage(WRITER)\ncommit.print_state(10)\n",
+            "That repairs everything at once, so you can't tell whether one node was enough. Take the AZ down again, "
             'and repeat the steps. This time, end with `lab.fault("storage-node", "a2", "undo")`.',
             _RESET,
         ),
         "still-waits": Wrong(
             _KILL_NODE + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS,
-            "With fewer than four copies, a commit waits forever. Have you read through both `$WRITER` and `$READER` "
+            "With fewer than four copies, a commit waits forever. Have you read through both `WRITER` and `READER` "
             'since you sent it? Do that first. Then bring back a node with `"undo"`. Choose one whose AZ is up: a node '
-            "can't come back while its AZ is out.",
+            "can't come back while its AZ is down.",
             _RESET,
         ),
     },
@@ -80,10 +85,11 @@ _RESET = "mend()\nsecond.look(10)\n" + psql_code("delete from measurements where
         "abcd",
         "b",
         "With an AZ and one more node down, there's no write quorum, but there's still a read quorum [1.5]. A "
-        "reader follows asynchronously and isn't part of either [1.3].",
-        tempting="**a**. For most databases, down is down.",
+        "reader isn't part of either quorum [1.3].",
+        tempting="**a**. Most databases are either up or down.",
         ask="If you could only keep one of the two, reading or writing, which would your customers miss first?",
-        question="A volume has six storage nodes. An AZ is out, with two of them in it, and a third node has died. The "
+        question="A volume has six storage nodes. An AZ is down, with two of them in it, and a third node has failed. "
+        "The "
         "writer and a reader are fine. What happens to commits, and to reads?",
     ),
 )
@@ -99,14 +105,15 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "still-waits",
             f"These storage nodes are down: {format_names(history[-1].down)}. No commit can be confirmed right now.",
-            "Measurement 2, confirmed in the end.",
+            "Measurement 2 is confirmed.",
         )
     if sent_at is None:
         raise Mistake(
             "not-sent",
-            "Measurement 2 isn't stored, although nothing is stopping it.",
+            "Measurement 2 isn't stored, although there's a write quorum.",
             "Measurement 2, sent while only three storage nodes are up.",
-            "With the AZ out, kill `a2`, then run `second = Commit(2)`. If you did, what does `second.look()` say?",
+            "With the AZ down, kill `a2`, then run `commit = lab.run_in_background(WRITER, INSERT, 2)`. "
+            "`commit.print_state()` shows any error.",
         )
     nodes_up = AURORA_QUORUM.copies - len(storage_state_at(history, sent_at).down)
     if AURORA_QUORUM.can_write(nodes_up):
@@ -123,10 +130,10 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
         for field in ("Endpoint", "ReaderEndpoint")
     }
     if not all(connections.values()):
-        unused_endpoint = "writer" if not connections["Endpoint"] else "reader"
+        unused_endpoint = "cluster" if not connections["Endpoint"] else "reader"
         raise Mistake(
             "nobody-read",
-            f"While measurement 2 waited, nobody connected to the {unused_endpoint} endpoint.",
+            f"While measurement 2 waited, no client connected to the {unused_endpoint} endpoint.",
             "A query to both endpoints while measurement 2 waits.",
         )
     index = history.index(recovery)
@@ -134,7 +141,7 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
     if _restores_all_zones(history[max(index - 2, 0) : index + 3]):
         raise Mistake(
             "mended",
-            "All three AZs were repaired in one go, as `mend()` does it.",
+            "All three AZs were repaired at once, as `lab.restore_storage` does.",
             "One storage node comes back.",
         )
     if recovery.message.startswith("AZ") and len(restored_nodes) > 1:
@@ -149,6 +156,6 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
 
 
 def _restores_all_zones(states: list[StorageState]) -> bool:
-    """Return whether three consecutive states restore the AZs a, b and c in turn, as `mend()` does."""
+    """Return whether three consecutive states restore the AZs a, b and c in turn, as `restore_storage` does."""
     zones = "".join(state.message[-10] if state.message.endswith(" is back.") else "-" for state in states)
     return "abc" in zones

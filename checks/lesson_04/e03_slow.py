@@ -5,23 +5,33 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, require_available, require_cluster
-from .common import CLUSTER, SLOW_NODE, StorageState, nodes_down_now, psql_code, query_writer, storage_history
+from .common import (
+    CLUSTER,
+    SLOW_NODE,
+    StorageState,
+    nodes_down_now,
+    query_code,
+    query_writer,
+    storage_history,
+)
 
 RUN_NAMES = ("well", "one_slow", "no_spare")
 MIN_UNBLOCKED_SPAN = timedelta(seconds=1)
 """If a run's rows span less time than this, one of its commits was blocked. A normal run lasts three times as long."""
 
-_RUN_WELL = 'well = pace("well", 1)\n'
-_RUN_ONE_SLOW = 'with slow("b1"):\n    one_slow = pace("one_slow", 1)\n'
+_SLOW = 'with lab.slow_storage_node("b1", "weather"):\n'
+_RUN_WELL = 'storage.time_commits("well", 1)\n'
+_RUN_ONE_SLOW = _SLOW + '    storage.time_commits("one_slow", 1)\n'
 _PAUSE_NODE = 'lab.fault("storage-node", "{}", "pause")\n'
-_RUN_NO_SPARE = 'with slow("b1"):\n    no_spare = pace("no_spare", 1)\n'
+_RUN_NO_SPARE = _SLOW + '    storage.time_commits("no_spare", 1)\n'
 _PAUSE_TWO_NODES = _PAUSE_NODE.format("c1") + _PAUSE_NODE.format("c2")
-_RESET = "mend()\n" + psql_code("truncate pace")
+_RESTORE = "lab.restore_storage(WRITER)\n"
+_RESET = _RESTORE + query_code("truncate pace")
 
 
 @dataclass(frozen=True, slots=True)
 class _Run:
-    """Statistics of one run of `pace`, computed from its rows. A gap is the time from one commit to the next."""
+    """Statistics of one run, computed from its rows. A gap is the time from one commit to the next."""
 
     commits: int
     started_at: datetime
@@ -32,66 +42,54 @@ class _Run:
 
 @exercise(
     "04.3",
-    "Three runs",
-    leaves="",
+    "Time commits with a slow node",
+    leaves="lab.restore_storage(WRITER)",
     hints=[
-        "It's the same measurement three times, each time with different nodes available. The node is slow only "
-        "inside the `with` block.",
-        'The second run is two lines: `with slow("b1"):` and, indented, `one_slow = pace("one_slow")`. For the '
-        "third, pause two nodes first, and run `mend()` afterward.",
-        "Nearly all of it:\n"
-        'well = pace("well")\n'
-        'with slow("b1"):\n'
-        '    one_slow = pace("one_slow")\n'
-        'lab.fault("storage-node", "c1", "pause")\n'
-        "... and c2\n"
-        'with slow("b1"):\n'
-        '    no_spare = pace("...")\n'
-        "mend()",
+        "It's the same call three times. The node `b1` is slow only inside the `with` block.",
+        "The second run is two lines: the `with` line, and the indented call. The third has two `lab.fault` calls "
+        "before them.",
+        "Fill in the rest:\n"
+        'storage.time_commits("well")\n'
+        f'{_SLOW}    storage.time_commits("one_slow")\n'
+        f"{_PAUSE_NODE.format('c1')}{_PAUSE_NODE.format('...')}"
+        f"{_SLOW}    storage.time_commits(...)",
     ],
     wrong={
         "no-run": Wrong(
             _RUN_WELL + _RUN_ONE_SLOW,
-            "One run is missing. Each has its own name, which `pace` writes into its rows: `well`, `one_slow`, "
-            "`no_spare`.",
+            "A run is missing. The check looks for exactly these names: `well`, `one_slow` and `no_spare`.",
             _RESET,
         ),
         "nothing-slow": Wrong(
-            _RUN_WELL + 'one_slow = pace("one_slow", 1)\n' + _PAUSE_TWO_NODES + _RUN_NO_SPARE + "mend()\n",
-            (
-                "In that run, `b1` was as fast as the other nodes. Is the call of `pace` indented under `with "
-                'slow("b1"):`, and does it use this run\'s name? The check looks at the last run with each name, '
-                "even if it's from an earlier try."
-            ),
+            _RUN_WELL + 'storage.time_commits("one_slow", 1)\n' + _PAUSE_TWO_NODES + _RUN_NO_SPARE + _RESTORE,
+            "In that run, `b1` was as fast as the other nodes. The call must be indented under the `with` line. The "
+            "check uses the latest run with each name.",
             _RESET,
         ),
         "still-a-spare": Wrong(
-            _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_NODE.format("c1") + _RUN_NO_SPARE + "mend()\n",
+            _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_NODE.format("c1") + _RUN_NO_SPARE + _RESTORE,
             "At least four nodes were fast, and four are enough. Pause both `c1` and `c2` before the third run, and "
-            "call `mend()` only after it.",
+            "restore them only after it.",
             _RESET,
         ),
         "no-spare-yet": Wrong(
-            _RUN_WELL + _PAUSE_TWO_NODES + _RUN_ONE_SLOW + _RUN_NO_SPARE + "mend()\n",
-            (
-                "With two more nodes down, the second run shows the same as the third. Run `mend()`, and pause `c1` "
-                "and `c2` only after `one_slow`."
-            ),
+            _RUN_WELL + _PAUSE_TWO_NODES + _RUN_ONE_SLOW + _RUN_NO_SPARE + _RESTORE,
+            "With two more nodes down, the second run is the same as the third. Pause `c1` and `c2` only after "
+            "`one_slow`.",
             _RESET,
         ),
         "left-hanging": Wrong(
             _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_TWO_NODES + _RUN_NO_SPARE,
-            "The runs are done, but some storage nodes are still down. `mend()` brings them all back.",
+            "The runs are done, but some storage nodes are still down. `lab.restore_storage(WRITER)` brings them back.",
             _RESET,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "Four answers make a commit, and five nodes are fast. Only when there are just four nodes does a commit "
-        "have to wait for every one.",
-        tempting="**a**. One slow member holds up the whole meeting.",
-        ask="Where else do you wait for everyone, when four out of six would do?",
+        "A commit needs four replies, and five nodes are fast. It waits for `b1` only if just four nodes are left.",
+        tempting="**a**. People expect the slowest node to set the pace.",
+        ask="Where else do your systems wait for every replica, when four out of six would do?",
         question="All six storage nodes are up, but one of them, `b1`, is slow. What does that do to "
         "commits?",
     ),
@@ -116,15 +114,16 @@ def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
             "not-well",
             f"During `well`, these nodes were down: {format_names(frozenset().union(*down_by_run['well']))}.",
             "All six nodes, for the first run.",
-            "Did an earlier try leave them down, or does a later run have the name `well`, too? Begin your cell with "
-            "`mend()`, and give each run its own name.",
+            "Did an earlier attempt leave them down, or does a later run have the name `well`, too? Begin your cell "
+            "with "
+            "`lab.restore_storage(WRITER)`, and give each run its own name.",
         )
     for name in RUN_NAMES[1:]:
         if not _was_slow_node_paused(history, runs[name].started_at, runs[name].ended_at):
             raise Mistake(
                 "nothing-slow",
-                f"During `{name}`, {SLOW_NODE} never hung.",
-                f"That run inside `with slow({SLOW_NODE!r}):`.",
+                f"During `{name}`, {SLOW_NODE} was never slow.",
+                f"{SLOW_NODE} is slow during that run.",
             )
     if all(len(down - {SLOW_NODE}) >= 2 for down in down_by_run["one_slow"]):
         raise Mistake(

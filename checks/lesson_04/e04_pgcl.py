@@ -3,30 +3,24 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models import lsn
 
 from ..common import format_names, read_number, require_available, require_cluster
-from .common import CLUSTER, SLOW_NODE, nodes_down_now, query_writer, read_case_results
+from .common import CLUSTER, SLOW_NODE, nodes_down_now, query_writer, read_case_results, verify_random_cases
 
 PAUSED_NODES = frozenset({"b1", "c1", "c2"})
 SCL_CASES = ([90, 90, 90, 90, 90, 90], [50, 40, 60, 10, 30, 20], [7, 100, 100, 100, 8, 9])
 
 
 def _pgcl_code(expression: str) -> str:
-    return f"""
-def pgcl(scls):
-    return {expression}
-
-mine = pgcl([scl for _, _, scl in ask(os.environ["NODES"])])
-others = [pgcl(each) for each in SETS]
-"""
+    return f"def pgcl(scls):\n    return {expression}\n"
 
 
 @exercise(
     "04.4",
-    "Compute it",
+    "Compute the PGCL",
     leaves="",
     hints=[
         "Write down six positions, largest first. Which of them have been reached by four nodes?",
         "`sorted(scls, reverse=True)` puts the largest first. Python counts from 0.",
-        "Nearly all of it: `return sorted(scls, reverse=True)[...]`, where the dots are the index of the fourth.",
+        "Fill in the index of the fourth item: `return sorted(scls, reverse=True)[...]`",
     ],
     wrong={
         "the-lowest": Wrong(
@@ -39,20 +33,24 @@ others = [pgcl(each) for each in SETS]
         "the-highest": Wrong(
             _pgcl_code("max(scls)"),
             "That's the largest: only one node has reached it. Lose that node, and a confirmed commit is gone. "
-            "Do you sort the six first, and then take the fourth from the large end?",
+            "Sort the six, and take the fourth-largest.",
         ),
         "only-three": Wrong(
             _pgcl_code("sorted(scls)[3]"),
-            "That's the third-largest: only three nodes have reached it. Sort the six, and take the fourth from "
-            "the large end. If you do that already, is your index off by one? Python counts from 0.",
+            "That's the third-largest: only three nodes have reached it. You need the fourth-largest. "
+            "`sorted` puts the smallest first, unless you add `reverse=True`.",
         ),
         "the-fifth": Wrong(
             _pgcl_code("sorted(scls, reverse=True)[4]"),
-            "That's the fifth-largest: five nodes have reached it, and four are enough. Python counts from 0. Or do "
-            "you count only the nodes that are *above* a position? Those exactly at it have reached it, too.",
+            "That's the fifth-largest: five nodes have reached it, and four are enough. Python counts from 0, and "
+            "a node that's exactly at a position has reached it.",
+        ),
+        "constant": Wrong(
+            _pgcl_code("{90: 90, 50: 30, 7: 9}.get(scls[0], 0)"),
+            "Your function is right for the three examples, but it must find the fourth-largest of any six numbers.",
         ),
     },
-    variables=("mine", "others"),
+    variables=("mine", "others", "pgcl_trials"),
     prediction=Prediction(
         "abc",
         "c",
@@ -94,13 +92,14 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
             "The highest position that four have reached.",
             "Sort the six from largest to smallest, and count down to the fourth.",
         )
+    verify_random_cases(evidence, "pgcl_trials", "pgcl", lsn.protection_group_complete_lsn)
     if nodes_down_now(region) != PAUSED_NODES:
         raise Mistake(
             "not-paused",
             f"Nodes that are down: {format_names(nodes_down_now(region))}.",
             f"{format_names(PAUSED_NODES)} are paused.",
-            "Your function is right. Run `mend()`, the cell that pauses these nodes, your answer cell, and the "
-            "check, in that order.",
+            "Your function is right. Run the cell that pauses these nodes, then the cell that tests your function, and "
+            "then this check.",
         )
     scl_by_node = dict(
         query_writer(region, "select storage_node, (scl - '0/0')::bigint from aurora_lab_storage_nodes()")
@@ -113,7 +112,7 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
             "other-moment",
             f"`mine` is {live_answer:.0f}.",
             f"The PGCL is now {expected_pgcl}.",
-            "Run your cell again, then check.",
+            "Run the cell that tests your function again, and then this check.",
         )
     ahead = sorted(node for node, scl in scl_by_node.items() if scl > expected_pgcl)
     return Passed(

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models import lsn as lsn_module
 
-from .common import read_case_results
+from .common import read_case_results, verify_random_cases
 
 IssuedRecords = list[tuple[int, object]]
 PgclByGroup = dict[object, int]
@@ -24,18 +24,17 @@ _DEFINE_VDL = """
 def vdl(cpls, complete):
     return max([cpl for cpl in cpls if cpl <= complete], default=0)
 """
-_RUN_CASES = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in CUTS]\n"
 
 
 @exercise(
     "04.5",
-    "Find two mistakes",
+    "Fix the VCL and the VDL",
     hints=[
-        "Start with VCL, and work through the third case on paper: A has all of its records, B has none of its own. "
+        "Start with VCL, and work through the third case on paper: all of A's records are safe, but B's record isn't. "
         "What's the last record before the first gap?",
         "Go through `issued` in order. At the first record whose LSN is above `pgcls[group]`, the log is complete up "
         "to the LSN before it. For VDL, drop the points above `complete` before you take the largest.",
-        "Nearly all of it:\n"
+        "Fill in the rest:\n"
         "for lsn, group in issued:\n"
         "    if lsn > pgcls[group]:\n"
         "        return ...\n"
@@ -44,40 +43,44 @@ _RUN_CASES = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for cas
     ],
     wrong={
         "the-minimum": Wrong(
-            "def vcl(issued, pgcls):\n    return min(pgcls.values())\n" + _DEFINE_VDL + _RUN_CASES,
+            "def vcl(issued, pgcls):\n    return min(pgcls.values())\n" + _DEFINE_VDL,
             (
-                "That's the lowest PGCL, as in your colleague's code. In the first case, record 104 is safe, and so "
-                "is everything below it. In the second, the minimum lets a group with nothing to do hold back the "
+                "That's the lowest PGCL, as in the original code. In the first case, record 104 is safe, and so "
+                "is everything below it. In the second, the minimum lets an idle group hold back the "
                 "whole volume."
             ),
         ),
         "the-maximum": Wrong(
-            "def vcl(issued, pgcls):\n    return max(pgcls.values())\n" + _DEFINE_VDL + _RUN_CASES,
-            "In the third case, record 2 has no quorum, yet you say the log is complete up to 4. A gap is a gap, no "
-            "matter how far ahead another group is.",
+            "def vcl(issued, pgcls):\n    return max(pgcls.values())\n" + _DEFINE_VDL,
+            "In the third case, record 2 has no quorum, yet you say the log is complete up to 4. The VCL stops at the "
+            "first gap, however far ahead another group is.",
         ),
         "one-too-far": Wrong(
-            _DEFINE_VCL.replace("lsn - 1", "lsn") + _DEFINE_VDL + _RUN_CASES,
+            _DEFINE_VCL.replace("lsn - 1", "lsn") + _DEFINE_VDL,
             "That's the first record that *isn't* covered. The log is complete up to the LSN before it.",
         ),
         "at-the-pgcl": Wrong(
-            _DEFINE_VCL.replace("lsn > pgcls", "lsn >= pgcls") + _DEFINE_VDL + _RUN_CASES,
+            _DEFINE_VCL.replace("lsn > pgcls", "lsn >= pgcls") + _DEFINE_VDL,
             (
                 "A record exactly at its group's PGCL has four copies, like 103 in the table. Only a record above "
-                "the PGCL is a gap. Do you compare with `>`?"
+                "the PGCL is a gap. Compare with `>`."
             ),
         ),
         "above-the-vcl": Wrong(
-            _DEFINE_VCL + "def vdl(cpls, complete):\n    return max(cpls)\n" + _RUN_CASES,
+            _DEFINE_VCL + "def vdl(cpls, complete):\n    return max(cpls)\n",
             "1100 is above 1007: the log in between isn't complete, and a commit there could still be lost. Use only "
             "consistency points up to the VCL.",
         ),
         "strictly-below": Wrong(
-            _DEFINE_VCL + _DEFINE_VDL.replace("<=", "<") + _RUN_CASES,
-            "The VCL is inclusive: a consistency point exactly at the VCL counts. Do you compare with `<=`?",
+            _DEFINE_VCL + _DEFINE_VDL.replace("<=", "<"),
+            "The VCL is inclusive: a consistency point exactly at the VCL counts. Compare with `<=`.",
+        ),
+        "constant": Wrong(
+            "def vcl(issued, pgcls):\n    return {101: 104, 7: 9}.get(issued[0][0], 1)\n" + _DEFINE_VDL,
+            "Your functions are right for the examples, but they must apply the rules to any records.",
         ),
     },
-    variables=("vcls", "vdls"),
+    variables=("vcls", "vdls", "vcl_trials", "vdl_trials"),
     prediction=Prediction(
         "abc",
         "b",
@@ -116,6 +119,8 @@ def check_vcl_and_vdl(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "other-vdl", seen, expected, "The highest consistency point up to the VCL, or 0 if there is none."
         )
+    verify_random_cases(evidence, "vcl_trials", "vcl", lsn_module.volume_complete_lsn)
+    verify_random_cases(evidence, "vdl_trials", "vdl", lsn_module.volume_durable_lsn)
     return Passed(f"VCL: {_format_numbers(vcls)}; VDL: {_format_numbers(vdls)}.")
 
 

@@ -4,6 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import decode_literal
+from .common import verify_random_cases
 
 CANDIDATES = [
     (3, 2, 2),
@@ -35,25 +36,20 @@ _TWO_PER_AZ_RULE: _Rule = lambda v, vw, _: v - 2 >= vw  # noqa: E731 - a lambda 
 
 def _filter_candidates_code(rule: str) -> str:
     return f"""
-CANDIDATES = [(3, 2, 2), (3, 3, 1), (6, 4, 2), (6, 4, 3), (6, 4, 4), (6, 5, 2), (9, 5, 5), (9, 6, 4)]
-CANDIDATES += [(9, 7, 3), (12, 6, 7)]
-
 def good(v, vw, vr):
     left = v - v // 3
     return {rule}
-
-kept = [each for each in CANDIDATES if good(*each)]
 """
 
 
 @exercise(
     "04.6",
-    "Apply four rules",
+    "Apply four quorum rules",
     hints=[
         "Each rule is one comparison. If each AZ has a third of the copies, how many are left with one AZ down?",
         "`left = v - v // 3`. Rule 3 compares `left` with `vw`, and rule 4 compares `left - 1` with `vr`. Join all "
         "four with `and`.",
-        "Nearly all of it:\nleft = v - v // 3\nreturn vr + vw > v and vw > v / 2 and left >= ... and ... >= vr",
+        "Fill in the rest:\nleft = v - v // 3\nreturn vr + vw > v and vw > v / 2 and left >= ... and ... >= vr",
     ],
     wrong={
         "reads-miss-writes": Wrong(
@@ -68,29 +64,33 @@ kept = [each for each in CANDIDATES if good(*each)]
         ),
         "no-writes-without-an-az": Wrong(
             _filter_candidates_code("vr + vw > v and vw > v / 2 and left - 1 >= vr"),
-            "You kept candidates that can't write when an AZ is out. Compare `left` with `vw`: rule 3.",
+            "You kept candidates that can't write when an AZ is down. Compare `left` with `vw`: rule 3.",
         ),
         "no-reads-at-an-az-and-one": Wrong(
             _filter_candidates_code("vr + vw > v and vw > v / 2 and left >= vw"),
             (
                 "You kept a candidate with three copies, where a read needs two. After losing an AZ and one more "
-                "copy, only one is left, and nobody can read. Compare `left - 1` with `vr`: rule 4."
+                "copy, only one is left, so reads fail. Compare `left - 1` with `vr`: rule 4."
             ),
         ),
         "an-az-has-two": Wrong(
             _filter_candidates_code("vr + vw > v and vw > v / 2 and v - 2 >= vw and left - 1 >= vr"),
             "(9, 7, 3) can't write with an AZ down. With six copies, an AZ has two of them, but with nine, it has "
-            "three. Do you subtract a third?",
+            "three. Subtract a third of the copies.",
         ),
         "more-than-enough": Wrong(
             _filter_candidates_code("vr + vw > v and vw > v / 2 and left > vw and left - 1 >= vr"),
             (
                 "It's enough to have exactly the required number: with four copies left, a write that needs four can "
-                "succeed. Do rules 3 and 4 use `>=`?"
+                "succeed. Use `>=` in rules 3 and 4."
             ),
         ),
+        "constant": Wrong(
+            _filter_candidates_code("(v, vw, vr) in [(6, 4, 3), (9, 5, 5), (9, 6, 4)]"),
+            "Your function is right for the ten designs, but it must apply the four rules to any design.",
+        ),
     },
-    variables=("kept",),
+    variables=("kept", "quorum_trials"),
     prediction=Prediction(
         "abc",
         "b",
@@ -99,7 +99,8 @@ kept = [each for each in CANDIDATES if good(*each)]
         tempting="**a**. That's how it is with six copies, so you'd expect the same from three.",
         ask="What do you get for three more copies, in one sentence that a manager would understand?",
         question="Aurora keeps six copies, two in each of three AZs. Suppose it kept only three, one in each AZ, and "
-        "needed two of them to write and two to read. An AZ is out, and then one more copy is lost. What can you still "
+        "needed two of them to write and two to read. An AZ is down, and then one more copy is lost. What can you "
+        "still "
         "do?",
     ),
 )
@@ -118,11 +119,14 @@ def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:
             "not-candidates",
             "`kept` isn't a list of candidates.",
             "Some of CANDIDATES.",
-            "Leave the last lines as they were: `kept = [each for each in CANDIDATES if good(*each)]`.",
+            "Run the cell below your answer unchanged. It sets `kept`.",
         ) from None
     seen = f"Kept: {', '.join(map(str, sorted(answer))) or 'none'}."
     expected = _valid_candidates()
     if answer == expected:
+        verify_random_cases(
+            evidence, "quorum_trials", "good", lambda *design: all(rule(*design) for rule in _RULES)
+        )
         return Passed(f"{seen} The fewest copies: {min(answer)[0]}, of which a write needs {min(answer)[1]}.")
     for name, omitted_index in {
         "reads-miss-writes": 0,

@@ -13,49 +13,51 @@ MAX_UNDER_SECONDS, MAX_OVER_SECONDS = 0.1, 2.0
 
 _DESTROY_AND_WAIT = """
 lab.fault("storage-node", "b1", "destroy")
-while (seconds := repair_time("b1")) is None:
+seconds = None
+while seconds is None:
     time.sleep(0.1)
+    seconds = storage.repair_time("b1")
 """
 
 
 @exercise(
     "04.7",
-    "Measure a repair, and choose a size",
+    "Measure a repair, and choose a segment size",
     leaves="",
     hints=[
-        "The repair starts on its own. You just keep asking until it's done.",
-        "Use a loop: as long as `seconds` is None, sleep a little, and call `repair_time` again. For the size, print "
-        "`risk(size)` for each of the `sizes`, or read the plot.",
-        "Nearly all of it:\n"
+        "The repair starts on its own. Poll until it's done.",
+        "Use a loop: as long as `seconds` is None, sleep a little, and call `repair_time` again. For the size, find "
+        "the last circle below the dotted line.",
+        "Fill in the rest:\n"
         'lab.fault("storage-node", "b1", ...)\n'
         "seconds = None\n"
         "while seconds is None:\n"
         "    time.sleep(0.1)\n"
-        '    seconds = repair_time("...")\n'
-        "segment = max(size for size in sizes if risk(size) < ...)",
+        '    seconds = storage.repair_time("...")\n'
+        "segment = ...",
     ],
     wrong={
         "killed-only": Wrong(
             'lab.fault("storage-node", "b1")\nlab.fault("storage-node", "b1", "undo")\nseconds, segment = 1.0, 10\n',
             'A node that was killed still has its copy, and only has to catch up. With `"destroy"`, the copy is gone.',
-            "mend()\n",
+            "lab.restore_storage(WRITER)\n",
         ),
         "other-time": Wrong(
             _DESTROY_AND_WAIT + "seconds, segment = seconds + 10, 10\n",
             (
-                'Where does your number come from? Store what `repair_time("b1")` returns, unchanged. The paper\'s '
-                "10 s are for 10 GB on AWS's disks. And if you time the repair yourself, you also count the time "
-                "until you next ask."
+                'Store what `storage.repair_time("b1")` returns, unchanged. The paper\'s '
+                "10 s are for 10 GB on AWS's disks. Your own stopwatch would also count the time "
+                "between two polls."
             ),
         ),
         "the-largest": Wrong(
-            'seconds = repair_time("b1")\nsegment = max(sizes)\n',
+            'seconds = storage.repair_time("b1")\nsegment = 10000\n',
             "A segment that big takes hours to repair, and one copy is missing the whole time. Look at the plot: "
             "it's far above the line.",
         ),
         "the-smallest": Wrong(
-            'seconds = repair_time("b1")\nsegment = min(sizes)\n',
-            "The risk is under the limit, but so is the risk of a larger size. Segments this small mean ten times as "
+            'seconds = storage.repair_time("b1")\nsegment = 1\n',
+            "The risk is below the target, but so is the risk of a larger size. Segments this small mean ten times as "
             "many to manage, so take the largest one that's safe enough.",
         ),
     },
@@ -64,9 +66,9 @@ while (seconds := repair_time("b1")) is None:
         "abc",
         "c",
         "The storage repairs itself: a failed segment is rebuilt from the other copies [1.14].",
-        tempting="**b**. The writer wrote it all, so it should know.",
+        tempting="**b**. The writer produced all the data, so it should have it.",
         ask="Why is it good news for your application that the writer isn't involved?",
-        question="One of the six storage nodes loses its disk. Who rebuilds its copy?",
+        question="One of the six storage nodes loses its disk. What rebuilds its copy?",
     ),
 )
 def check_repair(region: RegionView, evidence: Evidence) -> Passed:
@@ -84,8 +86,8 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             mistake_name,
             "The event log doesn't show that `b1` was destroyed.",
-            "`b1`, without its copy.",
-            'The fault has three parts: `"storage-node", "b1", "destroy"`.',
+            "`b1` has lost its copy.",
+            'The fault has three arguments: `"storage-node", "b1", "destroy"`.',
         )
     rebuild_events = [
         (at, text) for at, text in events if "has been rebuilt from" in text and at > destroy_times[-1]
@@ -95,7 +97,8 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "not-rebuilt",
             "`b1` was destroyed, and hasn't been rebuilt yet.",
             "It's rebuilt.",
-            'Wait a moment, and run only `seconds = repair_time("b1")` again. The whole cell would destroy the copy '
+            'Wait a moment, and run only `seconds = storage.repair_time("b1")` again. The whole cell would destroy '
+            "the copy "
             "once more.",
         )
     if evidence.get("seconds") is None:
@@ -103,8 +106,8 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "no-time",
             "`b1` has been rebuilt, but there's no number in `seconds`.",
             "How long the repair took.",
-            "Did your cell ask before the repair was done? Until then, `repair_time` returns `None`. Ask in a loop, "
-            'until `seconds = repair_time("b1")` gives you a number.',
+            "`repair_time` returns `None` until the repair is done. Call it in a loop, "
+            'until `seconds = storage.repair_time("b1")` gives you a number.',
         )
     seconds, segment = read_number(evidence, "seconds", SECONDS_UNIT), read_number(evidence, "segment")
     # Accept any repair's duration: a second attempt destroys the copy again, and a busy machine may repair it twice.
@@ -134,12 +137,15 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "no-size",
             f"`segment` is {segment:g}.",
             expected,
-            f"That isn't one of the five `sizes`, {SEGMENT_SIZES_GB}. Store the size itself, not its risk or "
+            f"That isn't one of the five sizes in the plot, {SEGMENT_SIZES_GB}. Store the size itself, not its risk or "
             "its index.",
         )
     if (risk := risks[int(segment)]) >= MAX_RISK:
         raise Mistake(
-            "other-size", seen, expected, f"`risk({segment:g})` is {risk:.1e}, which is more than 1e-8."
+            "other-size",
+            seen,
+            expected,
+            f"`storage.risk({segment:g})` is {risk:.1e}, which is more than 1e-8.",
         )
     source_node = rebuild_events[0][1].removesuffix(".").rpartition(" ")[2]
     return Passed(

@@ -20,12 +20,12 @@ def _ratios_code(
 
 @exercise(
     "04.8",
-    "The ratios from the paper",
+    "Compute the paper's ratios",
     hints=[
         "`faster` comes from the first column, the others from the second. Which of the two figures is larger?",
         "At the database, it's 7.4 to 0.95. One storage node gets a sixth of the 0.95. For `most`, start with 6 "
         "copies and add more until the total reaches 7.4.",
-        "Nearly all of it:\n"
+        "Fill in the rest:\n"
         "faster = 27_378_000 / ...\n"
         "at_database = 7.4 / ...\n"
         "at_a_node = 7.4 / (0.95 / ...)\n"
@@ -52,7 +52,7 @@ def _ratios_code(
         "c",
         "0.95 I/Os per transaction, compared with 7.4 [2.1]: only the log crosses the network, and a page is "
         "never written [2.32].",
-        tempting="**a**. Six copies, six times the traffic. Then look at what is being sent.",
+        tempting="**a**. Six copies sound like six times the traffic.",
         ask="What does a mirrored MySQL send over the network that Aurora doesn't?",
     ),
 )

@@ -5,6 +5,7 @@ from aurora_lab.models.quorum import AURORA_QUORUM
 from ..common import read_number, require_cluster, require_writer
 from .common import CLUSTER, DATABASE
 
+MIN_VOLUME_MB = 10
 MONTHLY_DOLLARS = 10.0
 """100 GB at $0.10 (FACTS 8.1)."""
 LAST_LOAD_MB_QUERY = """select pg_total_relation_size('history') / 1e6::float8
@@ -20,14 +21,14 @@ def _price_code(dollars: str) -> str:
 
 @exercise(
     "04.9",
-    "Ask CloudWatch",
+    "Measure the billed storage",
     hints=[
         "CloudWatch isn't the database: what you load shows up only in its next value.",
         "Wait in a loop: as long as `after` isn't well above `before`, sleep a little and call `used()` again. How "
         "many of the copies are billed? The prediction was about that.",
-        "Nearly all of it:\n"
+        "Fill in the rest:\n"
         "before = after = used()\n"
-        '!psql -q -h "$WRITER" -c "$LOAD"\n'
+        "weather.query(LOAD)\n"
         "while after < before + 15:\n"
         "    time.sleep(1)\n"
         "    after = ...\n"
@@ -43,12 +44,16 @@ def _price_code(dollars: str) -> str:
         ),
         "three-times": Wrong(
             _price_code("3 * 100 * 0.10"),
-            "Pages may be stored three times, but that's AWS's business. You pay for one copy.",
+            "Pages may be stored three times, but you pay for only one copy.",
         ),
         "not-loaded": Wrong(
             _price_code("100 * 0.10"),
-            "The price is right. But without the data, there's nothing to measure. Run `$LOAD` with psql, through "
-            "`$WRITER`, and wait for the metric. If you did, what did psql say?",
+            "The price is right. But without the data, there's nothing to measure. Run `weather.query(LOAD)`, and "
+            "wait for the metric.",
+        ),
+        "constant": Wrong(
+            "before, after, dollars = 0, 20, 10\n",
+            "Store the sizes that `used()` returns, before and after you load the data.",
         ),
     },
     variables=("before", "after", "dollars"),
@@ -73,6 +78,13 @@ def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
             "What 100 GB costs per month.",
             "100 GB at 0.10 dollars each.",
         )
+    before, after = read_number(evidence, "before"), read_number(evidence, "after")
+    if before < MIN_VOLUME_MB:
+        raise Mistake(
+            "constant",
+            f"`before` is {before:g}, but even an empty cluster's volume has more than {MIN_VOLUME_MB} MB.",
+            "The size that CloudWatch reported, in MB.",
+        )
     writer = require_writer(require_cluster(region, CLUSTER))
     try:
         ((load_mb,),) = region.sql(writer, LAST_LOAD_MB_QUERY, database=DATABASE)
@@ -80,26 +92,26 @@ def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
         if error.sqlstate != "42P01":
             raise
         raise Mistake(
-            "not-loaded", "There's no table `history`.", "The table that `$LOAD` creates."
+            "not-loaded", "There's no table `history`.", "The table that `LOAD` creates."
         ) from error
     if load_mb is None:
-        raise Mistake("not-loaded", "The table `history` is empty.", "The rows that `$LOAD` adds.")
-    before, after = read_number(evidence, "before"), read_number(evidence, "after")
+        raise Mistake("not-loaded", "The table `history` is empty.", "The rows that `LOAD` adds.")
     if after - before < load_mb / 2:
         raise Mistake(
             "too-early",
             f"The metric says {before:g} MB before and {after:g} MB after. The last load took {load_mb:.1f} MB.",
             "The metric has grown.",
-            "Did you run `$LOAD` after you stored this `before`? If not, run all three steps again. If you did, "
-            "CloudWatch may not have it yet: wait, and ask again with `after = used()`.",
+            "Did you run `LOAD` after you stored this `before`? If not, run all three steps again. If you did, "
+            "CloudWatch may not have it yet: wait, and then run `after = used()`.",
         )
     if after - before > 2 * load_mb:
         raise Mistake(
             "more-than-that",
             f"The metric grew by {after - before:.1f} MB, and the last load took {load_mb:.1f} MB.",
             "The metric grows by as much as you load.",
-            "Are both in MB, as `used()` returns them? Was `before` from an earlier try, or an earlier load still on "
-            "its way? Wait a few seconds, and run the whole cell again.",
+            "Are both in MB, as `used()` returns them? Was `before` from an earlier attempt, or had an earlier load "
+            "not shown "
+            "up yet? Wait a few seconds, and run the whole cell again.",
         )
     return Passed(
         f"The data takes {load_mb:.1f} MB, and the volume grew by {after - before:.1f} MB: once, not six times. 100 "

@@ -78,7 +78,7 @@ def test_card_advises_reading_before_undoing_fault() -> None:
     card = verdict(
         "04.2", fake_region({1.0: "AZ us-west-2c is out (killed).", 2.0: node_event("a2", "killed")}, {})
     )
-    assert card.index("$READER") < card.index('"undo"')
+    assert card.index("READER") < card.index('"undo"')
 
 
 def test_off_by_one_lsn_gets_specific_mistake() -> None:
@@ -157,7 +157,7 @@ def test_duration_of_either_repair_passes_within_tolerance(seconds: float, mista
 
 @pytest.mark.parametrize(
     ("segment", "expected"),
-    [(100, "`risk(100)` is 2.6e-08"), (2.6e-9, "isn't one of the five"), (10, "passed")],
+    [(100, "`storage.risk(100)` is 2.6e-08"), (2.6e-9, "isn't one of the five"), (10, "passed")],
 )
 def test_wrong_segment_size_card_explains_error(segment: float, expected: str) -> None:
     region = fake_region({1.0: node_event("b1", "destroyed"), 3.0: node_event("b1", "rebuilt from a1")}, {})
@@ -165,7 +165,7 @@ def test_wrong_segment_size_card_explains_error(segment: float, expected: str) -
 
 
 def test_unsorted_result_card_suggests_sorting() -> None:
-    assert "Do you sort" in verdict("04.4", fake_region({}, {}), mine=1, others=[90, 60, 100])
+    assert "Sort the six" in verdict("04.4", fake_region({}, {}), mine=1, others=[90, 60, 100])
 
 
 @pytest.mark.parametrize(
@@ -185,4 +185,4 @@ def test_ratio_card_addresses_wrong_value(slip: dict[str, float], expected: str)
 
 def test_unchanged_metric_card_mentions_load_before_cloudwatch() -> None:
     card = verdict("04.9", fake_region({}, {"history": [(20.0,)]}), before=72.9, after=72.9, dollars=10)
-    assert card.index("Did you run `$LOAD`") < card.index("CloudWatch")
+    assert card.index("Did you run `LOAD`") < card.index("CloudWatch")

@@ -1,0 +1,66 @@
+"""Tests that lesson 04's random cases accept right functions, and expose ones that only know the examples."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime, timedelta
+from typing import Any
+from unittest.mock import MagicMock
+
+import pytest
+
+from aurora_lab.course.exercises import Mistake, load_lesson
+from aurora_lab.course.places import find_places
+from aurora_lab.course.scenarios.lesson_04 import StorageScenario
+
+LESSON = load_lesson(find_places().checks_path("04"))
+STORAGE = StorageScenario(MagicMock())
+VALID_DESIGNS = [(6, 4, 3), (9, 5, 5), (9, 6, 4)]
+
+
+def check(exercise: str, **evidence: Any) -> str:
+    return LESSON[exercise].check(MagicMock(), json.loads(json.dumps(evidence))).seen
+
+
+def vcl(issued: list[tuple[int, str]], pgcls: dict[str, int]) -> int:
+    return next((lsn - 1 for lsn, group in issued if lsn > pgcls[group]), issued[-1][0])
+
+
+def vdl(points: list[int], complete: int) -> int:
+    while points and points[-1] > complete:
+        points.pop()  # a learner's function may change its arguments
+    return points[-1] if points else 0
+
+
+def test_random_log_positions_accept_rules_and_reject_constant() -> None:
+    examples = {"vcls": [104, 9, 1], "vdls": [1000, 30, 0], "vdl_trials": STORAGE.try_vdl(vdl)}
+    assert "VCL: 104" in check("04.5", **examples, vcl_trials=STORAGE.try_vcl(vcl))
+    with pytest.raises(Mistake, match=r"^constant"):
+        check("04.5", **examples, vcl_trials=STORAGE.try_vcl(lambda *_: 104))
+
+
+def test_random_quorums_accept_rules_and_reject_list_of_answers() -> None:
+    trials = STORAGE.try_quorums(lambda v, vw, vr: v / 2 < vw <= 2 * v // 3 and v - vw < vr < 2 * v // 3)
+    assert "fewest copies: 6" in check("04.6", kept=VALID_DESIGNS, quorum_trials=trials)
+    with pytest.raises(Mistake, match=r"^constant"):
+        check(
+            "04.6", kept=VALID_DESIGNS, quorum_trials=STORAGE.try_quorums(lambda *each: each in VALID_DESIGNS)
+        )
+
+
+@pytest.mark.parametrize(
+    ("steps", "seconds"),
+    [
+        (["destroyed"], None),
+        (["destroyed", "rebuilt from a1"], 1),
+        (["destroyed", "rebuilt from a1", "destroyed"], None),
+    ],
+)
+def test_repair_time_is_none_until_latest_loss_is_repaired(steps: list[str], seconds: int | None) -> None:
+    start, cluster = datetime(2026, 1, 1, tzinfo=UTC), MagicMock()
+    events = [
+        {"Date": start + timedelta(seconds=index), "Message": f"Storage node b1 has been {step}."}
+        for index, step in enumerate(steps)
+    ]
+    cluster.rds.get_paginator().paginate.return_value = [{"Events": events}]
+    assert StorageScenario(cluster).repair_time("b1") == seconds
