@@ -594,15 +594,15 @@ with bridge.measure("alone"):
     )
     ### END SOLUTION
 lab.fault("az", "us-west-2a", "undo")
-bridge.plot("killed", "alone")
+bridge.plot("alone")
 
 # %% check="08.8"
 lab.check("08.8")
 
 # %% [markdown]
 # The data was safe, because it's stored in three AZs [1.2]. But without a reader, Aurora only recreates the writer **in
-# the same AZ**, typically in less than 10 minutes. If that AZ is down, someone has to step in [4.12]. So in production,
-# keep a reader of the same size in another AZ [4.16].
+# the same AZ**, typically in less than 10 minutes. If that AZ is down, someone has to step in [4.12]. Your script did
+# that at once, but a person needs much longer. So in production, keep a reader of the same size in another AZ [4.16].
 
 # %% [markdown]
 # ## 6 · Retry safely

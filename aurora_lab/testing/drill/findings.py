@@ -165,7 +165,7 @@ class Outcome:
                 if self.recovery_delay >= NOTICEABLE_SECONDS
                 else "as soon as"
             )
-            text = f"It wrote again {when} the database was back."
+            text = f"It resumed writing {when} the database had recovered."
         elif self.last_line or self.has_fewer_sessions:
             text = "It kept writing without a pause."
         if self.confirmed and not (self.unchecked or self.lost):
@@ -337,8 +337,8 @@ def _likely_hang_causes(outcome: Outcome) -> list[str]:
 def _describe_hang(outcome: Outcome) -> str:
     database_state = "accepted writes the whole time"
     if outcome.away >= NOTICEABLE_SECONDS:
-        database_state = f"was back after {outcome.away:.1f} s"
-    conclusion = "Then it wrote again." if outcome.wrote_again else "Then the drill stopped waiting."
+        database_state = f"recovered after {outcome.away:.1f} s"
+    conclusion = "Then it resumed writing." if outcome.wrote_again else "Then the drill stopped waiting."
     if not outcome.wrote_again and any(outcome.transactions[-FINAL_BUCKETS:]):
         conclusion = "It had only just resumed writing when the drill stopped waiting."
     if outcome.refused_writes:
@@ -423,7 +423,8 @@ def _describe_stopped_reads(outcome: Outcome) -> str:
 
 def _describe_lost_writes(outcome: Outcome) -> str:
     return (
-        f"It confirmed {_pluralize(len(outcome.lost), 'row')} that never got stored, such as {outcome.lost[0]}.\n"
+        f"It confirmed {_pluralize(len(outcome.lost), 'row')} that the database didn't store, such as "
+        f"{outcome.lost[0]}.\n"
         "Confirm a write only once COMMIT has returned without an error."
     )
 

@@ -109,7 +109,7 @@ def _crash_writer(context: IncidentContext) -> Iterator[None]:
 def _cut_connection(context: IncidentContext) -> Iterator[None]:
     if not context.recorder.interrupt_transaction():
         raise UnsupportedIncidentError(
-            "the program writes so seldom that the drill couldn't interrupt any of its writes"
+            "the program writes so rarely that the drill couldn't interrupt any of its writes"
         )
     yield
 
@@ -277,17 +277,22 @@ INCIDENTS = (
     Incident("failover", "the writer failed over", _fail_over_writer),
     Incident("crash", "the writer crashed while commits were in flight", _crash_writer),
     Incident("cut", "a connection broke in the middle of a transaction", _cut_connection),
-    Incident("old-names", "DNS kept its old answers after a failover", _fail_over_with_stale_dns),
+    Incident("old-names", "DNS still pointed to the old writer after a failover", _fail_over_with_stale_dns),
     Incident(
         "vanish",
-        "the writer vanished, and its connections stayed open",
+        "the writer stopped responding, but its connections stayed open",
         _blackhole_writer,
         hangs_connections=True,
     ),
     Incident("az", "the writer's AZ went down", _kill_writer_az, is_region_wide=True),
-    Incident("reader", "the readers went away", _kill_readers),
+    Incident("reader", "the readers crashed", _kill_readers),
     Incident("lag", "readers fell five seconds behind", _delay_readers),
-    Incident("upgrade", "the cluster got a new minor version", _upgrade_minor_version, is_permanent=True),
+    Incident(
+        "upgrade",
+        "the cluster was upgraded to a new minor version",
+        _upgrade_minor_version,
+        is_permanent=True,
+    ),
     Incident(
         "switchover", "a blue/green deployment switched over", _switch_over_blue_green, is_permanent=True
     ),

@@ -49,15 +49,15 @@ def print_report(outcomes: Sequence[Outcome], console: Console, *, examples: boo
     table = Table(box=None, pad_edge=False, header_style="bold", padding=(0, 2, 0, 0))
     table.add_column("incident")
     if has_repeats:
-        table.add_column("held", justify="right")
-    for name in ("database\naway", "your program\nback after", "lost", "twice"):
+        table.add_column("passed", justify="right")
+    for name in ("database\ndowntime", "program\ndowntime", "lost\nrows", "duplicates"):
         table.add_column(name, justify="right")
-    table.add_column(f"\nstored transactions, one bar per {BUCKET_SECONDS:g} s")
+    table.add_column(f"\ncommits per {BUCKET_SECONDS:g} s")
     for outcome in outcomes:
         if outcome.skipped:
             table.add_row(f"[dim]- {outcome.incident}[/]")
             continue
-        recovery_time = f"{outcome.gap:.1f} s" if outcome.wrote_again else "not back"
+        recovery_time = f"{outcome.gap:.1f} s" if outcome.wrote_again else "ongoing"
         table.add_row(
             f"[{'red' if outcome.mistakes else 'green'}]{'✗' if outcome.mistakes else '✓'}[/] {outcome.incident}",
             *([f"{outcome.injections_survived} of {outcome.strikes}"] if has_repeats else []),

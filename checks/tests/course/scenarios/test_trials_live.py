@@ -256,9 +256,7 @@ def test_drill_solution_survives_200_connection_cuts(region: LocalRegion, cluste
             "It ended",
             id="connection errors are not caught",
         ),
-        pytest.param(
-            ("while True:", "for _ in range(2):"), "never got stored, such as payment", id="two tries"
-        ),
+        pytest.param(("while True:", "for _ in range(2):"), "didn't store, such as payment", id="two tries"),
     ],
 )
 def test_drill_of_flawed_program_stops_at_first_failing_seed(

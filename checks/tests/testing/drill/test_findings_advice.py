@@ -160,7 +160,7 @@ def test_segfault_is_reported_as_signal_without_advice_to_catch() -> None:
 
 def test_late_recovery_is_not_blamed_on_dead_connection() -> None:
     text = report_text(gap=10.0, last_line=CONNECTION_CLOSED)
-    assert "Then it wrote again." in text
+    assert "Then it resumed writing." in text
     assert "dead connection" not in text
 
 
@@ -222,6 +222,6 @@ def test_code_example_matches_detected_driver_or_is_omitted(loaded: str, engine:
 
 
 def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
-    assert "was back" not in report_text(
+    assert "recovered after" not in report_text(
         away=0.1, gap=8.0, wrote_again=False, last_line=CONNECTION_CLOSED, errors_go_on=True
     )
