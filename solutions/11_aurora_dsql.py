@@ -89,7 +89,13 @@ lab.clock(1)
 def connect(autocommit=False):
     """Open a session with a new token."""
     token = dsql.generate_db_connect_admin_auth_token(HOST, "us-west-2")
-    return psycopg.connect(host=HOST, user="admin", password=token, dbname="postgres", autocommit=autocommit)
+    return psycopg.connect(
+        host=HOST,
+        user="admin",
+        password=token,
+        dbname="postgres",
+        autocommit=autocommit,
+    )
 
 
 tickets = TicketSalesScenario(connect)  # simulates the shop's clients

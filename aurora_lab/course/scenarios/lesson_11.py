@@ -246,7 +246,7 @@ class TicketSalesScenario:
         worst = max(attempts[-1] for attempts in results.values())
         axes.set(title="Attempts per customer, as clients are added", xlabel="clients", ylabel="attempts")
         axes.set(xticks=COMPARED_CLIENTS, ylim=(0, worst * 1.4))
-        plot_style.annotate(axes, f"{worst:.1f} attempts per customer", CLIENTS, worst)
+        plot_style.annotate(axes, f"{worst:.1f} attempts per customer", CLIENTS, worst, (-24, 18))
         plot_style.show(figure)
 
     def plot_attempts(self, title: str) -> None:
