@@ -7,10 +7,10 @@
 #     title: Global Database
 #     minutes: 55
 #     objectives:
-#       - give a cluster a copy in another Region, and know what you can and can't read there
-#       - move the writer to another Region without losing a sale, and keep the clients selling
-#       - reopen a shop after a whole Region is lost, and name every lost sale
-#       - recover lost sales from the old volume without selling a seat twice
+#       - add a secondary cluster in another Region, and decide which reads it can serve
+#       - switch over to another Region without losing data or reconfiguring clients
+#       - fail over after a Region outage, and find the commits that were lost
+#       - recover the lost rows from a snapshot of the old primary
 #     when_late: Skip 10.2. Nothing else depends on it. 10.7 is extra, beyond the 55 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
@@ -19,28 +19,33 @@
 # ---
 
 # %% [markdown] picture="10_two_shores.png"
-# ## One shop, two shores
+# ## One shop, two Regions
 #
-# ![Left: Oregon, a writer and its volume. Right: Ireland, a reader and its volume. An arrow leads from the left
-# volume to the right one over the ocean. Fans stand on each side; those in Ireland ask: may we buy
-# here?](attachment:10_two_shores.png)
+# ![Left: Oregon, with a writer and its volume. Right: Ireland, with a reader and a copy of the volume. Every change
+# reaches the copy a little later](attachment:10_two_shores.png)
 #
-# A band from Portland sells its own concert tickets. The database is a cluster in Oregon. Half of the fans live in
-# Ireland, where the page is slow. And then someone asks: "What if **all of Oregon** goes down?"
+# A band sells its own concert tickets, using a cluster in Oregon. Half of its fans live in Ireland, where the site is
+# slow. And what if the whole Oregon Region goes down?
 #
-# The lab has both Regions: `us-west-2` is Oregon, and `eu-west-1` is Ireland. Each will get a cluster named after it.
+# The lab has both Regions: `us-west-2` is Oregon, and `eu-west-1` is Ireland. Each Region has its own RDS API, so you need
+# two boto3 clients. The first cell also sets the login that `lab.query` uses.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 10.1 | 10.2 | 10.3 | 10.4 | 10.5 | 10.6 | 10.7 |
+# |---|---|---|---|---|---|---|---|
+# | minutes | 12 | 9 | 9 | 8 | 6 | 11 | 7 |
+#
+# 10.4 to 10.6 are one story, so don't take a break between them. 10.7 is extra.
 
 # %%
 import os
 import time
-from contextlib import suppress
-from functools import partial
 
 import boto3
 import psycopg
 
 from aurora_lab import lab
-from aurora_lab.course.stages import lesson_10 as scenes
+from aurora_lab.course.scenarios.lesson_10 import GlobalShopScenario
 
 os.environ.update(PGUSER="clerk", PGPASSWORD="two-for-tonight-10", PGDATABASE="tickets")
 rds = {
@@ -58,58 +63,58 @@ rds["oregon"].create_db_cluster(
     MasterUsername="clerk",
     MasterUserPassword="two-for-tonight-10",
 )
-oregon.add("oregon-1", size="db.r6g.large")  # an instance
-OREGON = oregon.about()["Endpoint"]
-TABLE = """create table sales (
-  seat int primary key, fan text,
-  code text default substr(md5(random()::text), 1, 8),
-  at timestamptz default clock_timestamp())"""
-oregon.ask(TABLE)
-NEXT = """insert into sales (seat, fan)
-  select coalesce(max(seat), 0) + 1, %s from sales returning seat"""
+oregon.add_instance("oregon-1", size="db.r6g.large")
+OREGON = oregon.describe()["Endpoint"]
+OREGON_ARN = oregon.describe()["DBClusterArn"]
+lab.query(
+    OREGON,
+    """create table sales (
+      seat int primary key, fan text,
+      code text default substr(md5(random()::text), 1, 8),
+      at timestamptz default clock_timestamp())""",
+)
+OREGON_ARN
 
 # %% [markdown]
-# A sale takes the **next free seat**. The database generates the `code` that's printed on the ticket and scanned at the
-# door. You'll use these three functions throughout the lesson:
+# That's the cluster's **ARN** (Amazon Resource Name). It includes the Region, so calls across Regions use it.
+#
+# A sale takes the **next free seat**. The database generates the `code` that's printed on the ticket.
 
 
 # %%
-def ask(host, query, *values):
-    """Ask once, over a new connection."""
-    with psycopg.connect(host=host, autocommit=True, connect_timeout=5) as session:
-        found = session.execute(query, values or None)
-        return found.fetchall() if found.description else None
-
-
 def sell(host, fan):
     """Sell the next free seat, and return its number."""
-    while True:
-        with suppress(psycopg.errors.UniqueViolation):  # someone was quicker
-            return ask(host, NEXT, fan)[0][0]
+    insert = """insert into sales (seat, fan)
+      select coalesce(max(seat), 0) + 1, %s from sales
+      on conflict do nothing returning seat"""
+    while True:  # no row means that another client took the seat first
+        rows = lab.query(host, insert, fan, retry=False)
+        if rows:
+            return rows[0][0]
 
 
-def attempt(host, fan):
-    """Try to sell, and print the result."""
+def try_to_sell(host, fan):
+    """Print the seat, or the error."""
     try:
         print(fan, "has seat", sell(host, fan))
     except psycopg.Error as error:
         print(fan, "has no seat:", str(error).splitlines()[0])
 
 
-attempt(OREGON, "Jack")
+shop = GlobalShopScenario(oregon, ireland, sell)  # simulates clients and outages
+try_to_sell(OREGON, "Jack")
 
 # %% [markdown]
-# ## 1 · A copy across the ocean
+# ## 1 · Add a second Region
 #
-# A **global database** is one cluster that writes, called the primary, plus a copy of its volume in up to 10 other
-# Regions [9.1]. The storage does the copying, not the instances [9.2].
+# A **global database** has one **primary** cluster, and **secondary** clusters in up to 10 other Regions [9.1]. Each
+# secondary has a copy of the primary's volume. The storage layer does the replication, not the instances [9.2].
 #
-# **Predict.** Ireland gets such a copy. Aoife in Cork wants a ticket, and the shop asks the copy to sell her one. What
-# happens?
+# **Predict.** Ireland gets a secondary cluster. The shop connects to it to sell Aoife a ticket. What happens?
 #
-# - **a** the sale goes to Oregon, and ends up in both
-# - **b** the sale is refused
-# - **c** the sale is stored in Ireland, and goes to Oregon later
+# - **a** the sale is passed on to Oregon, and ends up in both Regions
+# - **b** the sale fails
+# - **c** the sale is stored in Ireland, and sent to Oregon later
 
 # %% predict="10.1"
 choice = "?"
@@ -119,81 +124,71 @@ choice = "b"
 lab.predict("10.1", choice)
 
 # %% [markdown]
-# ### 10.1 Create the copy, and try it
+# ### 10.1 Create a secondary cluster
 #
-# 1. Make `oregon` the primary of a global database. Call `rds["oregon"].create_global_cluster` with
-#    `GlobalClusterIdentifier="tickets"` and `SourceDBClusterIdentifier`, the cluster's ARN:
-#    `oregon.about()["DBClusterArn"]`. (An ARN is AWS's full name for a thing, Region included.)
-# 2. Create the cluster `ireland` in Ireland. Call `rds["ireland"].create_db_cluster` with `DBClusterIdentifier`,
-#    `Engine` and the `GlobalClusterIdentifier`. That's all: user, password and data come from Oregon.
-# 3. Give it an instance of the class `db.r6g.large`: `ireland.add` takes it as `size`.
-# 4. Let Aoife try: `attempt(HOST, "Aoife")`. The host is `ireland.about()["ReaderEndpoint"]`.
+# 1. Make `oregon` the primary of a global database: call `rds["oregon"].create_global_cluster` with
+#    `GlobalClusterIdentifier="tickets"` and `SourceDBClusterIdentifier=OREGON_ARN`.
+# 2. Create the cluster `ireland`: call `rds["ireland"].create_db_cluster` with `DBClusterIdentifier`, `Engine` and
+#    `GlobalClusterIdentifier`. The users and the data come from Oregon.
+# 3. Give it an instance: `ireland.add_instance(size="db.r6g.large")`.
+# 4. Call `try_to_sell` for `"Aoife"`, with the host `ireland.describe()["ReaderEndpoint"]`.
 
 # %% exercise="10.1"
 ### BEGIN SOLUTION
 rds["oregon"].create_global_cluster(
     GlobalClusterIdentifier="tickets",
-    SourceDBClusterIdentifier=oregon.about()["DBClusterArn"],
+    SourceDBClusterIdentifier=OREGON_ARN,
 )
 rds["ireland"].create_db_cluster(
     DBClusterIdentifier="ireland",
     Engine="aurora-postgresql",
     GlobalClusterIdentifier="tickets",
 )
-ireland.add(size="db.r6g.large")
-attempt(ireland.about()["ReaderEndpoint"], "Aoife")
+ireland.add_instance(size="db.r6g.large")
+try_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")
 ### END SOLUTION
 
 # %% check="10.1"
 lab.check("10.1")
 
 # %% [markdown]
-# There's one writer for the whole world, so Aoife's sale has to go to Oregon. (On AWS, a copy can also **forward**
-# writes there [9.13].) A global database has an endpoint of its own, which leads to the writer, wherever that is [3.6]:
-
+# Only the primary has a writer, so Aoife's sale has to go to Oregon. (On AWS, you can turn on **write forwarding**, which
+# lets a secondary pass writes on [9.13].) The global database has its own **global endpoint**, which points to the
+# writer in whichever Region is the primary [3.6]:
 
 # %%
-def world():
-    """The global database, as Ireland's API describes it."""
-    found = rds["ireland"].describe_global_clusters(GlobalClusterIdentifier="tickets")
-    return found["GlobalClusters"][0]
-
-
-def writer():
-    """The name of the cluster that writes now."""
-    members = world()["GlobalClusterMembers"]
-    return next(item["DBClusterArn"] for item in members if item["IsWriter"]).split(":")[-1]
-
-
-WORLD = world()["Endpoint"]
-NEAR = ireland.about()["ReaderEndpoint"]
-print(WORLD)
-attempt(WORLD, "Aoife")
+response = rds["ireland"].describe_global_clusters(GlobalClusterIdentifier="tickets")
+GLOBAL = response["GlobalClusters"][0]["Endpoint"]
+IRELAND_READER = ireland.describe()["ReaderEndpoint"]
+IRELAND_ARN = ireland.describe()["DBClusterArn"]
+print(GLOBAL)
+try_to_sell(GLOBAL, "Aoife")
 lab.map(region="eu-west-1")
 
 # %% [markdown]
-# ## 2 · A slow day
+# ## 2 · Replication lag
 #
-# The shop in Ireland now **reads nearby and writes far away**. The copy is typically less than a second behind [9.2].
-# Today is a bad day: a full second.
+# The site in Ireland now **reads locally and writes to Oregon**. A secondary is typically less than a second behind
+# [9.2]. In this experiment, the lag is a full second.
 #
-# In `evening()`, five fans look at their page (`my_seats`). Then each buys a ticket (`buy`), and looks again right away.
+# Five fans open the page that lists their seats (`my_seats`). Then each buys a ticket (`buy`), and reloads the page.
+
 
 # %%
-FANS = ["Brigid", "Cormac", "Deirdre", "Eoin", "Fiadh"]
-
-
 def seats_of(fan, host):
-    """A fan's seats, according to the database at this host."""
-    return [seat for (seat,) in ask(host, "select seat from sales where fan = %s", fan)]
+    return [row[0] for row in lab.query(host, "select seat from sales where fan = %s", fan)]
 
 
-def evening():
-    return scenes.evening(FANS, buy, my_seats)
+def buy(fan):
+    return sell(GLOBAL, fan)
+
+
+def my_seats(fan):
+    return seats_of(fan, IRELAND_READER)
 
 
 # %% [markdown]
-# **Predict.** Brigid has paid. The next thing she sees is her page. What's on it?
+# **Predict.** Brigid has just paid, and reloads her page. What does it show?
 #
 # - **a** her seat
 # - **b** no seat
@@ -206,23 +201,26 @@ choice = "b"
 ### END SOLUTION
 lab.predict("10.2", choice)
 
+# %%
+shop.simulate_visits(buy, my_seats)
+lab.reveal("10.2")
+
 # %% [markdown]
-# ### 10.2 Fix the page
+# ### 10.2 Read your own writes
 #
-# Run it as it is. Then fix `my_seats`, and `buy` if you like:
+# Change `buy` and `my_seats` so that both of these are true:
 #
-# - fans who just bought a ticket see their seat **right away**
-# - fans who are just looking still get their answer from **nearby**. That's what most of them do, and even light in a
-#   cable takes about 75 ms to get to Oregon and back
+# - Fans who have just bought a ticket see their seat **immediately**.
+# - Fans who are only browsing still read from **Ireland**. Most visitors only browse, and a round trip to Oregon is slow.
 
 
 # %% exercise="10.2"
 def buy(fan):
-    return sell(WORLD, fan)
+    return sell(GLOBAL, fan)
 
 
 def my_seats(fan):
-    return seats_of(fan, NEAR)
+    return seats_of(fan, IRELAND_READER)
 
 
 ### BEGIN SOLUTION
@@ -231,45 +229,40 @@ buyers = set()
 
 def buy(fan):
     buyers.add(fan)
-    return sell(WORLD, fan)
+    return sell(GLOBAL, fan)
 
 
 def my_seats(fan):
-    return seats_of(fan, WORLD if fan in buyers else NEAR)
+    return seats_of(fan, GLOBAL if fan in buyers else IRELAND_READER)
 
 
 ### END SOLUTION
-visits = evening()
+visits = shop.simulate_visits(buy, my_seats)
 
 # %% check="10.2"
 lab.check("10.2")
 
 # %% [markdown] tags=["instructor"]
-# **10.2, 8 minutes.** People who don't see their seat buy a second one: ask who has done that in a real shop. "Ask the
-# writer for a few seconds after a write" is the usual cure. Others keep the purchase in the session. In your learners'
-# own applications, which questions can be answered a second late, and which can't?
+# **10.2.** People who don't see their purchase buy it again. The usual fix is to read from the writer for a few seconds
+# after a write. Keeping the purchase in the user's session works, too. Ask which reads in your learners' applications can
+# be a second out of date, and which can't.
 
 # %% [markdown]
-# A copy can answer anyone who hasn't just bought something. On most days, the page would've been right by luck.
+# With the usual lag, the original page would have worked most of the time. That makes this bug hard to find in testing.
 #
-# ## 3 · Moving at noon
+# ## 3 · Switchover
 #
-# The band is touring Ireland for a month, and most sales will come from there. So the writer should move, on purpose
-# and in broad daylight: a **switchover**. It waits until the copy has everything, so no sale is lost [9.6].
+# The band is touring Ireland, so most sales will come from there. A **switchover** is a planned change of the primary. It
+# waits until the secondary has caught up, so no data is lost [9.6].
 #
-# Two box offices keep selling in the meantime. `bend` uses the cluster endpoint of `oregon`, as you did in earlier
-# lessons. `cork` uses the global endpoint. `offices` opens both, makes a move, and draws a line for each: `#` while it
-# sells, `.` while it doesn't.
-
-# %%
-offices = partial(scenes.offices, [ireland, oregon], sell)
-
-# %% [markdown]
-# **Predict.** The writer moves to Ireland. Who can still sell afterward?
+# Two clients keep selling during the switchover. The one in Bend, Oregon, uses the cluster endpoint of `oregon`. The one
+# in Cork, Ireland, uses the global endpoint.
 #
-# - **a** both, after a short break
-# - **b** only `cork`
-# - **c** nobody, until their settings are changed
+# **Predict.** Ireland becomes the primary. Which client can sell afterward?
+#
+# - **a** both, after a short downtime
+# - **b** only Cork
+# - **c** neither, until you change their settings
 
 # %% predict="10.3"
 choice = "?"
@@ -279,54 +272,53 @@ choice = "b"
 lab.predict("10.3", choice)
 
 # %% [markdown]
-# ### 10.3 There, and back
+# ### 10.3 Switch over, and back
 #
-# 1. Complete `move`: call `rds[to.name].switchover_global_cluster` with `GlobalClusterIdentifier` and
-#    `TargetDbClusterIdentifier`, the ARN of the cluster that should become the writer.
-# 2. Move to `ireland` while both are selling: `offices(lambda: move(...), bend=OREGON, cork=WORLD)`.
-# 3. The tour is over. Call `offices` again, with a move **back** to `oregon`. This time, give `bend` a host that
-#    lets it sell both before the move and after it.
-
+# 1. Switch over to Ireland. `keep_selling` runs both clients, waits for the switchover to finish, and plots the sales.
+#
+#    ```python
+#    with shop.keep_selling(bend=OREGON, cork=GLOBAL):
+#        rds["ireland"].switchover_global_cluster(
+#            GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=...
+#        )
+#    ```
+#
+#    The target is the ARN of the cluster that should become the primary.
+# 2. Add a second block that switches back to `oregon`. This time, give `bend` a host that works both before and after the
+#    switchover.
 
 # %% exercise="10.3"
-def move(to):
-    """Make the cluster `to` the writer."""
-    ...
-
-
 ### BEGIN SOLUTION
-def move(to):
-    rds[to.name].switchover_global_cluster(
-        GlobalClusterIdentifier="tickets",
-        TargetDbClusterIdentifier=to.about()["DBClusterArn"],
+with shop.keep_selling(bend=OREGON, cork=GLOBAL):
+    rds["ireland"].switchover_global_cluster(
+        GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=IRELAND_ARN
     )
-
-
-offices(lambda: move(ireland), bend=OREGON, cork=WORLD)
-offices(lambda: move(oregon), bend=WORLD, cork=WORLD)
+with shop.keep_selling(bend=GLOBAL, cork=GLOBAL):
+    rds["oregon"].switchover_global_cluster(
+        GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=OREGON_ARN
+    )
 ### END SOLUTION
 
 # %% check="10.3"
 lab.check("10.3")
 
 # %% [markdown]
-# A cluster's own endpoint stays with the cluster, and a copy has no writer. Only the global endpoint moves. If
-# your clients need to survive a move, have them use it from day one.
+# A cluster endpoint stays with its cluster, and a secondary has no writer. Only the global endpoint follows the primary,
+# so have your clients use it from the start.
 #
-# ## 4 · Oregon goes dark
+# ## 4 · A Region outage
 #
-# It's Saturday evening, and the connection to Ireland is slow again: a second behind. 30 fans buy tickets. The shop
-# keeps a receipt, with seat and fan, for every sale that the database **confirmed**. Then the lights go out in all of
-# Oregon.
+# It's Saturday evening, and the lag is one second again. 30 fans buy tickets. The shop keeps a receipt, with the seat and
+# the fan, for every sale that the database **committed**. Then the whole Oregon Region goes down.
 
 # %%
-receipts = scenes.saturday(ireland, sell)
+receipts = shop.sell_until_outage()
 
 # %% [markdown]
-# **Predict.** The copy in Ireland is fine. Who makes it the writer?
+# **Predict.** The secondary in Ireland is healthy. Who makes it the primary?
 #
 # - **a** Aurora, after about a minute
-# - **b** Aurora, but only if no sale would be lost
+# - **b** Aurora, but only if no data would be lost
 # - **c** nobody, unless you do
 
 # %% predict="10.4"
@@ -336,57 +328,53 @@ choice = "c"
 ### END SOLUTION
 lab.predict("10.4", choice)
 
-# %% [markdown]
-# Wait a minute. (On the lab's clock, that's quick.)
-
 # %%
-attempt(WORLD, "Niamh")
-time.sleep(lab.minute())
-attempt(WORLD, "Niamh")
-print("The writer is", writer())
+time.sleep(lab.minute())  # a minute on the lab's clock takes a few seconds
+try_to_sell(GLOBAL, "Niamh")
+print("The primary is", shop.primary())
+lab.reveal("10.4")
 
 # %% [markdown]
-# ### 10.4 Reopen the shop
+# ### 10.4 Fail over to Ireland
 #
-# 1. Have Ireland take over: `rds["ireland"].failover_global_cluster`, with the same two arguments as the switchover.
-#    It will be refused. The error names a third argument: set that to `True`.
-# 2. Run `ireland.settle()`, which waits until it's done.
-# 3. Sell Niamh her ticket with `attempt`, through the global endpoint. Compare her seat number with the newest
-#    receipt.
+# 1. Call `rds["ireland"].failover_global_cluster`, with the same two arguments as for the switchover. The call will fail,
+#    and the error names a third argument. Set that to `True`.
+# 2. Wait for the failover with `ireland.wait_until_available()`.
+# 3. Sell `"Niamh"` her ticket with `try_to_sell`, through the global endpoint. Compare her seat with the last receipt.
 
 # %% exercise="10.4"
 ### BEGIN SOLUTION
 rds["ireland"].failover_global_cluster(
     GlobalClusterIdentifier="tickets",
-    TargetDbClusterIdentifier=ireland.about()["DBClusterArn"],
+    TargetDbClusterIdentifier=IRELAND_ARN,
     AllowDataLoss=True,
 )
-ireland.settle()
-attempt(WORLD, "Niamh")
+ireland.wait_until_available()
+try_to_sell(GLOBAL, "Niamh")
 ### END SOLUTION
-print("The newest receipt is for seat", max(receipts))
+print("The last receipt is for seat", max(receipts))
 
 # %% check="10.4"
 lab.check("10.4")
 
 # %% [markdown] tags=["instructor"]
-# **10.4, 7 minutes.** Ask why AWS doesn't do this automatically. Ireland can't tell "Oregon is gone" from "the
-# connection to Oregon is gone", and the price is lost sales. It's a business decision. Who makes it at your company at
-# four in the morning, and does that person have the command handy?
+# **10.4.** Ask why AWS doesn't do this automatically. Ireland can't tell an outage in Oregon from a broken network link,
+# and a failover loses data. That makes it a business decision. Who makes it at your company at four in the morning, and do
+# they have the command ready?
 
 # %% [markdown]
-# Aurora never fails over to another Region on its own [9.8]. Plan on minutes without sales, and typically
-# seconds of lost data [9.5].
+# Aurora never fails over to another Region on its own [9.8]. Plan for minutes of downtime (the recovery time objective,
+# or **RTO**), and typically for seconds of lost data (the recovery point objective, or **RPO**) [9.5].
 #
-# ## 5 · Two people, one seat
+# ## 5 · Find the lost sales
 #
-# In lessons 01 and 08, no confirmed commit was ever lost, no matter what you broke.
+# In lessons 01 and 08, a failover never lost a committed transaction.
 #
-# **Predict.** 30 fans have a receipt from this evening. Whose sales does Ireland have?
+# **Predict.** 30 fans have a receipt. Whose sales does Ireland have?
 #
-# - **a** all 30: each one was confirmed
-# - **b** the earlier ones; those from about the last second are missing
-# - **c** most of them; a few are missing here and there
+# - **a** all 30, because each one was committed
+# - **b** the earlier ones, but not those from about the last second
+# - **c** most of them, with a few random gaps
 
 # %% predict="10.5"
 choice = "?"
@@ -396,24 +384,25 @@ choice = "b"
 lab.predict("10.5", choice)
 
 # %% [markdown]
-# The shop is open again, and three more fans want tickets.
+# The shop is open again, and three more fans buy tickets.
 
 # %%
 for fan in ("Oisin", "Sean", "Tadhg"):
-    seat = sell(WORLD, fan)
-    print(fan, "has seat", seat, "and the receipt for it belongs to", receipts.get(seat))
+    seat = sell(GLOBAL, fan)
+    print(fan, "gets seat", seat, "but Saturday's receipt says", receipts.get(seat))
+lab.reveal("10.5")
 
 # %% [markdown]
-# ### 10.5 Name them
+# ### 10.5 List the lost sales
 #
-# Which receipts are worthless now? `receipts` and `there`, Ireland's sales, are both dictionaries from seat to fan. Put
-# the worthless receipts into `lost`, in the same form.
+# `receipts` and `in_ireland` are dictionaries from seat to fan. Set `lost` to the receipts that have no matching sale in
+# Ireland, in the same form.
 
 # %% exercise="10.5"
-there = dict(ask(WORLD, "select seat, fan from sales"))
-lost = ...  # {seat: fan for seat, fan in receipts.items() if ...}
+in_ireland = dict(lab.query(GLOBAL, "select seat, fan from sales"))
+lost = {seat: fan for seat, fan in receipts.items() if ...}
 ### BEGIN SOLUTION
-lost = {seat: fan for seat, fan in receipts.items() if there.get(seat) != fan}
+lost = {seat: fan for seat, fan in receipts.items() if in_ireland.get(seat) != fan}
 ### END SOLUTION
 print(lost)
 
@@ -421,25 +410,21 @@ print(lost)
 lab.check("10.5")
 
 # %% [markdown]
-# A commit waits for four of the six storage nodes in its own Region, but never for the ocean. Whatever was still on its
-# way is lost.
+# Replication between Regions is **asynchronous**: a commit waits only for the storage in its own Region. Whatever hadn't
+# reached Ireland is lost.
 #
-# You can limit the loss with `rds.global_db_rpo`: the primary stops committing while all its copies are further behind
-# than that, 20 seconds at the least [9.12]. With a single copy, an outage in Ireland would then close the shop, too.
+# The parameter `rds.global_db_rpo` limits the loss. The primary blocks commits while all its secondaries lag by more than
+# that many seconds, with a minimum of 20 [9.12]. With only one secondary, an outage in Ireland would then stop sales, too.
 #
-# ## 6 · Oregon comes back
+# ## 6 · Recover the lost sales
 #
-# On Sunday, the lights come back on.
-
-# %%
-lab.fault("region", "us-west-2", "undo")
-
-# %% [markdown]
-# **Predict.** Oregon's volume had all 30 sales. Where are the lost ones now?
+# On Sunday, Oregon comes back.
 #
-# - **a** on their way to Ireland: Oregon sends the rest
+# **Predict.** Oregon's volume had all 30 sales. Where will the lost ones be?
+#
+# - **a** in Ireland, because Oregon sends the rest
 # - **b** in `oregon`, which has more rows than `ireland`
-# - **c** in a snapshot: a copy made from Oregon's old volume
+# - **c** in a snapshot: a backup of Oregon's old volume
 
 # %% predict="10.6"
 choice = "?"
@@ -449,78 +434,77 @@ choice = "c"
 lab.predict("10.6", choice)
 
 # %%
-oregon.settle()
-COUNT = "select count(*), max(seat) from sales"
-print("oregon ", ask(oregon.about()["ReaderEndpoint"], COUNT))
-print("ireland", ask(WORLD, COUNT))
-found = rds["oregon"].describe_db_cluster_snapshots(DBClusterIdentifier="oregon")
-kept = [item["DBClusterSnapshotIdentifier"] for item in found["DBClusterSnapshots"]]
-kept = sorted(name for name in kept if "failover" in name)
-print(kept)
+lab.fault("region", "us-west-2", "undo")
+oregon.wait_until_available()
+COUNT = "select count(*) from sales"
+print("Sales in Oregon: ", lab.query(oregon.describe()["ReaderEndpoint"], COUNT)[0][0])
+print("Sales in Ireland:", lab.query(GLOBAL, COUNT)[0][0])
+response = rds["oregon"].describe_db_cluster_snapshots(DBClusterIdentifier="oregon")
+names = [item["DBClusterSnapshotIdentifier"] for item in response["DBClusterSnapshots"]]
+snapshots = sorted(name for name in names if "unplanned-global-failover" in name)
+print("Snapshots:", snapshots)
+lab.reveal("10.6")
 
 # %% [markdown]
-# Oregon now follows Ireland, and has forgotten everything that Ireland never had. But before that, its old volume was
-# saved in a snapshot [9.10]. You can restore that into a new cluster. Call it `saturday`:
+# Aurora rebuilt `oregon` as a secondary, so it has only what Ireland has. But first, it took a snapshot of the old volume
+# [9.10]. Restore that as a new cluster, `saturday`, and copy its sales into the table `old_sales` on the primary:
 
 # %%
 rds["oregon"].restore_db_cluster_from_snapshot(
     DBClusterIdentifier="saturday",
-    SnapshotIdentifier=kept[-1],
+    SnapshotIdentifier=snapshots[-1],
     Engine="aurora-postgresql",
 )
 saturday = lab.cluster("saturday", region="us-west-2")
-saturday.add()
+saturday.add_instance()
 
 # %%
-SATURDAY = saturday.about()["Endpoint"]
-scenes.copy_old_sales(SATURDAY, WORLD)  # into `old_sales`: all, not just those in `lost`
-start_over = partial(scenes.start_over, WORLD)
-ask(WORLD, "select seat, fan, code from old_sales order by seat desc limit 3")
+shop.copy_old_sales(saturday.describe()["Endpoint"])  # at work, use pg_dump or \copy
+lab.query(GLOBAL, "select seat, fan, code from old_sales order by seat desc limit 3")
 
 # %% [markdown]
-# ### 10.6 Make it right
+# ### 10.6 Merge the old sales
 #
-# Each row of `old_sales` is a printed ticket. Write two SQL statements, and run each with `ask(WORLD, "...")`:
+# `old_sales` has every ticket that was printed before the outage, with the same columns as `sales`. Write two statements,
+# and run each with `lab.query(GLOBAL, "...")`:
 #
-# 1. Copy the rows whose seat is still free into `sales`, **codes included**. The two tables have the same columns.
-# 2. If a seat was sold again, its new owner keeps it, and the old one gets a letter. Put the seat and its old fan into
-#    the table `sorry (seat, fan)`.
+# 1. Copy the rows whose seat is still free into `sales`, **including their codes**.
+# 2. If a seat was sold again, its new owner keeps it, and the previous owner gets an apology. Insert the seat and its
+#    previous owner into the table `sorry (seat, fan)`.
 
 # %% exercise="10.6"
-start_over()  # takes back an earlier try
+shop.reset_sales()  # undoes your previous attempt
 ### BEGIN SOLUTION
-ask(WORLD, "insert into sales select * from old_sales on conflict (seat) do nothing")
-LETTERS = """insert into sorry
-  select seat, old.fan from old_sales old join sales using (seat)
-  where old.fan <> sales.fan"""
-ask(WORLD, LETTERS)
+lab.query(GLOBAL, "insert into sales select * from old_sales on conflict (seat) do nothing")
+lab.query(
+    GLOBAL,
+    """insert into sorry
+      select seat, old.fan from old_sales old join sales using (seat)
+      where old.fan <> sales.fan""",
+)
 ### END SOLUTION
-print(ask(WORLD, "select * from sorry"))
+lab.query(GLOBAL, "select * from sorry")
 
 # %% check="10.6"
 lab.check("10.6")
 
 # %% [markdown] tags=["instructor"]
-# **10.6, 6 minutes.** This is the part no button does for you. Ask what "make it right" would mean for payments, or for
-# inventory. And what if the shop had given its tickets random keys, instead of the next free seat? Then merging is
-# easy, and two people still end up in one chair.
+# **10.6.** Ask what this merge would look like for payments, or for inventory. What if tickets had random keys instead of
+# seat numbers? Then the merge raises no conflict, but two people still have the same seat.
 
 # %% [markdown]
-# No button does that part for you. If your shop spans Regions, write these statements before the Saturday you need them.
-#
-# That's the lesson. One exercise is left for when you have time; if you don't, go on to "Clean up".
+# AWS can't do this merge for you, because it depends on your business rules. Write it before you need it.
 
 # %% [markdown]
-# ## If you have time: the cheapest insurance
+# ## If you have time: a headless secondary
 #
-# Ireland is the writer, and stays the writer for now. Oregon is there just in case. Its instance waits around, and
-# costs money.
+# Ireland is now the primary. Oregon is only there for disaster recovery, and its idle instance costs money.
 #
-# **Predict.** You delete the only instance of `oregon`. What happens to the copy?
+# **Predict.** You delete the only instance of `oregon`. What happens to its copy of the data?
 #
-# - **a** it's deleted with its last instance
-# - **b** it stays as it was at that moment
-# - **c** it keeps following Ireland
+# - **a** it's deleted with the last instance
+# - **b** it's kept, but no longer updated
+# - **c** it keeps receiving changes from Ireland
 
 # %% predict="10.7"
 choice = "?"
@@ -530,86 +514,131 @@ choice = "c"
 lab.predict("10.7", choice)
 
 # %%
-if writer() == "ireland":
-    oregon.remove(*oregon.instances())
-attempt(WORLD, "Una")
+if shop.primary() == "ireland":
+    oregon.delete_instances(*oregon.instances())
+try_to_sell(GLOBAL, "Una")
 time.sleep(2)
+print("Instances in Oregon:", len(oregon.instances()))
 STATUS = "select aws_region, highest_lsn_written from aurora_global_db_status()"
-print("instances in Oregon:", len(oregon.instances()))
-print(ask(WORLD, STATUS))
+print(lab.query(GLOBAL, STATUS))
+lab.reveal("10.7")
 
 # %% [markdown]
-# Both Regions have written the log up to the same position. A copy like this is called **headless**: storage, with
-# nobody to read it [9.4].
+# Both Regions are at the same LSN (position in the log). A secondary without instances is called **headless** [9.4].
 #
-# The band's shop has 100 GB of data, and sends 300 million writes a month across the ocean. A month has 730 hours.
-# (Prices for us-east-1, 2026-07.)
+# The shop has 100 GB of data, and replicates 300 million write I/Os a month. A month has 730 hours.
 #
-# | a copy needs | price, 2026-07 |
+# | a secondary needs | price in us-east-1, 2026-07 |
 # |---|---|
 # | one `db.r6g.large` | \$0.26 an hour [8.16] |
 # | storage | \$0.10 per GB-month [8.1] |
-# | replicated writes | \$0.20 per million [8.8] |
+# | replicated write I/Os | \$0.20 per million [8.8] |
 
 # %% [markdown]
-# ### 10.7 Price it, and go home
+# ### 10.7 Price the secondary, and switch back
 #
-# 1. What does the copy cost a month with its instance, and what does it cost headless? Put the dollars into `full` and
-#    `headless`.
-# 2. The band wants the writer back in Oregon: `move(oregon)`. It will be refused. Read why, and do what's missing.
+# 1. Set `headless` to the secondary's monthly cost in dollars without an instance, and `full` to its cost with one.
+# 2. Switch over to `oregon`, with the call from 10.3. It will fail. Read the error, and add what's missing.
 
 # %% exercise="10.7"
-full, headless = ..., ...
+headless = ...
+full = ...
 ### BEGIN SOLUTION
 headless = 100 * 0.10 + 300 * 0.20
 full = headless + 730 * 0.26
-oregon.add(size="db.r6g.large")
-move(oregon)
+oregon.add_instance(size="db.r6g.large")
+rds["oregon"].switchover_global_cluster(
+    GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=OREGON_ARN
+)
 ### END SOLUTION
-ireland.settle()
-print("a month:", full, "or", headless, "dollars. The writer is", writer())
+ireland.wait_until_available()
+print("Dollars a month:", full, "or", headless, "headless. The primary is", shop.primary())
 
 # %% check="10.7"
 lab.check("10.7")
 
 # %% [markdown]
-# On AWS, that missing step takes minutes. And on the day a Region burns, you won't be the only one who wants an
-# instance somewhere else. Having one ready is what the difference in price buys you.
+# On AWS, creating that instance takes minutes, which adds to your downtime. And during a Region outage, many other
+# customers will want instances, too.
 #
 # ## Clean up
 #
-# On AWS, each cluster has to leave the global database before it can be deleted, and the writer leaves last. `delete`
-# does that for you. (The first line is for anyone who stopped while Oregon was dark.)
+# Each cluster has to leave the global database before you can delete it, and the primary leaves last. `delete` makes those
+# calls for you. It skips the final snapshot, which you shouldn't do in production.
 
 # %%
-lab.fault("region", "us-west-2", "undo")
+lab.fault("region", "us-west-2", "undo")  # in case you stopped during the outage
 ireland.delete()
 oregon.delete()
 lab.cluster("saturday", region="us-west-2").delete()
 for item in rds["oregon"].describe_db_cluster_snapshots()["DBClusterSnapshots"]:
-    if "unplanned-global-failover" in item["DBClusterSnapshotIdentifier"]:
-        name = item["DBClusterSnapshotIdentifier"]
+    name = item["DBClusterSnapshotIdentifier"]
+    if "unplanned-global-failover" in name:
         rds["oregon"].delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - A global database has one primary. Its secondaries are read-only, and lag slightly behind.
+# - Writers should use the global endpoint, because it's the only one that follows the primary.
+# - A switchover is planned, and loses no data.
+# - A failover between Regions is never automatic, and loses the commits that hadn't been replicated.
+# - When the old primary comes back, the lost rows are in a snapshot. Merging them is your job.
+
+# %% [markdown]
+# ## Commands for work
+#
+# Set `PGPASSWORD` first. Without `--db-subnet-group-name`, each cluster uses its Region's default VPC.
+#
+# ```sh
+# oregon=$(aws rds create-db-cluster --region us-west-2 --db-cluster-identifier oregon \
+#   --engine aurora-postgresql --master-username clerk --master-user-password "$PGPASSWORD" \
+#   --query DBCluster.DBClusterArn --output text)
+# aws rds create-db-instance --region us-west-2 --db-instance-identifier oregon-1 \
+#   --db-cluster-identifier oregon --engine aurora-postgresql --db-instance-class db.r6g.large
+# aws rds wait db-instance-available --region us-west-2 --db-instance-identifier oregon-1
+#
+# # The secondary needs the primary's engine version
+# version=$(aws rds create-global-cluster --region us-west-2 \
+#   --global-cluster-identifier tickets --source-db-cluster-identifier "$oregon" \
+#   --query GlobalCluster.EngineVersion --output text)
+# ireland=$(aws rds create-db-cluster --region eu-west-1 --db-cluster-identifier ireland \
+#   --global-cluster-identifier tickets --engine aurora-postgresql --engine-version "$version" \
+#   --query DBCluster.DBClusterArn --output text)
+# aws rds create-db-instance --region eu-west-1 --db-instance-identifier ireland-1 \
+#   --db-cluster-identifier ireland --engine aurora-postgresql --db-instance-class db.r6g.large
+# aws rds wait db-instance-available --region eu-west-1 --db-instance-identifier ireland-1
+#
+# # Planned: no data is lost
+# aws rds switchover-global-cluster --region us-west-2 \
+#   --global-cluster-identifier tickets --target-db-cluster-identifier "$ireland"
+# aws rds describe-global-clusters --region eu-west-1 --global-cluster-identifier tickets \
+#   --query 'GlobalClusters[0].[Status,Endpoint]'
+#
+# # Only during an outage, instead of the switchover: this loses the latest commits
+# # aws rds failover-global-cluster --region eu-west-1 --allow-data-loss \
+# #   --global-cluster-identifier tickets --target-db-cluster-identifier "$ireland"
+# ```
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | a copy that follows, and refuses writes | the ocean is a delay, which `aurora-lab lag --global` sets | typically under a second [9.2] |
+# | a secondary that replicates, and rejects writes | the distance is a delay, which `aurora-lab lag --global` sets | a lag of typically under a second [9.2] |
 # <!-- held by test_secondary_replicates_reports_lag_and_rejects_writes | test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot -->
-# | a switchover loses no sale | both Regions are on this machine | up to 10 other Regions [9.1] |
+# | a switchover loses no data | both Regions are on this machine | up to 10 secondary Regions [9.1] |
 # <!-- held by test_region_killed_during_switchover_loses_no_acknowledged_write | test_secondary_replicates_reports_lag_and_rejects_writes -->
-# | a failover loses what was on its way | a lost Region: its link is cut, and its servers are killed | minutes until you sell again [9.5] |
+# | a failover loses what wasn't replicated | for an outage, the lab cuts the link and kills the servers | minutes of downtime [9.5] |
 # <!-- held by test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot | test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot -->
-# | the old volume, in a snapshot | it's there in a second | a rebuild that takes minutes to hours [9.10] |
+# | a snapshot of the old volume | it's ready in a second | a rebuild that takes minutes to hours [9.10] |
 # <!-- held by test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot | test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot -->
-# | a headless copy follows, but can't take over | a new instance takes a second | write forwarding [9.13] |
+# | a headless secondary replicates, but can't take over | a new instance takes a second | write forwarding [9.13] |
 # <!-- held by test_secondary_replicates_reports_lag_and_rejects_writes, test_invalid_create_join_and_switchover_requests_return_aws_error_codes | test_boto3_waiters_succeed_on_first_attempt -->
 
 # %% [markdown]
 # ## One more question
 #
-# One writer for the whole world is always far away from someone. Lesson 11 tries a database where **both** sides can
-# write: Aurora DSQL. How does it manage never to sell a seat twice?
+# A single writer is always far from some of your users. Lesson 11 tries Aurora DSQL, where **both** Regions accept
+# writes. How does it avoid selling a seat twice?

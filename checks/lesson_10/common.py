@@ -84,10 +84,10 @@ def require_oregon_up(region: RegionView) -> None:
         require_global_cluster(region)  # raises if Ireland is down too: then the whole lab has stopped
         raise Mistake(
             "oregon-is-dark",
-            "Oregon is dark, and this check needs to reach it.",
-            "Both Regions answer.",
-            f"Part 4 turns out the lights. If that's where you are, carry on there. To work on this exercise instead, "
-            f"turn them back on with {END_OUTAGE_COMMAND}, and wait with `oregon.settle()`.",
+            "Oregon is down, and this check needs to reach it.",
+            "Both Regions are up.",
+            "Section 4 takes Oregon down. If that's where you are, continue there. To work on this exercise instead, "
+            f"end the outage with {END_OUTAGE_COMMAND}, and run `oregon.wait_until_available()`.",
         )
 
 
@@ -128,8 +128,8 @@ def require_outage_failover(region: RegionView) -> None:
     if latest_outage_failover(region) is None:
         raise Mistake(
             "not-open",
-            "Ireland hasn't taken over from a dark Oregon yet.",
-            "The failover of part 4.",
+            "Ireland hasn't taken over during an outage of Oregon yet.",
+            "The failover of section 4.",
             "Do 10.4 first.",
         )
 
@@ -155,13 +155,13 @@ def query_cluster(region: RegionView, cluster: str, query: str, *parameters: Any
             "no-instance",
             f"`{cluster}` has no instance.",
             "An instance that can answer queries.",
-            f"Create one with `{cluster}.add()`.",
+            f"Create one with `{cluster}.add_instance()`.",
         )
     raise Mistake(
         "not-available",
         " ".join(f"`{name}` is {status}." for name, status in statuses.items()),
         "It's available.",
-        f"Wait with `{cluster}.settle()`, then check again.",
+        f"Wait with `{cluster}.wait_until_available()`, then check again.",
     )
 
 

@@ -18,7 +18,7 @@ INSTANCE_CLASS = "db.r6g.large"
 
 _CREATE_GLOBAL = (
     'rds["oregon"].create_global_cluster(GlobalClusterIdentifier="tickets",\n'
-    '    SourceDBClusterIdentifier=oregon.about()["DBClusterArn"])\n'
+    "    SourceDBClusterIdentifier=OREGON_ARN)\n"
 )
 _STANDALONE_ARGUMENTS = (
     'DatabaseName="tickets", MasterUsername="clerk", MasterUserPassword="two-for-tonight-10"'
@@ -29,56 +29,54 @@ _CREATE_STANDALONE_IRELAND = (
 )
 _DETACH_OREGON = (
     'rds["oregon"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
-    '    DbClusterIdentifier=oregon.about()["DBClusterArn"])\n'
-    "oregon.settle()\n"
+    "    DbClusterIdentifier=OREGON_ARN)\n"
+    "oregon.wait_until_available()\n"
 )
 _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="tickets")\n'
 
 
 @exercise(
     "10.1",
-    "Create the copy, and try it",
+    "Create a secondary cluster",
     hints=[
-        "Three calls, in this order: the global database, from `oregon`; the cluster in Ireland; and its instance.",
-        "The second call has three arguments. With `GlobalClusterIdentifier`, the new cluster becomes a copy. Without "
-        "that argument, it would be a separate shop.",
+        "Create three things, in this order: the global database, the cluster in Ireland, and its instance.",
+        "The second call has three arguments. `GlobalClusterIdentifier` is what makes the new cluster a secondary.",
         "Nearly all of it:\n"
         'rds["oregon"].create_global_cluster(\n'
         '    GlobalClusterIdentifier="tickets", SourceDBClusterIdentifier=...)\n'
         'rds["ireland"].create_db_cluster(\n'
         '    DBClusterIdentifier="ireland", Engine="aurora-postgresql", GlobalClusterIdentifier=...)\n'
-        "ireland.add(...)\n"
-        'attempt(ireland.about()["ReaderEndpoint"], "Aoife")',
+        "ireland.add_instance(...)\n"
+        'try_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")',
     ],
     wrong={
         "headless": Wrong(
             _CREATE_GLOBAL + CREATE_IRELAND_CODE,
-            "The copy is there, but nobody can read it: a cluster created through the API has no instance. Give it one "
-            'with `ireland.add(size="db.r6g.large")`.',
+            "A new cluster has no instances, so nobody can read the secondary yet. Give it one with "
+            '`ireland.add_instance(size="db.r6g.large")`.',
             DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "other-class": Wrong(
             _CREATE_GLOBAL
             + CREATE_IRELAND_CODE
-            + 'ireland.add()\nattempt(ireland.about()["ReaderEndpoint"], "Aoife")\n',
-            "One day, this instance has to do the work of Oregon's, so it should be just as large. Delete it with "
-            '`ireland.remove(*ireland.instances())`, then run `ireland.add(size="db.r6g.large")`.',
+            + 'ireland.add_instance()\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
+            "After a failover, this instance takes over Oregon's load, so it should be the same size. Delete it with "
+            '`ireland.delete_instances(*ireland.instances())`, then run `ireland.add_instance(size="db.r6g.large")`.',
             DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "own-shop": Wrong(
             _CREATE_GLOBAL
             + _CREATE_STANDALONE_IRELAND
-            + 'ireland.add(size="db.r6g.large")\nattempt(ireland.about()["ReaderEndpoint"], "Aoife")\n',
-            "This `ireland` is a separate shop that doesn't follow Oregon. Was it created without "
-            "`GlobalClusterIdentifier`? Delete it with `ireland.delete()`, then repeat steps 2 to 4. A copy doesn't "
-            "need a user and password.",
+            + 'ireland.add_instance(size="db.r6g.large")\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
+            "This `ireland` is a standalone cluster, not a secondary. Delete it with `ireland.delete()`, "
+            "and repeat steps 2 to 4. A secondary needs `GlobalClusterIdentifier`, and no user or password.",
             DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "two-shops": Wrong(
             'rds["oregon"].create_global_cluster(\n'
             '    GlobalClusterIdentifier="tickets", Engine="aurora-postgresql")\n'
             + CREATE_IRELAND_CODE.replace(")\n", f",\n    {_STANDALONE_ARGUMENTS})\n"),
-            "The first member of a global database becomes its writer, and here that's Ireland, without a single sale. "
+            "The first member of a global database becomes its primary. Here that's Ireland, which has no data. "
             "Delete both with `ireland.delete()`, and start again with `SourceDBClusterIdentifier`.",
             DELETE_IRELAND_CODE,  # also deletes the global database, since Ireland is its only member
         ),
@@ -86,7 +84,7 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
     prediction=Prediction(
         "abc",
         "b",
-        "There's one writer, in the primary Region. Instances everywhere else are read-only.",
+        "Only the primary has a writer. The instances of a secondary are read-only.",
         tempting="**c**. It's how offline apps work: store it here, send it later.",
         ask="What if two people buy the same seat, one in each Region?",
     ),
@@ -98,7 +96,7 @@ def check_secondary_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     ireland_region = cluster_region(region, "ireland")
     global_cluster = require_global_cluster(region)
     members = global_members(global_cluster)
-    expected = "A global database with both: `oregon` writes, `ireland` follows."
+    expected = "A global database with `oregon` as the primary, and `ireland` as a secondary."
     if not members:
         raise Mistake(
             "no-source",
@@ -117,12 +115,14 @@ def check_secondary_cluster(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake("two-shops", f"Members of `tickets`: {format_names(members)}.", expected)
     if "ireland" not in members:
         raise Mistake(
-            "own-shop", f"Members of `tickets`: {format_names(members)}. `ireland` is on its own.", expected
+            "own-shop", f"Members of `tickets`: {format_names(members)}. `ireland` isn't one.", expected
         )
     instances = ireland_region.instances("ireland")
     if not instances:
         raise Mistake(
-            "headless", "`ireland` follows, but has no instance.", "An instance that can answer queries."
+            "headless",
+            "`ireland` is a secondary, but has no instance.",
+            "An instance that can answer queries.",
         )
     if INSTANCE_CLASS not in (classes := {item["DBInstanceClass"] for item in instances.values()}):
         raise Mistake(
@@ -138,10 +138,10 @@ def check_secondary_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             "never-tried",
             "No connection has reached the instance in Ireland yet.",
             "Aoife has tried to buy a ticket in Ireland.",
-            'That\'s the last step: `attempt(ireland.about()["ReaderEndpoint"], "Aoife")`. If she has tried already, '
-            "was that with another host, or before the instance was there?",
+            'That\'s the last step: `try_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")`. It only counts once '
+            "the instance is available.",
         )
     return Passed(
-        f"`{primary_cluster_name(global_cluster)}` is the writer. `ireland` has a copy of its sales ({sales} so "
-        "far), and only the writer can add to them."
+        f"`{primary_cluster_name(global_cluster)}` is the primary. `ireland` has a read-only copy of its sales "
+        f"({sales} so far)."
     )

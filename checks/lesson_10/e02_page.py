@@ -19,10 +19,10 @@ MAX_PAGE_SECONDS = 0.9
 takes one second.
 """
 
-_BUY = "def buy(fan):\n    return sell(WORLD, fan)\n\n"
-_RUN_EVENING = "visits = evening()\n"
+_BUY = "def buy(fan):\n    return sell(GLOBAL, fan)\n\n"
+_RUN_EVENING = "visits = shop.simulate_visits(buy, my_seats)\n"
 
-_READ_FROM_IRELAND = "return seats_of(fan, NEAR)"
+_READ_FROM_IRELAND = "return seats_of(fan, IRELAND_READER)"
 
 
 def _page_code(*lines: str) -> str:
@@ -31,42 +31,36 @@ def _page_code(*lines: str) -> str:
 
 @exercise(
     "10.2",
-    "Fix the page",
+    "Read your own writes",
     leaves="",
     hints=[
-        "Who knows that Brigid just bought a seat? The shop does: it sold it to her.",
-        "Have `buy` remember the fan in a set. Then `my_seats` can choose who to ask.",
+        "The application knows who has just bought a ticket, because `buy` was called for them.",
+        "Have `buy` add the fan to a set. Then `my_seats` can choose which host to query.",
         "Nearly all of it:\n"
         "buyers = set()\n"
         "... in `buy`, before the sale: buyers.add(fan)\n"
-        "... in `my_seats`: WORLD if ... else NEAR",
+        "... in `my_seats`: GLOBAL if ... else IRELAND_READER",
     ],
     wrong={
         "no-ticket": Wrong(
             _page_code("time.sleep(0.2)", _READ_FROM_IRELAND),
-            "Does the page still ask the copy? It doesn't have the sale yet. Waiting a little is a guess, and on a bad "
-            "day it's wrong. Who is sure to have the sale?",
+            "Right after a sale, only the primary is sure to have it. A short wait doesn't help, because you never "
+            "know how long the lag is. Send the reads of recent buyers to `GLOBAL`.",
         ),
         "everybody-waits": Wrong(
             _page_code("time.sleep(1.2)", _READ_FROM_IRELAND),
-            "That's the time of `buy` and `my_seats` together. Does one of them wait for the copy to catch up? The "
-            "writer has the seat right away, so ask it. If neither waits, the machine may have been busy: run the "
-            "evening again.",
+            "That's the time of `buy` and `my_seats` together. Neither should wait for replication: the primary has "
+            "the seat immediately, so read it there. If neither waits, run the cell again.",
         ),
         "everybody-crosses": Wrong(
-            _page_code("return seats_of(fan, WORLD)"),
-            (
-                "Does the page call `seats_of(fan, NEAR)` for fans who are just looking? If all of Ireland asks "
-                "Oregon, it's slow for everyone. Only the fans who just bought a ticket need the writer. Does the "
-                "shop still remember the buyers of an earlier evening? Then reset that memory in this cell."
-            ),
+            _page_code("return seats_of(fan, GLOBAL)"),
+            "Fans who are only browsing have to be served by `seats_of(fan, IRELAND_READER)`. Only recent buyers "
+            "need the primary. If you keep a set of buyers, create it in this cell, so that each run starts empty.",
         ),
         "both-asked": Wrong(
-            _page_code("return seats_of(fan, NEAR) + seats_of(fan, WORLD)"),
-            (
-                "The page asks the copy, but it also asks Oregon, so fans who are just looking still wait for the "
-                "trip across the ocean. Decide first who to ask: the shop knows who has just bought a ticket."
-            ),
+            _page_code("return seats_of(fan, IRELAND_READER) + seats_of(fan, GLOBAL)"),
+            "The page queries both Regions, so fans who are only browsing still wait for Oregon. Choose one host "
+            "first, depending on whether the fan has just bought a ticket.",
         ),
         "no-seat-number": Wrong(
             _page_code(_READ_FROM_IRELAND).replace("return sell", "sell"),
@@ -77,11 +71,11 @@ def _page_code(*lines: str) -> str:
     prediction=Prediction(
         "abc",
         "b",
-        "The sale is in Oregon, and still on its way. The copy answers with what it has.",
+        "The sale is committed in Oregon, but hasn't reached Ireland yet. The secondary returns what it has.",
         tempting="**a**. She has just paid, so of course it's there.",
         ask="Where does your own application read right after it writes?",
-        question="A shop writes to its global database in Oregon, and reads from the copy in Ireland. Brigid "
-        "has just paid for a seat. The next thing she sees is her page, which comes from Ireland. What's on it?",
+        question="A shop writes to its primary in Oregon, and reads from a secondary in Ireland. Brigid has "
+        "just paid for a seat, and reloads her page. What does it show?",
     ),
 )
 def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
@@ -101,8 +95,8 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
     except (KeyError, TypeError, ValueError, OverflowError, OSError):
         raise Mistake(
             "no-evening",
-            "`visits` isn't what `evening()` returns.",
-            "`visits = evening()`, as the last line of your answer cell.",
+            "`visits` isn't what `shop.simulate_visits(buy, my_seats)` returns.",
+            "`visits = shop.simulate_visits(buy, my_seats)`, as the last line of your answer cell.",
             "Put that line back, and run the cell again.",
         ) from None
     sold_seats = {
@@ -121,7 +115,7 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
                 "no-page",
                 "`my_seats` returned None.",
                 "The fan's seats.",
-                "Does every branch have a `return`?",
+                "Make `my_seats` return a list for every fan.",
             )
     if missed_count := sum(
         not _extract_seats(bought) & _extract_seats(displayed) for bought, displayed in pages
@@ -153,14 +147,14 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "everybody-waits",
             f"Even the fastest fan waited {fastest_seconds:.1f} s, from buying the ticket to seeing it.",
-            "The seat is there right away: nobody waits for the copy.",
+            "The seat is there right away: nobody waits for replication.",
         )
-    expected = "Fans who haven't bought anything get their answer from Ireland."
+    expected = "Fans who haven't bought anything are served from Ireland."
     early_oregon_connections = sum(at < browsing_ended_at for at in oregon_connection_times)
     if ireland_connections < len(pages):
         raise Mistake(
             "everybody-crosses",
-            f"{len(pages)} fans looked around before they bought, with {ireland_connections} new connections to "
+            f"{len(pages)} fans browsed before they bought, with {ireland_connections} new connections to "
             "Ireland.",
             expected,
         )

@@ -17,86 +17,74 @@ from .common import (
 
 SHUTDOWN_EVENT = re.compile(r"Old primary DB cluster \S+ in Region \S+ successfully shut down\.")
 
-_DEFINE_MOVE = """def move(to):
-    rds[to.name].switchover_global_cluster(GlobalClusterIdentifier="tickets",
-        TargetDbClusterIdentifier=to.about()["DBClusterArn"])
 
-"""
-_MOVE_TO_IRELAND = "offices(lambda: move(ireland), bend=OREGON, cork=WORLD)\n"
-_MOVE_TO_OREGON = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
+def _block(target: str, bend: str = "GLOBAL", operation: str = "switchover", extra: str = "") -> str:
+    return (
+        f"with shop.keep_selling(bend={bend}, cork=GLOBAL):\n"
+        f'    rds["{target}"].{operation}_global_cluster(GlobalClusterIdentifier="tickets",\n'
+        f"        TargetDbClusterIdentifier={target.upper()}_ARN{extra})\n"
+    )
+
+
+_EMPTY_BLOCK = "with shop.keep_selling(bend=GLOBAL, cork=GLOBAL):\n    pass\n"
+_EXPECTED = "A switchover to `ireland`, and one back to `oregon`."
 
 
 @exercise(
     "10.3",
-    "There, and back",
+    "Switch over, and back",
     leaves="",
     hints=[
-        "You call the API of the Region that should become the writer, and pass the ARN of its cluster: use `to` for "
-        "both.",
-        "After the first move, look at the lines: which office found the new writer? Give the other one the same host.",
-        "Nearly all of it:\n"
-        "rds[to.name].switchover_global_cluster(\n"
-        '    GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=to.about()[...])\n'
-        "... and back again:\n"
-        "offices(lambda: move(oregon), bend=..., cork=WORLD)",
+        "The two targets are `IRELAND_ARN` and `OREGON_ARN`.",
+        "Look at the first plot. Which client found the new primary? In the second block, give the other one the "
+        "same host.",
+        "Nearly all of the second block:\n"
+        "with shop.keep_selling(bend=..., cork=GLOBAL):\n"
+        '    rds["oregon"].switchover_global_cluster(\n'
+        '        GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=...)',
     ],
     wrong={
         "never-moved": Wrong(
-            "def move(to):\n    rds[to.name].failover_db_cluster(DBClusterIdentifier=to.name)\n\n"
-            + _MOVE_TO_IRELAND,
-            "Does `move` call `switchover_global_cluster`, and was that refused? (`failover_db_cluster`, from lesson "
-            "08, only chooses among the instances of one cluster.)",
+            _EMPTY_BLOCK,
+            "Call `switchover_global_cluster` inside the `with` block, with `IRELAND_ARN` as the target. If the call "
+            "fails, the cell's output shows why.",
         ),
         "one-closed": Wrong(
-            _DEFINE_MOVE
-            + _MOVE_TO_IRELAND
-            + 'offices(lambda: move(oregon), bend=ireland.about()["Endpoint"], cork=WORLD)\n',
-            (
-                "Which host did you give that office? A cluster's own endpoint leads to the writer only while that "
-                "cluster is the primary. Only one name follows the writer. Move there and back once more."
-            ),
+            _block("ireland", "OREGON") + _block("oregon", 'ireland.describe()["Endpoint"]'),
+            "A cluster endpoint reaches a writer only while its cluster is the primary. Give both clients the "
+            "endpoint that follows the primary, and run the cell again.",
         ),
         "closed-abroad": Wrong(
-            _DEFINE_MOVE
-            + _MOVE_TO_IRELAND.replace("OREGON", "WORLD")
-            + _MOVE_TO_OREGON.replace("bend=WORLD", "bend=OREGON"),
-            "Did `bend` still use the name of `oregon`? Then it was closed until the writer came home. Which name does "
-            "`cork` use? Move there and back once more.",
+            _block("ireland") + _block("oregon", "OREGON"),
+            "In the second block, `bend` needs a host that also works while Ireland is the primary. Give it the same "
+            "host as `cork`, and run the cell again.",
         ),
         "nothing-moved": Wrong(
-            _DEFINE_MOVE
-            + _MOVE_TO_IRELAND
-            + _MOVE_TO_OREGON
-            + "def move(to): ...\n\n"
-            + _MOVE_TO_IRELAND
-            + _MOVE_TO_OREGON,
-            "An earlier trip doesn't count for the cell as it is now. Does `move` still call "
-            "`switchover_global_cluster`, and was that refused? Move there and back once more.",
+            _block("ireland") + _block("oregon") + _EMPTY_BLOCK,
+            "An earlier switchover doesn't count. The last `with` block has to switch over to `oregon`. If its call "
+            "failed, the cell's output shows why.",
         ),
         "lossy": Wrong(
-            "def move(to):\n"
-            '    rds[to.name].failover_global_cluster(GlobalClusterIdentifier="tickets",\n'
-            '        TargetDbClusterIdentifier=to.about()["DBClusterArn"], AllowDataLoss=True)\n\n'
-            + _MOVE_TO_IRELAND
-            + _MOVE_TO_OREGON,
-            "A failover waits for no one: whatever was on its way across the ocean is lost. For a planned move, use "
-            "`switchover_global_cluster`. Go there and back once more.",
+            "".join(
+                _block(name, "GLOBAL", "failover", ", AllowDataLoss=True") for name in ("ireland", "oregon")
+            ),
+            "A failover doesn't wait for replication, so it can lose commits. For a planned change, use "
+            "`switchover_global_cluster` in both blocks.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "`bend` still asks for the writer of `oregon`, and a secondary doesn't have one. The global endpoint moved "
-        "with the writer [3.6].",
-        tempting="**a**. The move was planned, and nothing was lost.",
-        ask="Which name should be in `bend`'s settings, so that nobody ever has to change it?",
-        question="Two offices sell tickets through a global database. `bend` connects to the writer endpoint "
-        "of the cluster in Oregon, and `cork` to the global endpoint. The writer moves to Ireland. Who can "
-        "still sell afterward?",
+        "Bend's endpoint belongs to `oregon`, which is now a secondary and has no writer. The global endpoint "
+        "follows the primary [3.6].",
+        tempting="**a**. The switchover was planned, and nothing was lost.",
+        ask="Which host should Bend use, so that nobody ever has to change it?",
+        question="Two clients write to a global database. Bend uses the cluster endpoint of the primary in "
+        "Oregon, and Cork uses the global endpoint. Ireland becomes the primary. Which client can write afterward?",
     ),
 )
 def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that switchovers moved the writer to Ireland and back, and that both offices kept selling."""
+    """Check that switchovers moved the writer to Ireland and back, and that both clients kept selling."""
     require_oregon_up(region)
     global_cluster, all_changes = require_global_cluster(region), primary_changes(region)
     planned_changes = _exclude_outage_changes(all_changes)
@@ -106,73 +94,72 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
     ):
         raise Pending(
             "on-the-way",
-            "The writer is being moved right now.",
-            "The writer moved to `ireland`, then back to `oregon`.",
-            "Until that's done, any other move is refused. Run `ireland.settle()`, which waits for it. Then continue "
-            "with `offices`.",
+            "A switchover or failover is in progress.",
+            _EXPECTED,
+            "Run `ireland.wait_until_available()`, which waits for it to finish. Then continue.",
         )
     if "ireland" not in latest_by_target:
         raise Mistake(
             "never-moved",
-            "There has been no planned move to `ireland` yet.",
-            "The writer moved to `ireland`, then back to `oregon`.",
+            "There has been no switchover to `ireland` yet.",
+            _EXPECTED,
         )
     if planned_changes[-1].new_primary != "oregon":
         raise Mistake(
             "still-away",
-            f"`{planned_changes[-1].new_primary}` is the writer.",
-            "`oregon` is the writer again.",
-            "That was the trip there. Now call `offices` with a move to `oregon`.",
+            f"`{planned_changes[-1].new_primary}` is the primary.",
+            "`oregon` is the primary again.",
+            "Now add the second `with` block, which switches over to `oregon`.",
         )
     if any(change.kind == "failover" for change in latest_by_target.values()):
-        raise Mistake("lossy", "The writer was moved by a failover.", "One switchover there, and one back.")
+        raise Mistake("lossy", "The primary was changed by a failover.", _EXPECTED)
     returned_at, primary = latest_by_target["oregon"].at, primary_cluster_name(global_cluster)
-    opening_times = _office_opening_times(region, primary)
-    if opening_times and opening_times[-1] > all_changes[-1].at:
+    start_times = _client_start_times(region, primary)
+    if start_times and start_times[-1] > all_changes[-1].at:
         raise Mistake(
             "nothing-moved",
-            "The last time that the offices were open, the writer didn't move.",
-            "The writer moves back to `oregon` while the offices are selling.",
+            "The last time that the clients ran, the primary didn't change.",
+            "A switchover to `oregon` while the clients are selling.",
         )
-    sales_by_office = query_cluster(
+    sales_by_client = query_cluster(
         region,
         primary,
         "select fan, count(*) from sales where fan in ('bend', 'cork') and at > %s::timestamptz group by fan",
         returned_at.isoformat(),
     )
-    if not sales_by_office:
+    if not sales_by_client:
         raise Mistake(
             "no-offices",
-            "Neither `bend` nor `cork` has sold a seat since the move back.",
-            "Both offices sell after the move.",
-            "Did `offices` make that move, with these two names, and with hosts that follow the writer? Move there "
-            "and back once more.",
+            "Neither `bend` nor `cork` has sold a seat since the switchover back.",
+            "Both clients sell after the switchover.",
+            "Put the switchover inside `with shop.keep_selling(bend=..., cork=...)`, with hosts that follow the "
+            "primary, and run the cell again.",
         )
-    if closed_offices := {"bend", "cork"} - {fan for fan, _ in sales_by_office}:
+    if closed_clients := {"bend", "cork"} - {fan for fan, _ in sales_by_client}:
         raise Mistake(
             "one-closed",
-            f"No sales since the move back: {closed_offices.pop()}.",
-            "Both offices sell after the move.",
+            f"No sales since the switchover back: {closed_clients.pop()}.",
+            "Both clients sell after the switchover.",
         )
     ((sales_in_ireland,),) = query_cluster(
         region,
         primary,
         "select count(*) from sales where fan = 'bend' and at between %s::timestamptz and %s::timestamptz",
-        max([latest_by_target["ireland"].at, *(at for at in opening_times if at < returned_at)]).isoformat(),
+        max([latest_by_target["ireland"].at, *(at for at in start_times if at < returned_at)]).isoformat(),
         _writes_stopped_at(region, "ireland", returned_at).isoformat(),
     )
     if not sales_in_ireland:
         raise Mistake(
             "closed-abroad",
-            "On the way back, `bend` sold nothing while `ireland` was still the writer.",
-            "Both offices also sell before that move.",
+            "Before the switchover back, `bend` sold nothing while `ireland` was the primary.",
+            "Both clients also sell before that switchover.",
         )
-    counts = " and ".join(f"{count} at `{fan}`" for fan, count in sorted(sales_by_office))
-    return Passed(f"There and back with two switchovers. Since then: {counts}.")
+    counts = " and ".join(f"{count} by `{fan}`" for fan, count in sorted(sales_by_client))
+    return Passed(f"Both switchovers are done. Sales since the second: {counts}.")
 
 
 def _exclude_outage_changes(changes: list[PrimaryChange]) -> list[PrimaryChange]:
-    """Return the changes without the failover of part 4 and the switchover back that follows it."""
+    """Return the changes without the failover of section 4 and the switchover back that follows it."""
     return [
         change
         for previous, change in zip([None, *changes], changes, strict=False)
@@ -187,8 +174,8 @@ def _writes_stopped_at(region: RegionView, cluster: str, switchover_end: datetim
     return max((at for at in stops if at <= switchover_end), default=switchover_end)
 
 
-def _office_opening_times(region: RegionView, cluster: str) -> list[datetime]:
-    """Return when the notebook called `offices`, oldest first. Notebooks of earlier releases don't record this."""
+def _client_start_times(region: RegionView, cluster: str) -> list[datetime]:
+    """Return when the notebook started its clients, oldest first. Notebooks of earlier releases don't record this."""
     if query_cluster(region, cluster, "select to_regclass('shifts')::text") == [(None,)]:
         return []
     rows = query_cluster(region, cluster, "select extract(epoch from at)::float8 from shifts order by at")

@@ -4,41 +4,46 @@ from aurora_lab.course.region_view import RegionView
 from ..common import describe_variable, read_dict
 from .common import END_OUTAGE_COMMAND, format_seats, query_cluster, require_outage_failover
 
-_READ_IRELAND_SALES = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
+_READ_IRELAND_SALES = 'in_ireland = dict(lab.query(GLOBAL, "select seat, fan from sales"))\n'
 
 
 @exercise(
     "10.5",
-    "Name them",
+    "List the lost sales",
     hints=[
-        "The same seat can be in both, with two different fans.",
+        "The same seat can be in both dictionaries, with two different fans.",
         "Go through `receipts`, and keep each one whose fan isn't the one Ireland has for that seat.",
-        "Nearly all of it:\nlost = {seat: fan for seat, fan in receipts.items() if there.get(seat) ...}",
+        "Nearly all of it:\nlost = {seat: fan for seat, fan in receipts.items() if in_ireland.get(seat) ...}",
     ],
     wrong={
         "by-seat": Wrong(
             _READ_IRELAND_SALES
-            + "lost = {seat: fan for seat, fan in receipts.items() if seat not in there}\n",
-            "These are the seats that nobody has in Ireland. But some of the lost seats have been sold again, and "
-            "someone else is sitting there. Compare the fans, too.",
+            + "lost = {seat: fan for seat, fan in receipts.items() if seat not in in_ireland}\n",
+            "These are the seats that nobody has in Ireland. But some of the lost seats have been sold again, so "
+            "they have a different owner now. Compare the fans, too.",
         ),
         "only-doubles": Wrong(
             _READ_IRELAND_SALES
-            + "lost = {seat: fan for seat, fan in receipts.items() if there.get(seat, fan) != fan}\n",
+            + "lost = {seat: fan for seat, fan in receipts.items() if in_ireland.get(seat, fan) != fan}\n",
             "These are the seats with two owners. There are more receipts without a sale: the ones whose seats are "
             "still free.",
         ),
         "other-fans": Wrong(
             _READ_IRELAND_SALES
-            + "lost = {seat: there.get(seat) for seat, fan in receipts.items() if there.get(seat) != fan}\n",
+            + "lost = {seat: in_ireland.get(seat) for seat, fan in receipts.items() if in_ireland.get(seat) != fan}\n",
             "The seats are right, but not all of the fans. For each seat, `lost` needs the fan on the receipt: "
             "`receipts[seat]`.",
         ),
+        "skipped-filter": Wrong(
+            "lost = dict(receipts)\n",
+            "These are all the receipts, but most of those sales reached Ireland. Keep only the receipts whose fan "
+            "differs from the one in `in_ireland`.",
+        ),
         "the-others": Wrong(
             _READ_IRELAND_SALES
-            + "lost = {seat: fan for seat, fan in there.items() if receipts.get(seat) != fan}\n",
+            + "lost = {seat: fan for seat, fan in in_ireland.items() if receipts.get(seat) != fan}\n",
             "These fans have these seats in Ireland's table, so they're fine. Go through the receipts, and keep those "
-            "for which Ireland has another fan, or nobody.",
+            "for which Ireland has a different fan, or nobody.",
         ),
     },
     variables=("receipts", "lost"),
@@ -46,9 +51,9 @@ _READ_IRELAND_SALES = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n
         "abc",
         "b",
         "A commit waits for the storage nodes in its own Region. Ireland has whatever had arrived.",
-        tempting="**a**. A receipt is a receipt. But these were written in Oregon.",
-        ask="How many of your own customers' orders could be lost with the last second?",
-        question="The primary Region of a global database fails, and you make the copy in Ireland the writer. "
+        tempting="**a**. A commit is supposed to be durable. But these were only stored in Oregon.",
+        ask="How many of your own customers' orders would one lost second cost?",
+        question="The primary Region of a global database fails, and you fail over to Ireland. "
         "30 fans have a receipt from this evening. Whose sales does Ireland have?",
     ),
 )
@@ -69,9 +74,9 @@ def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "nothing-was-lost",
             f"All {len(receipts)} sales on the receipts made it to Ireland.",
-            "An evening when the copy was a second behind.",
-            f"To play it again, bring Oregon back with {END_OUTAGE_COMMAND}, run `oregon.settle()` and "
-            "`move(oregon)`, and go back to part 4.",
+            "An outage while the secondary was a second behind.",
+            f"To repeat it, end the outage with {END_OUTAGE_COMMAND}, run `oregon.wait_until_available()`, switch "
+            "over to `oregon`, and go back to section 4.",
         )
     seen = f"`lost` has {len(lost)} seats: {format_seats(lost)}."
     expected = "Every fan who has a receipt, but not that seat in Ireland's `sales`."
@@ -81,6 +86,8 @@ def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
             f"{len(lost)} of {len(receipts)} confirmed sales are lost, and {len(resold)} of those seats have been "
             "sold again."
         )
+    if lost == receipts:
+        raise Mistake("skipped-filter", seen, expected)
     if lost and lost.items() <= ireland_sales.items():
         raise Mistake("the-others", seen, expected)
     if lost and resold and set(lost) == set(actually_lost) - resold:

@@ -5,35 +5,34 @@ from ..common import require_cluster
 from .common import format_seats, query_cluster, require_oregon_up, require_outage_failover
 
 RESTORED_CLUSTER = "saturday"
-EXPECTED_LETTERS = "In `sorry`: each seat that was sold again, with its old fan, and nothing else."
+EXPECTED_LETTERS = "In `sorry`: each seat that was sold again, with its previous owner, and nothing else."
 
-_START_OVER_ADVICE = "Undo this try with `start_over()`."
-_DELETE_ROWS_ADVICE = "First delete the rows that this try has added to `sales`."
+_START_OVER_ADVICE = "`shop.reset_sales()` undoes this attempt."
+_DELETE_ROWS_ADVICE = "First delete the rows that this attempt has added to `sales`."
 _EXPLANATIONS = {
     "new-codes": (
-        "The printed ticket won't open the door. If an insert leaves out `code`, the database makes up a new one, so "
+        "The printed tickets are no longer valid. If an insert leaves out `code`, the database generates a new one, so "
         "copy the codes, too.",
         _DELETE_ROWS_ADVICE,
     ),
     "taken-away": (
-        "Whoever bought after the failover has paid, too, and is at the door with a valid ticket. Did a `delete`, an "
-        "`update` or a `do update` give such a seat to its old owner? Leave the taken seats alone.",
-        "Give the seats back with an `update`: the cells of 10.4 and of part 5 printed who bought each one.",
+        "The fans who bought after the failover have valid tickets, too. Don't update or delete their rows: skip the "
+        "seats that are taken.",
+        "Give the seats back with an `update`: the cells of 10.4 and of section 5 printed who bought each one.",
     ),
     "other-seats": (
-        "The printed ticket names one seat. Did you use `sell`? That takes the next free one. Copy the old rows as "
-        "they are.",
+        "Each fan needs the seat that's printed on their ticket, not the next free one. Copy the old rows as they are.",
         _DELETE_ROWS_ADVICE,
     ),
     "other-columns": (
-        "Does your insert list `seat`, `fan` and `code`, in the same order as its values? It fills its columns in "
-        "order, whatever a `select` calls them.",
+        "An insert matches values to columns by position, not by name. List `seat`, `fan` and `code` in the same "
+        "order on both sides.",
         _DELETE_ROWS_ADVICE,
     ),
 }
 """For each mistake, its explanation and how to undo it by hand.
 
-Notebooks of earlier releases have no `start_over`, so they need the second text.
+Notebooks of earlier releases have no `reset_sales`, so they need the second text.
 """
 
 _RESTORE_SALES = "insert into sales select * from old_sales on conflict do nothing"
@@ -45,24 +44,24 @@ def _explanation_with_advice(mistake_name: str) -> str:
 
 
 def _run_statements_code(*statements: str) -> str:
-    return "start_over()\n" + "".join(f'ask(WORLD, "{statement}")\n' for statement in statements)
+    return "shop.reset_sales()\n" + "".join(f'lab.query(GLOBAL, "{statement}")\n' for statement in statements)
 
 
 @exercise(
     "10.6",
-    "Make it right",
+    "Merge the old sales",
     leaves="""
 lab.fault("region", "us-west-2", "undo")
-oregon.settle()
+oregon.wait_until_available()
 """,
     hints=[
         "Both statements are `insert into ... select ... from old_sales`. The first has to skip the seats that are "
         "taken.",
-        "`on conflict (seat) do nothing` skips them. For the letters, join `old_sales` and `sales` on the seat, and "
+        "`on conflict (seat) do nothing` skips them. For the apologies, join `old_sales` and `sales` on the seat, and "
         "keep the rows whose fans differ.",
         "Nearly all of it:\n"
-        'ask(WORLD, "insert into sales select * from old_sales on conflict ...")\n'
-        'ask(WORLD, """insert into sorry select seat, old.fan\n'
+        'lab.query(GLOBAL, "insert into sales select * from old_sales on conflict ...")\n'
+        'lab.query(GLOBAL, """insert into sorry select seat, old.fan\n'
         '  from old_sales old join sales using (seat) where ...""")',
     ],
     wrong={
@@ -81,7 +80,7 @@ oregon.settle()
             _explanation_with_advice("taken-away"),
         ),
         "other-seats": Wrong(
-            "start_over()\nfor fan in lost.values():\n    sell(WORLD, fan)\n",
+            "shop.reset_sales()\nfor fan in lost.values():\n    sell(GLOBAL, fan)\n",
             _explanation_with_advice("other-seats"),
         ),
         "other-columns": Wrong(
@@ -92,30 +91,29 @@ oregon.settle()
         ),
         "nobody-told": Wrong(
             _run_statements_code(_RESTORE_SALES),
-            "The sales are right. But the fans who lost their seats for good will find out at the door: put each seat "
-            "and its old fan into `sorry`.",
+            "The sales are right. But the fans who lost their seats haven't been told. Insert each resold seat "
+            "and its previous owner into `sorry`.",
         ),
         "other-letters": Wrong(
             _run_statements_code(
                 _RESTORE_SALES, f"insert into sorry select seat, sales.fan {_FROM_RESOLD_SEATS}"
             ),
-            "A letter goes to the fan who had the seat on Saturday, and only if someone else has it now. Which rows "
-            "does your statement select, and from which table does it take the fan? Empty `sorry` before the next try.",
-            "start_over()\n",
+            "An apology goes to the fan in `old_sales`, and only if the seat has a different fan in `sales`.",
+            "shop.reset_sales()\n",
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "The old primary is rebuilt as a copy of the new one. You get a snapshot of its old volume [9.10].",
+        "The old primary is rebuilt as a secondary. You get a snapshot of its old volume [9.10].",
         tempting="**a**. Oregon is back and has the sales, so it should send them.",
-        ask="Who would have to call whom, if the seats have been sold again?",
-        question="After a failover to another Region, Ireland writes, and the last sales are missing there. "
+        ask="What would happen if Oregon sent its sales after those seats had been sold again?",
+        question="After a failover to another Region, Ireland is the primary, and the last sales are missing there. "
         "The volume in Oregon had them all, and Oregon is back. Where are the lost ones now?",
     ),
 )
 def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that each old sale is restored with its code, or, if its seat was resold, has a letter of apology."""
+    """Check that each old sale is restored with its code, or, if its seat was resold, has an apology."""
     require_oregon_up(region)
     require_outage_failover(region)
     require_cluster(region, RESTORED_CLUSTER, "A cell above the exercise restores it from the snapshot.")
@@ -185,7 +183,7 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
             else " That seat wasn't sold twice."
         )
         raise Mistake(
-            "other-letters", f"`sorry` has a letter to {fan!r} about seat {seat}.{owners}", EXPECTED_LETTERS
+            "other-letters", f"`sorry` has an apology to {fan!r} about seat {seat}.{owners}", EXPECTED_LETTERS
         )
     if len(letters) < len(resold):
         raise Mistake(
@@ -194,7 +192,7 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
             EXPECTED_LETTERS,
         )
     return Passed(
-        f"All {len(old_sales)} old sales are accounted for: {len(resold)} fans get a letter, and the others get "
+        f"All {len(old_sales)} old sales are accounted for: {len(resold)} fans get an apology, and the others get "
         "their seats."
     )
 

@@ -13,49 +13,53 @@ from .common import (
 STORAGE_GB, MILLION_WRITES, MONTH_HOURS = 100, 300, 730
 GB_MONTH_PRICE, MILLION_WRITES_PRICE, INSTANCE_HOUR_PRICE = 0.10, 0.20, 0.26
 
+_SWITCH_BACK = """
+rds["oregon"].switchover_global_cluster(GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=OREGON_ARN)
+"""
+
 
 @exercise(
     "10.7",
-    "Price it, and go home",
+    "Price the secondary, and switch back",
     hints=[
-        "For the price: which item on the list goes away when nobody reads the copy? For the move: the refusal tells "
-        "you what's missing.",
-        "`headless` is storage plus replicated writes. And a writer is an instance, which Oregon doesn't have.",
+        "For the price: which item on the list does a headless secondary not need? For the switchover: the error "
+        "tells you what's missing.",
+        "`headless` is storage plus replicated writes. A primary needs an instance, and Oregon has none.",
         "Nearly all of it:\n"
         "headless = 100 * 0.10 + 300 * ...\n"
         "full = headless + 730 * ...\n"
-        "oregon.add(...)\n"
-        "move(oregon)",
+        "oregon.add_instance(...)\n"
+        'rds["oregon"].switchover_global_cluster(...)',
     ],
     wrong={
         "free-writes": Wrong(
             "headless = 100 * 0.10\nfull = headless + 730 * 0.26\n",
-            "The writes that cross the ocean are missing. You pay for them for every copy, with or without an "
+            "The replicated writes are missing. You pay for them for every secondary, with or without an "
             "instance, and even on I/O-Optimized [8.8].",
         ),
         "only-the-instance": Wrong(
             "headless = 0\nfull = 730 * 0.26\n",
-            "Without an instance, the copy is still a volume: someone is storing 100 GB, and the writes keep coming.",
+            "Without an instance, the secondary still stores 100 GB, and still receives the replicated writes.",
         ),
         "one-hour": Wrong(
             "headless = 100 * 0.10 + 300 * 0.20\nfull = headless + 0.26\n",
             "$0.26 is the price of one hour (2026-07), and a month has 730.",
         ),
         "still-in-ireland": Wrong(
-            "headless = 100 * 0.10 + 300 * 0.20\nfull = headless + 730 * 0.26\nmove(oregon)\n",
+            "headless = 100 * 0.10 + 300 * 0.20\nfull = headless + 730 * 0.26\n" + _SWITCH_BACK,
             "The prices are right. But `oregon` has no instance, and a headless cluster can't take over [9.4]. Give it "
-            "one, then move.",
+            "one, and then switch over.",
         ),
     },
     variables=("full", "headless"),
     prediction=Prediction(
         "abc",
         "c",
-        "The storage does the copying [9.2]. You only need an instance to read the copy, or to let it take over.",
-        tempting="**a**. No instance, no database: that's how it looks on the map.",
-        ask="What would a copy without an instance be good for?",
-        question="Ireland is the writer of a global database, and Oregon has a copy, just in case. You delete "
-        "the only instance in Oregon. What happens to the copy?",
+        "The storage layer replicates [9.2]. A secondary only needs an instance to serve reads, or to take over.",
+        tempting="**a**. People think of the instance as the database.",
+        ask="What would a secondary without an instance be good for?",
+        question="Ireland is the primary of a global database, and Oregon is a secondary. You delete "
+        "the only instance in Oregon. What happens to its copy of the data?",
     ),
 )
 def check_headless_price_and_failback(region: RegionView, evidence: Evidence) -> Passed:
@@ -67,7 +71,7 @@ def check_headless_price_and_failback(region: RegionView, evidence: Evidence) ->
         MONTH_HOURS * INSTANCE_HOUR_PRICE,
     )
     seen = f"`full` is {full:,.2f}, and `headless` is {headless:,.2f}."
-    expected = "Dollars a month, just for the copy in Oregon."
+    expected = "Dollars a month, just for the secondary in Oregon."
     headless_cost = storage_cost + writes_cost
 
     def answers_match(full_dollars: float, headless_dollars: float) -> bool:
@@ -91,7 +95,7 @@ def check_headless_price_and_failback(region: RegionView, evidence: Evidence) ->
             seen,
             expected,
             f"`headless` isn't right yet. It has two parts: {STORAGE_GB} GB of storage, and {MILLION_WRITES} "
-            "million writes, which are priced by the million. What does each come to?",
+            "million writes, which are priced by the million.",
         )
     if abs(full - headless_cost - instance_cost) > 1:
         raise Mistake(
@@ -108,20 +112,20 @@ def check_headless_price_and_failback(region: RegionView, evidence: Evidence) ->
     if primary != "oregon" and global_cluster["Status"] != "available":
         raise Pending(
             "on-the-way",
-            f"{seen} `{primary}` is the writer, and a move is in progress.",
-            "`oregon` is the writer again.",
-            "Run `oregon.settle()`, which waits until it's done. Then check again.",
+            f"{seen} `{primary}` is the primary, and a switchover is in progress.",
+            "`oregon` is the primary again.",
+            "Run `oregon.wait_until_available()`, which waits until it's done. Then check again.",
         )
     if primary != "oregon" and oregon and oregon["DBClusterMembers"]:
         raise Mistake(
             "not-moved",
-            f"{seen} `{primary}` is the writer.",
-            "`oregon` is the writer again.",
-            "The prices are right, and `oregon` has an instance. Now it can take over: run `move(oregon)`, "
-            "without adding another one.",
+            f"{seen} `{primary}` is the primary.",
+            "`oregon` is the primary again.",
+            "The prices are right, and `oregon` has an instance. Now call `switchover_global_cluster`, "
+            "without adding another instance.",
         )
     if primary != "oregon":
         raise Mistake(
-            "still-in-ireland", f"{seen} `{primary}` is the writer.", "`oregon` is the writer again."
+            "still-in-ireland", f"{seen} `{primary}` is the primary.", "`oregon` is the primary again."
         )
-    return Passed(f"{seen} `oregon` is the writer again.")
+    return Passed(f"{seen} `oregon` is the primary again.")

@@ -5,8 +5,9 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
+from itertools import groupby
 from threading import Event
 from typing import Any
 
@@ -26,10 +27,11 @@ Sell = Callable[[str, str], int]
 """The lesson's `sell(host, fan)`, which returns the seat."""
 
 GLOBAL_CLUSTER, HOME_CLUSTER, HOME_REGION = "tickets", "oregon", "us-west-2"
+FANS = ("Brigid", "Cormac", "Deirdre", "Eoin", "Fiadh")
 HIGH_LAG_MS = 1000
 """The replication lag to the other Region while a scenario simulates high lag."""
 MIN_ATTEMPTS, ATTEMPT_PAUSE_SECONDS = 5, 0.08
-"""Each office attempts this many sales before a switchover and after it, with this pause in between."""
+"""Each client attempts this many sales before a switchover and after it, with this pause in between."""
 COLUMN_SECONDS, MAX_COLUMNS = 0.2, 80
 """The time per column of a sales timeline. It grows if the timeline would have too many columns."""
 SATURDAY_SALES, UNREPLICATED_SALES = 30, 8
@@ -44,6 +46,40 @@ class ScenarioError(Exception):
     def _render_traceback_(self) -> list[str]:
         """Make IPython show the message without a traceback."""
         return [f"\x1b[31mNot now\x1b[0m: {self}"]
+
+
+class GlobalShopScenario:
+    """Lesson 10's clients and outage, on a global database. `sell(host, fan)` sells a seat, and returns its number."""
+
+    def __init__(self, oregon: LabCluster, ireland: LabCluster, sell: Sell) -> None:
+        self._oregon, self._ireland, self._sell = oregon, ireland, sell
+
+    def __repr__(self) -> str:
+        return "GlobalShopScenario on the global database tickets. help(...) lists its methods."
+
+    def primary(self) -> str:
+        """Return the name of the primary cluster: the member with `IsWriter` in DescribeGlobalClusters."""
+        return _primary_cluster_name(_describe_global_cluster(self._ireland))
+
+    def simulate_visits(self, buy: Callable[[str], Any], my_seats: Callable[[str], Any]) -> dict[str, Any]:
+        """With a lag of one second, let five fans view their page, buy a ticket, and reload the page."""
+        return run_fan_visits(FANS, buy, my_seats)
+
+    def keep_selling(self, **hosts: str) -> AbstractContextManager[None]:
+        """Run a named client for each host during a `with` block that starts a switchover. Then plot their sales."""
+        return _selling_during_block([self._ireland, self._oregon], self._sell, hosts, _plot_sales)
+
+    def sell_until_outage(self) -> dict[int, str]:
+        """With a lag of one second, sell 30 seats, and then take Oregon down. Return the fan for each seat."""
+        return sell_until_region_outage(self._ireland, self._sell)
+
+    def copy_old_sales(self, host: str) -> None:
+        """Copy `sales` from a host into the table `old_sales` on the primary, and create the table `sorry` there."""
+        copy_old_sales(host, _describe_global_cluster(self._ireland)["Endpoint"])
+
+    def reset_sales(self) -> None:
+        """Undo a merge of `old_sales` into `sales`, and empty `sorry`."""
+        reset_sales(_describe_global_cluster(self._ireland)["Endpoint"])
 
 
 def run_fan_visits(
@@ -70,18 +106,24 @@ def run_fan_visits(
         pages = list(pool.map(visit, fans))
     for fan, page in zip(fans, pages, strict=True):
         bought, seats, seconds = page.values()
-        print_line(f"{fan:8} has bought {bought}; the page shows {seats} after {seconds} s")
+        print_line(f"{fan:8} bought seat {bought}. After {seconds} s, the page shows {seats}")
     return {"began": started_at, "looked": first_views_ended_at, "pages": pages}
 
 
 @dataclass(slots=True)
-class BoxOffice:
+class SalesClient:
     """A client that keeps trying to sell seats through one host name."""
 
     name: str
     host: str
     attempts: list[tuple[float, bool]] = field(default_factory=list)
     """The start time of each attempt, and whether it sold a seat."""
+
+    def periods(self, ended_at: float) -> list[tuple[float, float, bool]]:
+        """Return the start, end and result of each run of attempts with the same result."""
+        starts = [next(run) for _, run in groupby(self.attempts, key=lambda attempt: attempt[1])]
+        ends = [at for at, _ in starts[1:]] + [ended_at]
+        return [(start, end, sold) for (start, sold), end in zip(starts, ends, strict=False)]
 
     def sell_until_closed(self, sell: Sell, closed: Event) -> None:
         while not closed.wait(ATTEMPT_PAUSE_SECONDS):
@@ -105,8 +147,20 @@ def sell_during_switchover(
         raise ScenarioError(
             "`offices` runs the switchover itself, so give it a function: `lambda: move(...)`."
         )
+    with _selling_during_block(clusters, sell, hosts, _print_sales_timeline):
+        change()
+
+
+@contextmanager
+def _selling_during_block(
+    clusters: Sequence[LabCluster],
+    sell: Sell,
+    hosts: Mapping[str, str],
+    report: Callable[[Sequence[SalesClient], float], None],
+) -> Iterator[None]:
+    """Run a client for each host until the block's switchover has finished. Then call `report(clients, start)`."""
     if not hosts or not all(isinstance(host, str) for host in hosts.values()):
-        raise ScenarioError("Each office needs a host name, as in `bend=OREGON, cork=WORLD`.")
+        raise ScenarioError("Each client needs a host name, as in `bend=OREGON, cork=GLOBAL`.")
     _wait_until_all_available(clusters)
     global_cluster = _describe_global_cluster(clusters[0])
     # The check uses this row to distinguish this run from earlier ones.
@@ -114,34 +168,71 @@ def sell_during_switchover(
         global_cluster["Endpoint"],
         "create table if not exists shifts (at timestamptz); insert into shifts select now()",
     )
-    box_offices = [BoxOffice(name, host) for name, host in hosts.items()]
+    clients = [SalesClient(name, host) for name, host in hosts.items()]
     closed, started_at = Event(), time.monotonic()
-    print_line("The offices are selling, and the writer is about to move.")
-    try:
-        with ThreadPoolExecutor(len(box_offices)) as pool:
-            futures = [pool.submit(office.sell_until_closed, sell, closed) for office in box_offices]
+    print_line("The clients are selling. Waiting for the switchover ...")
+    with ThreadPoolExecutor(len(clients)) as pool:
+        futures = [pool.submit(item.sell_until_closed, sell, closed) for item in clients]
+        try:
+            _wait_for_attempts(clients)
             try:
-                _wait_for_attempts(box_offices)
-                _apply_change(change)
-                _wait_until_all_available(clusters)
-                _wait_for_attempts(box_offices)
-            finally:
-                closed.set()
-        for future in futures:
-            future.result()
-    finally:
-        print_line(
-            format_sales_timeline(
-                {
-                    office.name: [at - started_at for at, sold in office.attempts if sold]
-                    for office in box_offices
-                }
+                yield
+            except ClientError as error:
+                # Learners often rerun a cell with both switchovers when the first one is already done.
+                print_line(f"The call failed: {error.response['Error']['Message']}")
+            _wait_until_all_available(clusters)
+            _wait_for_attempts(clients)
+        finally:
+            closed.set()
+    for future in futures:
+        future.result()
+    report(clients, started_at)
+    primary = _primary_cluster_name(_describe_global_cluster(clusters[0]))
+    is_unchanged = primary == _primary_cluster_name(global_cluster)
+    print_line(f"The primary is {'still' if is_unchanged else 'now'} {primary}.")
+
+
+def _print_sales_timeline(clients: Sequence[SalesClient], started_at: float) -> None:
+    sales = {item.name: [at - started_at for at, sold in item.attempts if sold] for item in clients}
+    print_line(format_sales_timeline(sales))
+
+
+def _plot_sales(clients: Sequence[SalesClient], started_at: float) -> None:
+    """Plot a bar for each client that shows when it could sell."""
+    from aurora_lab.course.views import plot_style  # noqa: PLC0415 - matplotlib is slow to import
+
+    figure, axes = plot_style.subplots(height=2.4)
+    ended_at = max(at for item in clients for at, _ in item.attempts) + ATTEMPT_PAUSE_SECONDS
+    styles = {True: ("selling", plot_style.GOOD, ""), False: ("failing", plot_style.BAD, "////")}
+    labeled: set[bool] = set()
+    for row, item in enumerate(clients):
+        periods = item.periods(ended_at)
+        for start, end, is_selling in periods:
+            label, color, hatch = styles[is_selling]
+            label = "" if is_selling in labeled else label
+            axes.barh(
+                row,
+                end - start,
+                0.4,
+                start - started_at,
+                label=label,
+                color=color,
+                hatch=hatch,
+                edgecolor="white",
             )
-        )
-    writer = _primary_cluster_name(_describe_global_cluster(clusters[0]))
-    print_line(
-        f"The writer is {'still ' if writer == _primary_cluster_name(global_cluster) else ''}{writer}."
+            labeled.add(is_selling)
+        if failures := [(start, end) for start, end, is_selling in periods if not is_selling]:
+            start, end = max(failures, key=lambda period: period[1] - period[0])
+            text = "never recovers" if end == ended_at else f"downtime: {end - start:.1f} s"
+            axes.text((start + end) / 2 - started_at, row - 0.25, text, ha="center", va="bottom")
+    axes.set(
+        title="Sales during the switchover",
+        xlabel="seconds",
+        ylabel="client",
+        ylim=(len(clients) - 0.6, -0.7),
     )
+    axes.set_yticks(range(len(clients)), [item.name for item in clients])
+    plot_style.show(figure)
 
 
 def format_sales_timeline(sales: Mapping[str, Sequence[float]]) -> str:
@@ -164,9 +255,9 @@ def sell_until_region_outage(cluster: LabCluster, sell: Sell) -> dict[int, str]:
     global_cluster, home = _describe_global_cluster(cluster), Home(default_home())
     if _primary_cluster_name(global_cluster) != HOME_CLUSTER:
         raise ScenarioError(
-            f"Saturday begins with the writer in Oregon, but the writer is `{_primary_cluster_name(global_cluster)}`. "
-            "Did you skip the move back in "
-            "10.3? Run `move(oregon)`, then this cell again. If Oregon is already down, just continue."
+            f"This cell needs `oregon` as the primary, but the primary is `{_primary_cluster_name(global_cluster)}`. "
+            "Switch over to `oregon`, as in 10.3, and run this cell again. If you have already failed over in 10.4, "
+            "just continue."
         )
     receipts = {}
     with _high_replication_lag():
@@ -182,7 +273,7 @@ def sell_until_region_outage(cluster: LabCluster, sell: Sell) -> dict[int, str]:
         finally:
             inject_fault(home, "network", HOME_REGION, "undo", None)
     print_line(
-        f"{len(receipts)} fans have a receipt, for seats {min(receipts)} to {max(receipts)}. Oregon is dark."
+        f"{len(receipts)} fans have a receipt, for seats {min(receipts)} to {max(receipts)}. Oregon is down."
     )
     return receipts
 
@@ -228,12 +319,12 @@ def _wait_until_all_available(clusters: Sequence[LabCluster]) -> None:
         cluster.wait_until_available()
 
 
-def _wait_for_attempts(box_offices: Sequence[BoxOffice]) -> None:
-    """Wait until each office has made MIN_ATTEMPTS more attempts, however long a busy machine takes."""
+def _wait_for_attempts(clients: Sequence[SalesClient]) -> None:
+    """Wait until each client has made MIN_ATTEMPTS more attempts, however long a busy machine takes."""
     since = time.monotonic()
 
     def fewest_attempts() -> int:
-        return min(sum(at > since for at, _ in office.attempts) for office in box_offices)
+        return min(sum(at > since for at, _ in item.attempts) for item in clients)
 
     wait_until(
         lambda: fewest_attempts() >= MIN_ATTEMPTS and time.monotonic() > since + 1,
@@ -241,15 +332,6 @@ def _wait_for_attempts(box_offices: Sequence[BoxOffice]) -> None:
         ATTEMPT_PAUSE_SECONDS,
         fewest_attempts,
     )
-
-
-def _apply_change(change: Callable[[], object]) -> None:
-    # Print a refusal instead of raising it, because learners often run a cell with both switchovers when the first
-    # one is already done.
-    try:
-        change()
-    except ClientError as error:
-        print_line(f"The move was refused: {error.response['Error']['Message']}")
 
 
 def _query(host: str, statements: str, *values: Any) -> list[tuple[Any, ...]]:

@@ -13,6 +13,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionGoneError
 from aurora_lab.course.scenarios.lesson_10 import (
     MAX_COLUMNS,
+    SalesClient,
     ScenarioError,
     format_sales_timeline,
     sell_during_switchover,
@@ -204,11 +205,11 @@ def test_card_hints_at_global_endpoint_if_sale_bypassed_it(
     )
     connection = SimpleNamespace(at=NOON + timedelta(minutes=minute), instance=instance)
     region.connections = lambda host: [connection] if host == "world" else []
-    assert ("`WORLD`" in LESSON["10.4"].check(region, {}).seen) == has_hint
+    assert ("`GLOBAL`" in LESSON["10.4"].check(region, {}).seen) == has_hint
 
 
-def test_failover_check_ignores_sales_made_by_lesson() -> None:
-    sales = [(6, "fan 16"), (7, "Oisin")]
+def test_failover_check_ignores_sales_to_other_buyers() -> None:
+    sales = [(6, "fan 16"), (7, "Oisin"), (8, "Aoife"), (9, "Niall")]
     region = fake_regions(OUT, FAILOVER, writer="ireland", oregon_is_down=True, answers={"sales": sales})
     assert raised_mistake("10.4", region).name == "nothing-sold"
 
@@ -242,7 +243,7 @@ def region_after_merge(sales: list[Any], letters: list[Any], sunday: list[Any] |
     ("letters", "expected"),
     [
         ([(1, "Niamh")], "belonged to fan 1, and now Niamh has it"),
-        ([(1, "code-1")], "a letter to 'code-1'"),
+        ([(1, "code-1")], "an apology to 'code-1'"),
         ([(1, "fan 1"), (2, "fan 2")], "seat 2. That seat wasn't sold twice"),
     ],
 )
@@ -284,7 +285,7 @@ def test_merge_card_suggests_start_over_only_if_notebook_has_it(
 ) -> None:
     error = raised_mistake("10.6", region_after_merge(sales, [], sunday))
     assert error.name.startswith(expected)
-    assert ("start_over" in LESSON["10.6"].explain_mistake(error)) == (sunday is not None)
+    assert ("reset_sales" in LESSON["10.6"].explain_mistake(error)) == (sunday is not None)
 
 
 @pytest.mark.parametrize(
@@ -303,6 +304,11 @@ def test_price_check_identifies_which_price_is_wrong(full: float, headless: floa
 
 def test_failback_check_fails_if_writer_never_left_oregon() -> None:
     assert raised_mistake("10.7", fake_regions(), full=259.8, headless=70).name == "not-open"
+
+
+def test_client_periods_merge_consecutive_attempts_with_same_result() -> None:
+    client = SalesClient("bend", "host", [(0, True), (1, True), (2, False), (3, False), (4, True)])
+    assert client.periods(5) == [(0, 2, True), (2, 4, False), (4, 5, True)]
 
 
 def test_long_sales_timeline_fits_max_columns() -> None:
