@@ -7,11 +7,11 @@
 #     title: Backups and encryption
 #     minutes: 60
 #     objectives:
-#       - undo a mistake by restoring to the second before it, and lose nothing that came after
-#       - say which backups outlive a cluster, and what it costs to keep them
-#       - try something dangerous on a clone, and show how much space the clone uses
-#       - move a cluster to your own key, and say what happens if you lose that key
-#     when_late: Skip 12.4 and 12.5. Nothing else depends on them.
+#       - undo a mistake with a point-in-time restore, and keep the changes that came after it
+#       - say which backups survive a cluster's deletion, and what they cost
+#       - test a risky change on a clone, and measure the clone's storage
+#       - move a cluster to your own KMS key, and recover after the key is disabled
+#     when_late: Skip 12.4 and 12.5. Nothing else depends on them. 12.8 and 12.9 are extra.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -19,17 +19,23 @@
 # ---
 
 # %% [markdown] picture="12_the_way_back.png"
-# ## A bad week
+# ## A bad week at the library
 #
-# ![A timeline: 60 loans, a mistake, 20 more loans. The backup runs below it. An arrow from just before the mistake
+# ![A timeline: 60 loans, a mistake, and 20 more loans. The backup runs below it. An arrow from just before the mistake
 # leads to a question mark](attachment:12_the_way_back.png)
 #
-# A library lends books. Its database is a cluster that AWS backs up around the clock. This week, someone deletes the
-# wrong thing, someone wants a copy to play with, and someone loses a key.
+# A library records its loans in an Aurora cluster. This week, someone deletes the wrong rows, someone needs a test copy,
+# and someone disables the encryption key. The first cell sets the login for your queries.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 12.1 | 12.2 | 12.3 | 12.4 | 12.5 | 12.6 | 12.7 | 12.8 | 12.9 |
+# |---|---|---|---|---|---|---|---|---|---|
+# | minutes | 14 | 7 | 5 | 6 | 10 | 10 | 8 | 6 | 5 |
+#
+# 12.8 and 12.9 are extra. Anyone who skipped lesson 05's cleanup still has its cluster `library`, and has to delete it.
 
 # %%
 import os
-import random
 import time
 from datetime import timedelta
 
@@ -40,6 +46,12 @@ from aurora_lab import lab
 
 os.environ.update(PGUSER="librarian", PGPASSWORD="quiet-please-12", PGDATABASE="library")
 rds = boto3.client("rds")
+library = lab.cluster("library")
+
+# %% [markdown]
+# This lesson needs a new cluster named `library`. Lesson 05 uses the same name, so if its cluster still exists, the next
+# cell fails with `DBClusterAlreadyExistsFault`. In that case, run `library.delete()` in a new cell, and try again. That
+# deletes lesson 05's data, but not your progress.
 
 # %%
 rds.create_db_cluster(
@@ -49,56 +61,50 @@ rds.create_db_cluster(
     MasterUsername="librarian",
     MasterUserPassword="quiet-please-12",
 )
-library = lab.cluster("library")
-library.add()  # an instance
-os.environ["WRITER"] = library.about()["Endpoint"]
-os.environ["TABLES"] = """
+library.add_instance()
+library.query("""
   create table loans (
     number int primary key, book text, at timestamptz default clock_timestamp());
-  create table diary (at timestamptz default clock_timestamp(), who text, did text)"""
-# !psql -q -h "$WRITER" -c "$TABLES"
+  create table diary (at timestamptz default clock_timestamp(), who text, did text)""")
 
 # %% [markdown]
-# ## 1 · Friday, 17:55
+# ## 1 · Point-in-time restore
 #
-# Kim lends out 60 books. Then Pat decides to clean up, and forgets a `where`. Nobody notices, and Kim lends out 20
-# more.
-
-
-# %%
-def lend(first, last):
-    """Lend a book for each of these numbers."""
-    with psycopg.connect(host=os.environ["WRITER"], autocommit=True) as desk:
-        for number in range(first, last + 1):
-            book = f"Encyclopedia, volume {random.randint(1, 40)}"
-            desk.execute("insert into loans values (%s, %s)", [number, book])
-            time.sleep(0.02)
-
-
-lend(1, 60)
-time.sleep(2)
-with psycopg.connect(host=os.environ["WRITER"]) as pat:
-    pat.execute("insert into diary (who, did) values ('Pat', 'delete from loans')")
-    pat.execute("delete from loans")
-time.sleep(2)
-lend(61, 80)
-# !psql -h "$WRITER" -c "select count(*), min(number), max(number) from loans"
-# !psql -h "$WRITER" -c "table diary"
-
-# %% [markdown]
-# The automated backup is always on. It runs continuously, goes to S3 (AWS's file storage), and is kept for the
-# **retention period**: 1 day, unless you choose more [11.1]. You can go back to any second between two points in time
-# [11.2]:
+# It's Friday. Kim records 60 loans. Then Pat runs a `delete`, and forgets the `where`. Nobody notices, and Kim records 20
+# more. The table `diary` is the library's audit log.
 
 # %%
-for name in ("EarliestRestorableTime", "LatestRestorableTime"):
-    print(f"{name:23} {library.about()[name]}")
-friday = lab.cluster("library-friday")  # you'll create that one next
+ADD_LOANS = """insert into loans
+  select n, 'Encyclopedia, volume ' || mod(n, 15)
+  from generate_series(%s::int, %s::int) n"""
+library.query(ADD_LOANS, 1, 60)
+time.sleep(2)
+library.query("""insert into diary (who, did) values ('Pat', 'delete from loans');
+  delete from loans""")
+time.sleep(2)
+library.query(ADD_LOANS, 61, 80)
+print(library.query("select count(*), min(number), max(number) from loans"))
+print(library.query("select * from diary"))
 
 # %% [markdown]
+# Aurora's **automated backup** is always on. It runs continuously, and is kept for the **retention period**: 1 day, unless
+# you choose more [11.1]. You can restore to any second between the two times below [11.2].
+#
+# The backup is stored in S3, AWS's object storage, whose containers are called buckets. Do you expect to find it among your
+# buckets? `list_buckets` is the call behind `aws s3 ls`.
+
+# %%
+print("Earliest:", library.describe()["EarliestRestorableTime"])
+print("Latest:  ", library.describe()["LatestRestorableTime"])
+print("Your S3 buckets:", boto3.client("s3").list_buckets()["Buckets"])
+friday = lab.cluster("library-friday")  # you'll create this cluster in 12.1
+
+# %% [markdown]
+# The backup isn't there. AWS keeps it in its own buckets, so you can only use it through the RDS API [11.1].
+#
 # **Predict.** You restore to the second before Pat's mistake. Where will the 60 loans be?
 #
-# - **a** in `library`, which is back to how it was at that second
+# - **a** in `library`, which goes back to how it was at that second
 # - **b** in `library`, next to the 20 new ones
 # - **c** in a new cluster
 
@@ -110,46 +116,44 @@ choice = "c"
 lab.predict("12.1", choice)
 
 # %% [markdown]
-# ### 12.1 Back to the second before
+# ### 12.1 Restore to just before the mistake
 #
-# 1. Pat's line in the table `diary` says when it happened. Pick a time shortly before that, and keep it in `moment`, a
-#    `datetime` **with its time zone**. (`library.ask("select ...")` returns rows with such times, and you can subtract
-#    `timedelta(seconds=1)` from one.)
+# 1. `deleted` is the time of Pat's mistake. Set `moment` to one second earlier, using `timedelta(seconds=1)`.
 # 2. Restore `library` to that moment, as `library-friday`. Call `rds.restore_db_cluster_to_point_in_time` with
 #    `DBClusterIdentifier`, `SourceDBClusterIdentifier` and `RestoreToTime`.
-# 3. Ask the restored cluster how many loans it has: `friday.ask("select count(*) from loans")`. It needs something
-#    first. `friday.about()` shows what it has, and typing `friday` shows what else you can do with it.
+# 3. Count the loans with `friday.query("select count(*) from loans")`. Before that can work, the restored cluster needs
+#    something that every new cluster needs.
 
 # %% exercise="12.1"
+deleted = library.query("select at from diary where who = 'Pat'")[0][0]
 moment = ...
 ### BEGIN SOLUTION
-((deleted,),) = library.ask("select at from diary where who = 'Pat'")
 moment = deleted - timedelta(seconds=1)
 rds.restore_db_cluster_to_point_in_time(
     DBClusterIdentifier="library-friday",
     SourceDBClusterIdentifier="library",
     RestoreToTime=moment,
 )
-friday.add()
-print(friday.ask("select count(*), min(number), max(number) from loans"))
+friday.add_instance()
+print(friday.query("select count(*) from loans"))
 ### END SOLUTION
 
 # %% check="12.1"
 lab.check("12.1")
 
 # %% [markdown] tags=["instructor"]
-# **12.1, 10 minutes.** Most people forget the instance: like every cluster created through the API, a restored one
-# doesn't have any. If you type the time by hand, you'll run into time zones: a `datetime` without one is taken as UTC.
-# Ask who has ever tested a restore at work, and how long it took.
+# **12.1.** Most people forget the instance: a cluster that's restored through the API has none. Anyone who types the time
+# by hand has to watch the time zone, because a `datetime` without one is taken as UTC. Ask who has ever tested a restore at
+# work, and how long it took.
 
 # %% [markdown]
-# A restore never changes the source cluster. It creates a new one, with new endpoints and no instance. PostgreSQL's
-# settings (its parameter groups) go back to the defaults, unless you name your own [11.3].
+# A restore never changes the source cluster. It creates a new one, with new endpoints and no instance. Its parameter group
+# and security groups are the defaults, unless you name your own [11.3].
 #
-# ## 2 · Twenty minutes later
+# ## 2 · Recover the rows
 #
-# Now you have two clusters, and neither is right: `library-friday` is missing the 20 loans that Kim made after Pat's
-# mistake. A colleague says: "Then we picked the wrong moment. Restore it again."
+# Now you have two clusters, and neither is complete: `library-friday` doesn't have the last 20 loans. A colleague suggests
+# restoring to a better moment.
 #
 # **Predict.** You want all 80 loans in one cluster. Which moment would you restore to?
 #
@@ -165,40 +169,38 @@ choice = "c"
 lab.predict("12.2", choice)
 
 # %% [markdown]
-# ### 12.2 Bring back what was lost, and nothing else
+# ### 12.2 Copy back the deleted rows
 #
-# At the end, `library` should have all 80 loans, each exactly once, with their original data.
+# `library` should end up with all 80 loans, each with its original book and time.
 #
-# You can pipe a table from one cluster into the other with psql: `copy loans to stdout` on one side of a `|`, and `copy
-# loans from stdin` on the other. `psql -h "$WRITER" -c "..."` runs a statement in `library`. For the restored cluster,
-# use `-h "$FRIDAY"`: the answer cell's first line sets that.
+# `friday.query("select ...")` returns a list of rows, so you can loop over it: `for number, book, at in ...`. To pass values
+# to a statement, put `%s` in the SQL, and add the values as arguments, as the cell with `ADD_LOANS` does.
 
 # %% exercise="12.2"
-os.environ["FRIDAY"] = friday.about()["Endpoint"]
 ### BEGIN SOLUTION
-# !psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" -c "copy loans from stdin"
+for number, book, at in friday.query("select number, book, at from loans"):
+    library.query("insert into loans values (%s, %s, %s)", number, book, at)
 ### END SOLUTION
-# !psql -h "$WRITER" -c "select count(*), min(number), max(number) from loans"
+library.query("select count(*), min(number), max(number) from loans")
 
 # %% check="12.2"
 lab.check("12.2")
 
 # %% [markdown]
-# That's the usual way to recover from a mistake: restore next to the original, and copy over what's missing. The
-# library stays open.
+# That's the usual way to recover from a mistake: restore next to the original, and copy back what's missing. There's no
+# downtime. For a large table, use `copy`, as shown under "Commands for work".
 #
-# ## 3 · What outlives a cluster
+# ## 3 · Final snapshots
 #
-# `library-friday` has done its job, and its instance costs money every hour. But the insurance company wants to see
-# that Friday again **in two years**.
+# You no longer need `library-friday`, and its instance costs money. But the auditors want to see Friday's data **in two
+# years**.
 #
-# A **snapshot** is a copy of a volume at one moment. The automated backup makes some on its own. The ones you make are
-# called manual.
+# A **snapshot** is a backup of a cluster at one moment. Those that you take yourself are called **manual** snapshots.
 #
 # **Predict.** You delete a cluster with `SkipFinalSnapshot=True` and no other options. What's left of it?
 #
 # - **a** its automated backups, until their retention period ends
-# - **b** only the manual snapshots you made before
+# - **b** only the manual snapshots that you took earlier
 # - **c** everything, for a month
 
 # %% predict="12.3"
@@ -209,10 +211,10 @@ choice = "b"
 lab.predict("12.3", choice)
 
 # %% [markdown]
-# ### 12.3 Delete it, and keep it
+# ### 12.3 Delete with a final snapshot
 #
-# Delete `library-friday`, and leave a final snapshot named `friday-evidence`. `friday.delete(...)` deletes the instance
-# first, then calls `delete_db_cluster`. That takes exactly one of these two: `SkipFinalSnapshot=True` or
+# Delete `library-friday`, and keep a final snapshot named `friday-evidence`. `friday.delete(...)` deletes the instance, and
+# then passes your argument to `delete_db_cluster`. That call takes either `SkipFinalSnapshot=True` or
 # `FinalDBSnapshotIdentifier="..."`.
 
 # %% exercise="12.3"
@@ -226,19 +228,19 @@ for item in rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterS
 lab.check("12.3")
 
 # %% [markdown]
-# Automated backups are deleted with their cluster, unless you say `DeleteAutomatedBackups=False`. Manual snapshots stay
-# until someone deletes them, and you pay for them until then [11.5].
+# Automated backups are deleted with their cluster, unless you pass `DeleteAutomatedBackups=False`. Manual snapshots stay,
+# and are billed, until someone deletes them [11.5]. In production, always take a final snapshot.
 #
-# ## 4 · So let's keep them all!
+# ## 4 · What snapshots cost
 #
-# The head of the library is impressed: "From now on, we take a snapshot **every night**, and keep each one for **a
-# year**." The volume holds 200 GB, and 1 GB of it changes every night.
+# The library's director now wants a snapshot **every night**, each kept for **a year**. The volume holds 200 GB, and 1 GB of
+# it changes every day.
 #
 # Backup storage costs $0.021 per GB-month (us-east-1, 2026-07) [8.5].
 #
-# **Predict.** After that year, how many GB of snapshots are you paying for?
+# **Predict.** After a year, how many GB of snapshots are you paying for?
 #
-# - **a** about 565: the volume once, plus each night's changes
+# - **a** about 565: the volume once, plus each day's changes
 # - **b** 200: there's only one volume
 # - **c** about 73,000
 
@@ -250,64 +252,57 @@ choice = "c"
 lab.predict("12.4", choice)
 
 # %% [markdown]
-# ### 12.4 Make a cheaper offer
+# ### 12.4 Price two snapshot schedules
 #
-# A snapshot that's older than the retention period is billed at its **full** size, not just for what changed since the
-# last one [8.36].
+# A snapshot that's older than the retention period is billed at its **full** size, not just for what has changed [8.36].
 #
-# 1. Once there's a year's worth of nightly snapshots, what do they cost **a month**? Put the dollars into `nightly`.
-# 2. And what would it be with one snapshot a month, each kept for a year? Put the dollars into `monthly`.
+# 1. Set `nightly` to the cost in dollars **per month** of a year's nightly snapshots.
+# 2. Set `monthly` to the same cost if you take only one snapshot a month.
 
 # %% exercise="12.4"
-nightly, monthly = ..., ...
+nightly = ...
+monthly = ...
 ### BEGIN SOLUTION
 nightly = 365 * 200 * 0.021
 monthly = 12 * 200 * 0.021
 ### END SOLUTION
-print("a month:", nightly, "or", monthly, "dollars")
+print("Dollars a month:", nightly, "or", monthly)
 
 # %% check="12.4"
 lab.check("12.4")
 
 # %% [markdown]
-# To go back just a few days, there's something better than snapshots: the automated backup, which can go back up to 35
-# days [11.1]. Save snapshots for what you need to keep for longer than that, or for longer than the cluster.
+# For the recent past, use the automated backup, which can go back up to 35 days [11.1]. Use snapshots for what you have to
+# keep longer.
 #
-# ## 5 · A copy to play with
+# ## 5 · Clones
 #
-# The catalog needs a rewrite, and nobody dares to touch it. The next cell creates the catalog, all 20 MB of it.
+# A developer wants to test a large update on real data. This cell creates a table of 20 MB for that. It then reads the
+# cluster's size from CloudWatch, AWS's monitoring service. The size includes PostgreSQL's system tables.
 
 # %%
-os.environ["LOAD"] = """
-  create table catalogue as
-    select number, repeat(md5(number::text), 30) as text
-    from generate_series(1, 20000) number"""
-# !psql -q -h "$WRITER" -c "$LOAD" -c "vacuum (freeze, analyze) catalogue"
+library.query("""create table catalogue as
+  select number, repeat(md5(number::text), 30) as text
+  from generate_series(1, 20000) number""")
+library.query("vacuum (freeze, analyze) catalogue")
+
+
+def volume_mb(cluster):
+    """Wait for the next value of the metric VolumeBytesUsed, and return it in MB."""
+    return round(cluster.wait_for_metric("VolumeBytesUsed")[-1] / 1e6, 1)
+
+
+clone = lab.cluster("library-try")  # you'll create this cluster in 12.5
+volume_mb(library)
 
 # %% [markdown]
-# CloudWatch, AWS's monitoring service, knows how large a cluster's volume is. `size` waits a few seconds for a new
-# value.
-
-
-# %%
-def size(cluster):
-    """Megabytes of storage that a cluster pays for."""
-    return round(cluster.metric("VolumeBytesUsed")[-1] / 1e6, 1)
-
-
-clone = lab.cluster("library-try")  # for later
-size(library)
-
-# %% [markdown]
-# (Anything over 20 MB is PostgreSQL's own system tables.)
+# A **clone** is a new cluster that starts with the current data of its source.
 #
-# A **clone** is another cluster that starts with the first one's current data.
+# **Predict.** What size will CloudWatch report for the clone, before anyone writes to it?
 #
-# **Predict.** What will CloudWatch report for the clone's volume, before anyone writes to it?
-#
-# - **a** next to nothing
-# - **b** the same as for the library's
-# - **c** half of that: a clone is compressed
+# - **a** almost nothing
+# - **b** the same as for `library`
+# - **c** half as much, because a clone is compressed
 
 # %% predict="12.5"
 choice = "?"
@@ -317,14 +312,13 @@ choice = "a"
 lab.predict("12.5", choice)
 
 # %% [markdown]
-# ### 12.5 Rewrite a tenth
+# ### 12.5 Update a clone
 #
-# 1. Clone `library` as `library-try`. It's the same call as in 12.1, but with `RestoreType="copy-on-write"` and
-#    `UseLatestRestorableTime=True` instead of a moment. Give it an instance with `clone.add()`.
-# 2. Keep `size(clone)` in `fresh`.
-# 3. **On the clone**, change the texts up to number 2000 to uppercase: `update catalogue set text = upper(text) where
-#    ...`
-# 4. Keep `size(clone)` in `changed`.
+# 1. Clone `library` as `library-try`. Use the call from 12.1, but replace `RestoreToTime` with
+#    `RestoreType="copy-on-write"` and `UseLatestRestorableTime=True`. Then add an instance.
+# 2. Set `fresh` to `volume_mb(clone)`.
+# 3. **On the clone**, run `update catalogue set text = upper(text) where number <= 2000`. That's 10% of the rows.
+# 4. Set `changed` to `volume_mb(clone)`.
 
 # %% exercise="12.5"
 fresh, changed = ..., ...
@@ -335,44 +329,44 @@ rds.restore_db_cluster_to_point_in_time(
     RestoreType="copy-on-write",
     UseLatestRestorableTime=True,
 )
-clone.add()
-fresh = size(clone)
-clone.ask("update catalogue set text = upper(text) where number <= 2000")
-changed = size(clone)
+clone.add_instance()
+fresh = volume_mb(clone)
+clone.query("update catalogue set text = upper(text) where number <= 2000")
+changed = volume_mb(clone)
 ### END SOLUTION
-print(fresh, "→", changed, "MB")
+print(fresh, "MB before the update, and", changed, "MB after it")
 
 # %% check="12.5"
 lab.check("12.5")
 
 # %% [markdown]
-# A clone starts out with the original's pages. When one side changes a page, it's copied, and each side pays for its
-# own changes [11.8] [11.9]. So cloning a large database costs very little, and whatever you try there never reaches the
-# original. This deletes the clone, if you made one:
+# A clone shares its source's storage pages, and a page is copied only when one side changes it. This is called
+# **copy-on-write**. Each cluster pays for its own changes [11.8] [11.9], so even a large database is cheap to clone. Now
+# delete the clone:
 
 # %%
 clone.delete()
 
 # %% [markdown]
-# ## 6 · Whose key is it?
+# ## 6 · Encryption
 #
-# An inspector shows up with a script. It reads `StorageEncrypted`, and reports: "The library is not encrypted!"
+# An auditor's script reads `StorageEncrypted`, and reports that the library isn't encrypted.
 
 # %%
 for name in ("StorageEncrypted", "StorageEncryptionType", "KmsKeyId"):
-    print(f"{name:22} {library.about().get(name)}")
+    print(f"{name:22} {library.describe().get(name)}")
 
 # %% [markdown]
-# The script is outdated. Every cluster created since February 2026 is encrypted. If you don't name a key, AWS uses one
-# that it owns [11.11]. The API then says `sse-rds`, but `StorageEncrypted` is still false [11.12].
+# The script is out of date. Every cluster created since February 2026 is encrypted. If you don't choose a key, Aurora uses
+# an **AWS owned key** [11.11]. The API then reports `sse-rds`, but `StorageEncrypted` is still false [11.12].
 #
-# The inspector reads that, and wants more: a key that the **library** can turn off.
+# The auditor now asks for a **customer managed key**, which the library can disable.
 #
-# **Predict.** How does `library` get it?
+# **Predict.** How do you move `library` to such a key?
 #
-# - **a** with `modify_db_cluster` and the key
-# - **b** through a new cluster, from a snapshot
-# - **c** it can't: data that's encrypted with one key stays with that key
+# - **a** call `modify_db_cluster` with the key
+# - **b** restore a snapshot as a new cluster
+# - **c** you can't: encrypted data stays with its original key
 
 # %% predict="12.6"
 choice = "?"
@@ -382,57 +376,57 @@ choice = "b"
 lab.predict("12.6", choice)
 
 # %% [markdown]
-# ### 12.6 Move to a key of your own
+# ### 12.6 Move to a customer managed key
 #
-# KMS is AWS's key management service. Have it create a key for the library:
+# The next cell creates a key in **KMS**, AWS's Key Management Service. Then do this in the answer cell:
+#
+# 1. Take a snapshot of `library`, named `library-move`. `rds.create_db_cluster_snapshot` takes `DBClusterIdentifier` and
+#    `DBClusterSnapshotIdentifier`.
+# 2. Wait for it: `rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier=...)`.
+# 3. Restore it as `library-own`. `rds.restore_db_cluster_from_snapshot` takes `DBClusterIdentifier`,
+#    `SnapshotIdentifier`, `Engine="aurora-postgresql"` and `KmsKeyId`.
+# 4. Add an instance with `moved.add_instance()`, and count the loans.
 
 # %%
 kms = boto3.client("kms")
 key = kms.create_key(Description="library")["KeyMetadata"]["Arn"]
-moved = lab.cluster("library-own")  # the cluster that will use it
+moved = lab.cluster("library-own")  # the cluster that will use the key
 key
-
-# %% [markdown]
-# 1. Take a snapshot of `library` with `rds.create_db_cluster_snapshot`, and name it `library-move`. Wait until it's
-#    ready: `rds.get_waiter("db_cluster_snapshot_available")` takes its `DBClusterSnapshotIdentifier`.
-# 2. Restore it as `library-own`, under the new key. Call `rds.restore_db_cluster_from_snapshot` with
-#    `SnapshotIdentifier`, `Engine="aurora-postgresql"` and `KmsKeyId`.
-# 3. Give it an instance with `moved.add()`, and check that the loans are there.
 
 # %% exercise="12.6"
 ### BEGIN SOLUTION
 rds.create_db_cluster_snapshot(
-    DBClusterSnapshotIdentifier="library-move",
     DBClusterIdentifier="library",
+    DBClusterSnapshotIdentifier="library-move",
 )
-snapshot_is_there = rds.get_waiter("db_cluster_snapshot_available")
-snapshot_is_there.wait(DBClusterSnapshotIdentifier="library-move")
+waiter = rds.get_waiter("db_cluster_snapshot_available")
+waiter.wait(DBClusterSnapshotIdentifier="library-move")
 rds.restore_db_cluster_from_snapshot(
     DBClusterIdentifier="library-own",
     SnapshotIdentifier="library-move",
     Engine="aurora-postgresql",
     KmsKeyId=key,
 )
-moved.add()
-print("loans:", moved.ask("select count(*) from loans")[0][0])
+moved.add_instance()
+print(moved.query("select count(*) from loans"))
 ### END SOLUTION
 
 # %% check="12.6"
 lab.check("12.6")
 
 # %% [markdown]
-# A cluster's key is chosen when the cluster is created, and never changes [11.13]. Anything written to the old cluster
-# after the snapshot isn't in the new one. So in a real move, stop the writes first.
+# A cluster's key is set when you create the cluster, and can't be changed [11.13]. The new cluster doesn't have anything
+# that was written after the snapshot, so in production, stop the writes first.
 #
-# ## 7 · The key is gone
+# ## 7 · A disabled key
 #
-# On Monday, someone in another department is cleaning up old keys. He finds one that he doesn't recognize, and turns it
-# off. An hour later, he turns it back on. Nobody touches the database.
+# On Monday, someone is cleaning up old keys, and disables one that they don't recognize. Later that day, they enable it
+# again. Nobody touches the database.
 #
 # **Predict.** What state is `library-own` in by then?
 #
-# - **a** it kept running: its servers had the key in memory
-# - **b** it was down for that hour, and came back when the key did
+# - **a** it kept running, because its instance had the key in memory
+# - **b** it was down for a while, and came back when the key did
 # - **c** it's down until someone starts it
 
 # %% predict="12.7"
@@ -443,50 +437,47 @@ choice = "c"
 lab.predict("12.7", choice)
 
 # %% [markdown]
-# ### 12.7 Lose it, and come back
+# ### 12.7 Disable the key, and recover
 #
-# 1. Turn the key off: `kms.disable_key(KeyId=key)`. The cluster needs a moment to notice.
-#    `moved.becomes("inaccessible")` waits until its status starts with that word.
-# 2. Bring the cluster back. `kms.enable_key` is the first half. A cluster that's down doesn't start on its own.
+# 1. Call `kms.disable_key(KeyId=key)`. Then wait until the cluster notices: `moved.wait_for_status("inaccessible")`.
+# 2. Call `kms.enable_key`, and look at `moved.describe()["Status"]`. Do what it takes to make the cluster available again.
+#    `moved.wait_for_status("available")` tells you if something is missing.
 
 # %% exercise="12.7"
 ### BEGIN SOLUTION
 kms.disable_key(KeyId=key)
-moved.becomes("inaccessible")
+moved.wait_for_status("inaccessible")
 kms.enable_key(KeyId=key)
 rds.start_db_cluster(DBClusterIdentifier="library-own")
-moved.becomes("available")
+moved.wait_for_status("available")
 ### END SOLUTION
-print(moved.ask("select count(*) from loans"))
+print("library-own is", moved.describe()["Status"])
 
 # %% check="12.7"
 lab.check("12.7")
 
 # %% [markdown] tags=["instructor"]
-# **12.7, 7 minutes.** Have them read the status out loud: `recoverable`. Then ask for how long. It's seven days
-# [11.17]. After that, only a backup can help, and that needs a key, too. Who can delete keys at your company, and who
-# would notice within a week?
+# **12.7.** Point out the word `recoverable` in the status, and ask how long that lasts. It's seven days [11.17]. After that,
+# only a backup can help, and it needs the key, too. Who can delete keys at your company, and who would notice within a week?
 
 # %% [markdown]
-# The cluster waits **7 days** for its key. Then the status loses the word `recoverable`, and only a backup can help
-# [11.17]. But backups and snapshots are encrypted with the cluster's key [11.15]. If the key itself is deleted, they're
-# just noise, too.
+# The cluster stays recoverable for **7 days**. After that, you can only restore from a backup [11.17]. But backups and
+# snapshots are encrypted with the cluster's key [11.15], so if the key is deleted, nobody can read them either.
 #
-# ## 8 · If you have time: a database for each pull request
+# ## If you have time: a branch for each pull request
 #
-# The library's program is on GitHub. Pull request 7 adds a table that lists every title once. Its tests pass. But they
-# run on an empty database.
+# In the library's code, pull request 7 adds a table that lists every title once. Its tests pass, but they run on an empty
+# database.
 
 # %%
-os.environ["MIGRATION"] = """
-  create table titles (title text primary key);
+MIGRATION = """create table titles (title text primary key);
   insert into titles select book from loans"""
 
 # %% [markdown]
-# For tests on real data, Aurora has had **branches** since December 2026. A branch is a clone with one serverless instance
-# [17.1] [17.3]. It's still a preview.
+# For tests on real data, Aurora has had **branches** since December 2026, as a preview. A branch is a clone with one
+# serverless instance [17.1] [17.3].
 #
-# **Predict.** The pull request is merged on Friday, and everybody forgets about its branch. What happens to the branch?
+# **Predict.** The pull request is merged, and everybody forgets about its branch. What happens to the branch?
 #
 # - **a** it runs until someone notices it on the bill
 # - **b** it pauses, and later deletes itself
@@ -500,11 +491,11 @@ choice = "b"
 lab.predict("12.8", choice)
 
 # %% [markdown]
-# ### 12.8 A branch for pull request 7
+# ### 12.8 Create a branch
 #
-# 1. Create a branch of `library` that deletes itself after **three days**. `rds.create_branch` takes a `BranchName`
-#    (`pr-7`), the `SourceDBClusterIdentifier`, and `TtlSeconds`.
-# 2. Wait for it: `rds.get_waiter("branch_available")` takes its `BranchName` and the `DBClusterIdentifier`.
+# 1. Create a branch of `library` that expires after **three days**. `rds.create_branch` takes `BranchName="pr-7"`,
+#    `SourceDBClusterIdentifier`, and `TtlSeconds` (its time to live).
+# 2. Wait for it: `rds.get_waiter("branch_available").wait(BranchName=..., DBClusterIdentifier=...)`.
 
 # %% exercise="12.8"
 ### BEGIN SOLUTION
@@ -513,48 +504,51 @@ rds.create_branch(
     SourceDBClusterIdentifier="library",
     TtlSeconds=3 * 24 * 60 * 60,
 )
-branch_is_there = rds.get_waiter("branch_available")
-branch_is_there.wait(BranchName="pr-7", DBClusterIdentifier="library")
+rds.get_waiter("branch_available").wait(BranchName="pr-7", DBClusterIdentifier="library")
 ### END SOLUTION
 
 # %% check="12.8"
 lab.check("12.8")
 
 # %% [markdown]
-# Now the migration meets real data:
+# ### 12.9 Fix the migration
+#
+# The next cell runs the migration on the branch, where it fails, just as it would have in production. It runs as one
+# transaction, so it leaves nothing behind. In the answer cell, fix `MIGRATION` so that it works with the real loans.
 
 # %%
 for branch in rds.describe_branches(DBClusterIdentifier="library")["Branches"]:
-    os.environ["BRANCH"] = branch["Endpoint"]
-# !psql -h "$BRANCH" -c "$MIGRATION"
-
-# %% [markdown]
-# ### 12.9 Correct the migration
-#
-# It would have failed in production, too. Put a migration into `MIGRATION` that works with the loans as they are. The
-# answer cell's last line runs it on the branch. Each run is a single transaction, so the one that failed left nothing
-# behind.
+    if branch["BranchName"] == "pr-7":
+        BRANCH = branch["Endpoint"]
+        try:
+            lab.query(BRANCH, MIGRATION)
+        except psycopg.Error as error:
+            print(error)
 
 # %% exercise="12.9"
+MIGRATION = """create table titles (title text primary key);
+  insert into titles select book from loans"""
 ### BEGIN SOLUTION
-os.environ["MIGRATION"] = os.environ["MIGRATION"].replace("select", "select distinct")
+MIGRATION = """create table titles (title text primary key);
+  insert into titles select distinct book from loans"""
 ### END SOLUTION
-# !psql -h "$BRANCH" -c "$MIGRATION"
+lab.query(BRANCH, "drop table if exists titles")  # undoes your previous attempt
+lab.query(BRANCH, MIGRATION)
 
 # %% check="12.9"
 lab.check("12.9")
 
 # %% [markdown]
-# Aurora now has three kinds of copies [17.5]:
+# Aurora has three kinds of copies [17.5]:
 #
-# | | for | it ends |
+# | | use it for | it ends |
 # |---|---|---|
 # | **branch** | a short test, such as one for each pull request | by itself, after 1 hour to 90 days [17.2] |
-# | **clone** | a copy that needs readers or backups, or has to handle as much load as production | when you delete it |
+# | **clone** | a copy that needs readers or backups, or has to handle production load | when you delete it |
 # | **blue/green deployment** | a change to production itself (lesson 15) | when you switch over |
 
 # %% [markdown]
-# GitHub can create the branch for you, and delete it once the pull request is closed:
+# This GitHub Actions workflow creates a branch for each pull request, and deletes it when the pull request is closed:
 #
 # ```yaml
 # on:
@@ -578,10 +572,12 @@ lab.check("12.9")
 #           else:
 #               rds.create_branch(BranchName=name, SourceDBClusterIdentifier="library")
 # ```
-#
+
+# %% [markdown]
 # ## Clean up
 #
-# Clusters, snapshots, and the key. Snapshots are easy to forget: nothing is running, but you're still paying for them.
+# This deletes the clusters, the snapshots and the key. Snapshots are easy to forget, and you keep paying for them. The cell
+# skips the final snapshots, which you shouldn't do in production.
 
 # %%
 for branch in rds.describe_branches()["Branches"]:
@@ -595,10 +591,60 @@ for item in rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterS
         rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
 kms = boto3.client("kms")
 for item in kms.list_keys()["Keys"]:
-    found = kms.describe_key(KeyId=item["KeyId"])["KeyMetadata"]
-    if found["Description"] == "library" and found["KeyState"] != "PendingDeletion":
+    metadata = kms.describe_key(KeyId=item["KeyId"])["KeyMetadata"]
+    if metadata["Description"] == "library" and metadata["KeyState"] != "PendingDeletion":
         kms.schedule_key_deletion(KeyId=item["KeyId"])
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - The automated backup is always on. It can restore any second of the retention period, but only into a new cluster.
+# - To undo a mistake, restore next to the original, and copy back the missing rows.
+# - By default, only manual snapshots survive a cluster's deletion. Old ones are billed at full size.
+# - A clone shares its source's pages, so you only pay for what changes.
+# - You can't change a cluster's key in place. Without the key, both the cluster and its backups are unusable.
+
+# %% [markdown]
+# ## Commands for work
+#
+# These start from a cluster `library`, with its login in `PGUSER`, `PGPASSWORD` and `PGDATABASE`. `MOMENT` is a time such
+# as `2026-12-18T17:54:59Z`. Outside the default VPC, add `--db-subnet-group-name` and `--vpc-security-group-ids` to each
+# restore.
+#
+# ```sh
+# aws rds restore-db-cluster-to-point-in-time --db-cluster-identifier library-friday \
+#   --source-db-cluster-identifier library --restore-to-time "$MOMENT"
+# aws rds create-db-instance --db-instance-identifier library-friday-1 \
+#   --db-cluster-identifier library-friday --engine aurora-postgresql \
+#   --db-instance-class db.t4g.medium
+# aws rds wait db-instance-available --db-instance-identifier library-friday-1
+#
+# # Copy back the rows of a table that was emptied
+# restored=$(aws rds describe-db-clusters --db-cluster-identifier library-friday \
+#   --query 'DBClusters[0].Endpoint' --output text)
+# original=$(aws rds describe-db-clusters --db-cluster-identifier library \
+#   --query 'DBClusters[0].Endpoint' --output text)
+# psql -h "$restored" -c "copy loans to stdout" | psql -h "$original" -c "copy loans from stdin"
+#
+# aws rds delete-db-instance --db-instance-identifier library-friday-1
+# aws rds wait db-instance-deleted --db-instance-identifier library-friday-1
+# aws rds delete-db-cluster --db-cluster-identifier library-friday \
+#   --final-db-snapshot-identifier friday-evidence
+#
+# # A clone. Like any restored cluster, it needs an instance.
+# aws rds restore-db-cluster-to-point-in-time --db-cluster-identifier library-try \
+#   --source-db-cluster-identifier library --restore-type copy-on-write \
+#   --use-latest-restorable-time
+#
+# # A copy under your own key
+# key=$(aws kms create-key --description library --query KeyMetadata.Arn --output text)
+# aws rds create-db-cluster-snapshot --db-cluster-identifier library \
+#   --db-cluster-snapshot-identifier library-move
+# aws rds wait db-cluster-snapshot-available --db-cluster-snapshot-identifier library-move
+# aws rds restore-db-cluster-from-snapshot --db-cluster-identifier library-own \
+#   --snapshot-identifier library-move --engine aurora-postgresql --kms-key-id "$key"
+# ```
 
 # %% [markdown]
 # ## What was real
@@ -609,7 +655,7 @@ lab.progress()
 # <!-- held by test_point_in_time_restore_recovers_dropped_table | test_retention_prunes_old_base_backup_its_wal_and_stale_files -->
 # | a snapshot that outlives its cluster | days pass faster, on the lab's clock | a bill for it [8.36] |
 # <!-- held by test_copied_and_final_snapshots_restore_after_cluster_is_deleted | test_retention_period_is_measured_on_lab_clock -->
-# | a clone that goes its own way | its files are copied; only pages that differ are counted | shared pages [11.8] |
+# | a clone that's independent of its source | its files are copied; only pages that differ are counted | shared pages [11.8] |
 # <!-- held by test_clone_is_independent_and_volume_size_counts_only_its_changes | test_clone_is_independent_and_volume_size_counts_only_its_changes -->
 # | a branch that pauses, and deletes itself | its days pass faster, too | the preview, in three Regions [17.1] |
 # <!-- held by test_idle_branch_pauses_and_connection_resumes_it | test_branch_is_writable_copy_and_is_deleted_after_ttl -->
@@ -619,6 +665,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# You took a detour through a second cluster. Aurora MySQL can also rewind a cluster in place, if you turned that on
-# when you created the cluster. That's called Backtrack [11.10]. What else is different in Aurora MySQL, and would you
-# choose it over Aurora PostgreSQL?
+# You undid Pat's mistake by way of a second cluster. Aurora MySQL can also rewind a cluster in place, with a feature called
+# Backtrack [11.10]. What else is different in Aurora MySQL, and would you choose it over Aurora PostgreSQL?

@@ -20,7 +20,7 @@ CLONE_CLUSTER, CUSTOMER_KEY_CLUSTER = "library-try", "library-own"
 BRANCH = "pr-7"
 LOGIN = Login("librarian", "quiet-please-12", DATABASE)
 
-ADD_RESTORED_INSTANCE_CODE = "friday.add()\n"
+ADD_RESTORED_INSTANCE_CODE = "friday.add_instance()\n"
 
 
 def query_writer(
@@ -37,7 +37,7 @@ def loan_times(region: RegionView, cluster: Document) -> dict[int, datetime]:
             "not-restored",
             f"`{name}` has no table `loans`.",
             "A cluster that was restored from `library`.",
-            "Either it was created empty, or restored to a moment before there was a table. Remove it with "
+            "Either it was created empty, or restored to a moment before there was a table. Delete it with "
             f'`lab.cluster("{name}").delete()`, and restore it again.',
         )
     rows = query_writer(region, cluster, "select number, extract(epoch from at)::float8 from loans")
@@ -62,10 +62,14 @@ def require_branch(region: RegionView) -> Document:
             "no-branch",
             f"`{LIBRARY}` has no branch `{BRANCH}`.",
             f"The branch `{BRANCH}`.",
-            (
-                "`rds.create_branch` creates it. Did that call print an error? If you had a branch, it may have "
-                "expired: create another one."
-            ),
+            "Create it with `rds.create_branch`. A branch that has expired or was deleted has to be created again.",
+        )
+    if branch["Status"] == "deleting":
+        raise Mistake(
+            "deleting",
+            f"`{BRANCH}` is being deleted.",
+            f"An available branch `{BRANCH}`.",
+            'Wait with `rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")`, and create it again.',
         )
     if branch["Status"] != "available":
         raise Pending(
@@ -84,9 +88,9 @@ def accidental_delete_time(region: RegionView) -> datetime:
     if at is None:
         raise Mistake(
             "no-friday",
-            "Pat hasn't been here yet: the diary is empty.",
-            "The Friday from section 1.",
-            "Run the cell where Kim lends out 60 books and Pat cleans up.",
+            "The table `diary` has no record of Pat's `delete`.",
+            "The loans and the mistake from section 1.",
+            "Run the first code cell of section 1.",
         )
     return from_epoch(at)
 
@@ -111,9 +115,9 @@ def restore_cluster_code(cluster: str, arguments: str) -> str:
     )
 
 
-def psql_code(host_variable: str, statement: str) -> str:
-    """Return notebook code that runs a statement on the host that an environment variable names."""
-    return f'!psql -q -h "${host_variable}" -c "{statement}"\n'
+def query_code(cluster: str, statement: str) -> str:
+    """Return notebook code that runs a statement on a cluster, given as a Python expression."""
+    return f'{cluster}.query("{statement}")\n'
 
 
 def create_snapshot_code(name: str, cluster: str) -> str:

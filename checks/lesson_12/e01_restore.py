@@ -17,59 +17,59 @@ from .common import (
     restore_cluster_code,
 )
 
-_READ_DELETE_TIME = "((deleted,),) = library.ask(\"select at from diary where who = 'Pat'\")\n"
+_READ_DELETE_TIME = "((deleted,),) = library.query(\"select at from diary where who = 'Pat'\")\n"
 
 
 @exercise(
     "12.1",
-    "Back to the second before",
+    "Restore to just before the mistake",
     leaves="""
 LEND = "insert into loans select n, 'Encyclopedia, volume ' || mod(n, 15) from generate_series({}, {}) n"
-library.ask(LEND.format(1, 60))
+library.query(LEND.format(1, 60))
 time.sleep(1)
-((deleted,),) = library.ask(
+((deleted,),) = library.query(
     "insert into diary (who, did) values ('Pat', 'delete from loans') returning at"
 )
-library.ask("delete from loans")
-library.ask(LEND.format(61, 80))
+library.query("delete from loans")
+library.query(LEND.format(61, 80))
 rds.restore_db_cluster_to_point_in_time(
     DBClusterIdentifier="library-friday",
     SourceDBClusterIdentifier="library",
     RestoreToTime=deleted - timedelta(seconds=0.5),
 )
-friday.add()
+friday.add_instance()
 """,
     hints=[
-        "Any moment between loan 60 and Pat's mistake will do. And a new cluster needs something before it can answer.",
-        "`library.ask(\"select at from diary where who = 'Pat'\")` returns a list of rows, and the time in it has its "
-        "time zone. A cluster without an instance can't answer anyone, so give it one with `friday.add()`.",
+        "Any moment between loan 60 and Pat's mistake works. The source is `library`, and the new cluster is "
+        "`library-friday`.",
+        "A restored cluster has no instance, so it can't run queries. Add one with `friday.add_instance()`.",
         "Nearly all of it:\n"
         "moment = ... - timedelta(seconds=1)\n"
         "rds.restore_db_cluster_to_point_in_time(\n"
         '    DBClusterIdentifier="library-friday", SourceDBClusterIdentifier=..., RestoreToTime=moment)\n'
-        "friday.add()",
+        "friday.add_instance()",
     ],
     wrong={
         "too-late": Wrong(
             restore_cluster_code("library-friday", "UseLatestRestorableTime=True")
             + ADD_RESTORED_INSTANCE_CODE,
             "The restored cluster includes Pat's mistake: you restored to the latest time, or to one after the "
-            "`delete`. Remove it with `friday.delete()`, and restore to a moment before the line in the diary.",
+            "`delete`. Delete it with `friday.delete()`, and restore to a moment before `deleted`.",
             delete_cluster_code("friday"),
         ),
         "too-early": Wrong(
             _READ_DELETE_TIME
             + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=2.6)")
             + ADD_RESTORED_INSTANCE_CODE,
-            "At that moment, Kim hadn't lent out all 60 books yet. Pat came two seconds after the last one. Remove the "
-            "cluster with `friday.delete()`, and don't go back as far.",
+            "At that moment, the loans hadn't been recorded yet. They came only two seconds before the `delete`. "
+            "Delete the cluster with `friday.delete()`, and don't go back as far.",
             delete_cluster_code("friday"),
         ),
         "no-instance": Wrong(
             _READ_DELETE_TIME
             + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)"),
             "The volume is restored, but nothing can run queries: a restored cluster has no instance [11.3]. Give it "
-            "one with `friday.add()`.",
+            "one with `friday.add_instance()`.",
             ADD_RESTORED_INSTANCE_CODE + delete_cluster_code("friday"),
         ),
     },
@@ -89,7 +89,7 @@ def check_point_in_time_restore(region: RegionView, _evidence: Evidence) -> Pass
     deleted_at = accidental_delete_time(region)
     if region.cluster(RESTORED_CLUSTER) is None and _has_recovered_loans(region, deleted_at):
         return Passed(
-            f"`{RESTORED_CLUSTER}` has done its job, and is gone. Its {DELETED_LOANS} loans are back in `library`."
+            f"`{RESTORED_CLUSTER}` has been deleted. Its {DELETED_LOANS} loans are back in `library`."
         )
     restored = require_cluster(
         region,
@@ -110,8 +110,8 @@ def check_point_in_time_restore(region: RegionView, _evidence: Evidence) -> Pass
         raise Mistake("too-early", seen, expected)
     newest = max(loans.values())
     return Passed(
-        f"{seen} The newest was made {(deleted_at - newest).total_seconds():.1f} s before Pat's `delete`, and "
-        "`library` has kept going in the meantime."
+        f"{seen} The newest was made {(deleted_at - newest).total_seconds():.1f} s before Pat's `delete`. "
+        "`library` itself hasn't changed."
     )
 
 

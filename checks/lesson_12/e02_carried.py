@@ -10,44 +10,58 @@ from .common import (
     accidental_delete_time,
     format_loan_range,
     loan_times,
-    psql_code,
+    query_code,
+    query_writer,
 )
 
-_EXPORT_FRIDAY_HOST = 'os.environ["FRIDAY"] = friday.about()["Endpoint"]\n'
-_COPY_LOANS = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" -c "copy loans from stdin"\n'
+
+def _copy_loans_code(source: str, target: str) -> str:
+    return (
+        f'for row in {source}.query("select * from loans"):\n'
+        f'    {target}.query("insert into loans values (%s, %s, %s)", *row)\n'
+    )
 
 
 @exercise(
     "12.2",
-    "Bring back what was lost, and nothing else",
+    "Copy back the deleted rows",
+    leaves="""
+rows = friday.query("select json_agg(loans)::text from loans")[0][0]
+library.query("insert into loans select * from json_populate_recordset(null::loans, %s)", rows)
+""",
     hints=[
-        "Loans 61 to 80 have to stay as they are. The other cluster has everything that's missing.",
-        "One psql reads from the restored cluster and prints the rows. The other takes them and fills the table in "
-        "`library`. Put a `|` between them.",
-        'Nearly all of it:\n!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h ... -c "copy loans from ..."',
+        "Loans 61 to 80 have to stay as they are. The restored cluster has everything that's missing.",
+        "Read all three columns from `friday`, and insert each row into `library`.",
+        "Nearly all of it:\n"
+        'for number, book, at in friday.query("select number, book, at from loans"):\n'
+        '    library.query("insert into loans values (%s, %s, %s)", ...)',
     ],
     wrong={
         "new-ones-lost": Wrong(
-            _EXPORT_FRIDAY_HOST + psql_code("WRITER", "truncate loans") + _COPY_LOANS,
-            "Now Friday is complete, but the 20 loans after Pat's mistake are gone. Luckily, you have a backup of "
-            "those, too: restore `library` to a moment shortly before your own mistake, under another name, and copy "
-            "them over.",
-            psql_code("WRITER", "truncate loans") + "lend(61, 80)\n",
+            query_code("library", "truncate loans"),
+            "Loans that came after Pat's mistake are missing now. They're in the backup, too: restore `library` "
+            "under another name, to a moment when it had them, and copy them back.",
+            "library.query(ADD_LOANS, 61, 80)\n",
         ),
         "wrong-way": Wrong(
-            _EXPORT_FRIDAY_HOST
-            + '!psql -h "$WRITER" -c "copy loans to stdout" | psql -h "$FRIDAY" -c "copy loans from stdin"\n',
-            "You copied in the wrong direction: the restored cluster now has all 80, and the desk still works with 20. "
-            "Delete the extra ones there (`delete from loans where number > 60`). Then copy from the cluster that has "
-            "the missing loans: that's where `to stdout` goes.",
-            psql_code("FRIDAY", "delete from loans where number > 60"),
+            _copy_loans_code("library", "friday"),
+            "The rows went into the restored cluster, but the application uses `library`. Run `delete from loans "
+            "where number > 60` on `friday`, and then copy in the other direction.",
+            query_code("friday", "delete from loans where number > 60"),
         ),
         "made-up": Wrong(
-            psql_code("WRITER", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
-            "The numbers are right, but these aren't the original rows: their times are later than Pat's mistake, and "
-            "their books may be made up, too. Delete these rows, and copy whole rows from the restored cluster, times "
-            "included.",
-            psql_code("WRITER", "delete from loans where number <= 60"),
+            query_code("library", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
+            "The numbers are right, but these rows don't have their original times. Run `delete from loans where "
+            "number <= 60` on `library`, and copy all three columns from the restored cluster.",
+            query_code("library", "delete from loans where number <= 60"),
+        ),
+        "constant": Wrong(
+            query_code(
+                "library", "insert into loans select n, 'unknown', '2020-01-01' from generate_series(1, 60) n"
+            ),
+            "These aren't the rows that the restored cluster has. Delete loans 1 to 60 from `library`, and insert "
+            "the values that `friday.query` returns.",
+            query_code("library", "delete from loans where number <= 60"),
         ),
     },
     prediction=Prediction(
@@ -55,7 +69,7 @@ _COPY_LOANS = '!psql -h "$FRIDAY" -c "copy loans to stdout" | psql -h "$WRITER" 
         "c",
         "A restore contains everything up to its moment. Before Pat's mistake, the last 20 are missing. After it, "
         "the first 60 are.",
-        tempting="**b**. It feels as if there must be a perfect moment in between.",
+        tempting="**b**. People expect a perfect moment in between.",
         ask="Draw the timeline on the board, and have someone look for it.",
         question="Kim made 60 loans, Pat deleted them by mistake, and Kim made 20 more. Which moment would you "
         "restore to, to have all 80 loans in one cluster?",
@@ -82,7 +96,7 @@ def check_loans_copied_back(region: RegionView, _evidence: Evidence) -> Passed:
             "nothing-came",
             seen,
             expected,
-            "Nothing has been copied yet. Did psql print an error? It could come from either side of the `|`.",
+            "Nothing has been copied yet. If your answer cell shows an error, fix that first.",
         )
     if len(recovered_loans) < DELETED_LOANS:
         raise Mistake("too-few", seen, expected, "Copy over the whole table from the restored cluster.")
@@ -93,4 +107,15 @@ def check_loans_copied_back(region: RegionView, _evidence: Evidence) -> Passed:
             f"The times of {len(recreated_loans)} of the first {DELETED_LOANS} loans are later than Pat's `delete`.",
             "The original loans, with their books and times.",
         )
-    return Passed(f"{seen} Nothing is missing, from Friday or from later.")
+    if (friday := region.cluster(RESTORED_CLUSTER)) and friday["DBClusterMembers"]:
+        query = (
+            f"select number, book, extract(epoch from at)::float8 from loans where number <= {DELETED_LOANS}"
+        )
+        copied = set(query_writer(region, require_cluster(region, LIBRARY), query))
+        if differing := set(query_writer(region, friday, query)) - copied:
+            raise Mistake(
+                "constant",
+                f"Loan {min(differing)[0]} in `library` differs from the one in `{RESTORED_CLUSTER}`.",
+                "The original loans, with their books and times.",
+            )
+    return Passed(f"{seen} Nothing is missing, from before or after the mistake.")

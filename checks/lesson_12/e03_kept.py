@@ -20,31 +20,31 @@ _RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment")
 
 @exercise(
     "12.3",
-    "Delete it, and keep it",
+    "Delete with a final snapshot",
     needs=("12.1",),
     hints=[
         "A single call does both: it deletes the cluster, and says what to keep.",
-        "`friday.delete(...)` passes its arguments on to `delete_db_cluster`. Which of the two keeps something?",
+        "`friday.delete(...)` passes its arguments on to `delete_db_cluster`. Which of the two keeps the data?",
         "Nearly all of it: `friday.delete(FinalDBSnapshotIdentifier=...)`",
     ],
     wrong={
         "still-there": Wrong(
             create_snapshot_code("friday-evidence", "library-friday"),
-            "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Remove it. A "
+            "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Delete it. A "
             "final snapshot would need a different name, and you already have one, so use `SkipFinalSnapshot=True`.",
             _DELETE_SNAPSHOT,
         ),
         "nothing-left": Wrong(
             delete_cluster_code("friday"),
             (
-                "Nothing is left of the cluster. But `library` has backups of its own, and as long as they go back "
+                "That snapshot doesn't exist. But `library` has its own backup, and as long as that goes back "
                 "to Friday, you can restore again: repeat 12.1, then delete the cluster with a final snapshot."
             ),
             _RESTORE_FRIDAY,
         ),
         "other-cluster": Wrong(
             create_snapshot_code("friday-evidence", "library") + delete_cluster_code("friday"),
-            "The evidence should show that Friday, but this snapshot shows `library` as it is now. Delete it with "
+            "The auditors need Friday's data, but this snapshot shows `library` as it is now. Delete it with "
             "`rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=...)`, repeat 12.1, and delete the cluster "
             "with a final snapshot.",
             _DELETE_SNAPSHOT + _RESTORE_FRIDAY,
@@ -76,9 +76,8 @@ def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
             f"`{RESTORED_CLUSTER}` is {cluster['Status']}, and there is no snapshot `{FINAL_SNAPSHOT}`.",
             expected,
             (
-                "Did AWS refuse to delete it? The call has to say whether to keep a final snapshot. Call "
-                "`friday.delete` again, with that argument. That works even if the first call has already deleted "
-                "the instance."
+                "Call `friday.delete` with the name of the final snapshot. That also works if the cluster's instance "
+                "has already been deleted."
             ),
         )
     if snapshot is None:
@@ -95,5 +94,5 @@ def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
             f"A snapshot of `{RESTORED_CLUSTER}`.",
         )
     return Passed(
-        f"`{RESTORED_CLUSTER}` is gone. `{FINAL_SNAPSHOT}` is {snapshot['Status']}, for as long as you keep it."
+        f"`{RESTORED_CLUSTER}` is gone. `{FINAL_SNAPSHOT}` is {snapshot['Status']}, and stays until you delete it."
     )

@@ -9,7 +9,7 @@ NIGHTS, MONTHS = 365, 12
 
 @exercise(
     "12.4",
-    "Make a cheaper offer",
+    "Price two snapshot schedules",
     needs=(),
     hints=[
         "How many snapshots are there after a year, and what size is each one billed at?",
@@ -38,7 +38,7 @@ NIGHTS, MONTHS = 365, 12
         "abc",
         "c",
         "Outside the retention period, every snapshot is billed at its full size [8.36]: 365 times 200 GB.",
-        tempting="**a**. That's how snapshots of disks are usually billed.",
+        tempting="**a**. That's how disk snapshots are usually billed.",
         ask="How many snapshots do you have, and who needs the oldest one?",
     ),
 )
@@ -61,9 +61,9 @@ def check_snapshot_price(_region: RegionView, evidence: Evidence) -> Passed:
     if abs(nightly - snapshot_cost) < snapshot_cost / 2 or abs(monthly - snapshot_cost) < snapshot_cost / 2:
         raise Mistake("one-snapshot", seen, expected)
     if not (NIGHTS - 1.5) * snapshot_cost < nightly < (NIGHTS + 1.5) * snapshot_cost:
-        raise Mistake("other-price", seen, expected, "Snapshots × GB × price: which of the three is off?")
+        raise Mistake("other-price", seen, expected, "`nightly` is the number of snapshots × GB × price.")
     if not (MONTHS - 1.5) * snapshot_cost < monthly < (MONTHS + 1.5) * snapshot_cost:
-        raise Mistake("other-price", seen, expected, "Twelve snapshots × GB × price.")
+        raise Mistake("other-price", seen, expected, "`monthly` is 12 snapshots × GB × price.")
     return Passed(
         f"{seen} Monthly snapshots cost a thirtieth as much, and give you a thirtieth as many moments to restore to."
     )

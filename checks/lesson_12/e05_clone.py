@@ -1,77 +1,85 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
-from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.region_view import Document, RegionView
 
 from ..common import read_number, require_cluster, was_cluster_deleted
-from .common import CLONE_CLUSTER, LIBRARY, delete_cluster_code, psql_code, query_writer, restore_cluster_code
+from .common import (
+    CLONE_CLUSTER,
+    LIBRARY,
+    delete_cluster_code,
+    query_code,
+    query_writer,
+    restore_cluster_code,
+)
 
 LAST_CHANGED_NUMBER = 2000
 UPPERCASE_COUNTS_QUERY = (
     "select count(*) filter (where number <= %s), count(*) from catalogue where text <> lower(text)"
 )
+TOLERANCE_MB = 0.5
+"""A grader's clone may differ a little from the one whose sizes a learner typed in."""
 TABLE_MB_QUERY = "select pg_table_size('catalogue') / 1e6::float8"
 
 _CREATE_CLONE = (
     restore_cluster_code("library-try", 'RestoreType="copy-on-write", UseLatestRestorableTime=True')
-    + "clone.add()\n"
+    + "clone.add_instance()\n"
 )
-_EXPORT_CLONE_HOST = 'os.environ["TRY"] = clone.about()["Endpoint"]\n'
 _UPPERCASE_SQL = "update catalogue set text = upper(text) where number <= 2000"
-_MEASURE_FRESH, _MEASURE_CHANGED = "fresh = size(clone)\n", "changed = size(clone)\n"
+_MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volume_mb(clone)\n"
 
 
 @exercise(
     "12.5",
-    "Rewrite a tenth",
+    "Update a clone",
     needs=(),
     leaves="",
     hints=[
         "You create a clone with the same call as a restore. The order matters: clone, measure, update, measure.",
-        "The update goes to the clone, with `clone.ask(...)`, not to `$WRITER`.",
+        "The update goes to the clone, with `clone.query(...)`, not to `library`.",
         "Nearly all of it:\n"
         "rds.restore_db_cluster_to_point_in_time(\n"
         '    DBClusterIdentifier="library-try", SourceDBClusterIdentifier="library",\n'
         "    RestoreType=..., UseLatestRestorableTime=True)\n"
-        "clone.add()\n"
-        "fresh = size(clone)\n"
-        "... the update on the clone, and `size` once more",
+        "clone.add_instance()\n"
+        "fresh = volume_mb(clone)\n"
+        "... the update on the clone, and `volume_mb` once more",
     ],
     wrong={
         "on-the-original": Wrong(
-            _CREATE_CLONE + _MEASURE_FRESH + psql_code("WRITER", _UPPERCASE_SQL) + _MEASURE_CHANGED,
-            "`$WRITER` leads to the library itself, and now its readers see a catalog in uppercase. Fix that with "
-            "`lower(text)`, and send the update to the clone's endpoint.",
-            psql_code("WRITER", "update catalogue set text = lower(text) where number <= 2000")
+            _CREATE_CLONE + _MEASURE_FRESH + query_code("library", _UPPERCASE_SQL) + _MEASURE_CHANGED,
+            "The update ran on `library`, which is production. Undo it there with "
+            "`lower(text)`, and run it with `clone.query` instead.",
+            query_code("library", "update catalogue set text = lower(text) where number <= 2000")
             + delete_cluster_code("clone"),
         ),
         "full-copy": Wrong(
             restore_cluster_code("library-try", "UseLatestRestorableTime=True")
-            + "clone.add()\n"
+            + "clone.add_instance()\n"
             + _MEASURE_FRESH
-            + _EXPORT_CLONE_HOST
-            + psql_code("TRY", _UPPERCASE_SQL)
+            + query_code("clone", _UPPERCASE_SQL)
             + _MEASURE_CHANGED,
             "This is a full copy: it has its own copy of every page, and you pay for all of them. `RestoreType` makes "
-            "the difference. Remove the cluster, and create it again.",
+            "the difference. Delete the cluster, and create it again.",
             delete_cluster_code("clone"),
         ),
         "too-much": Wrong(
             _CREATE_CLONE
             + _MEASURE_FRESH
-            + _EXPORT_CLONE_HOST
-            + psql_code("TRY", "update catalogue set text = upper(text)")
-            + psql_code("TRY", "update catalogue set text = lower(text) where number > 2000")
+            + query_code("clone", "update catalogue set text = upper(text)")
+            + query_code("clone", "update catalogue set text = lower(text) where number > 2000")
             + _MEASURE_CHANGED,
-            "The right texts are in uppercase now, but every row was rewritten on the way, so the clone has a copy of "
-            "every page. Remove it with `clone.delete()`, create another one, and only touch the texts up to 2000.",
+            "The right rows are in uppercase, but the clone has grown far more than this update needs. "
+            "Delete it with `clone.delete()`, create another one, and update only the rows up to 2000, once.",
+            delete_cluster_code("clone"),
+        ),
+        "constant": Wrong(
+            _CREATE_CLONE + query_code("clone", _UPPERCASE_SQL) + "fresh, changed = 4, 9\n",
+            "Both numbers have to come from `volume_mb(clone)`. To measure the size before the update, delete the "
+            "clone with `clone.delete()`, and create another one.",
             delete_cluster_code("clone"),
         ),
         "not-measured-apart": Wrong(
-            _CREATE_CLONE
-            + _EXPORT_CLONE_HOST
-            + psql_code("TRY", _UPPERCASE_SQL)
-            + _MEASURE_FRESH
-            + _MEASURE_CHANGED,
-            "You measured both after the update, so there's nothing to compare. Remove the clone with "
+            _CREATE_CLONE + query_code("clone", _UPPERCASE_SQL) + _MEASURE_FRESH + _MEASURE_CHANGED,
+            "The update has to come between the two measurements. Delete the clone with "
             "`clone.delete()`, create another one, and measure it before you write.",
             delete_cluster_code("clone"),
         ),
@@ -81,7 +89,7 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = size(clone)\n", "changed = size(clon
         "abc",
         "a",
         "Nothing is copied at first. A page is copied when one of the two changes it [11.8].",
-        tempting="**b**. A copy is as large as the original, everywhere else.",
+        tempting="**b**. A copy is usually as large as the original.",
         ask="What would you try out, if a copy of production cost next to nothing?",
         question="You clone the cluster of a library. What will CloudWatch report for the size of the clone's "
         "volume, before anyone writes to it?",
@@ -94,7 +102,7 @@ def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
     if changed_in_source:
         raise Mistake(
             "on-the-original",
-            f"In `library`, {changed_in_source} texts are in uppercase.",
+            f"In `library`, {changed_in_source} rows are in uppercase.",
             f"Only `{CLONE_CLUSTER}` has changed.",
         )
     ((table_mb,),) = query_writer(region, library, TABLE_MB_QUERY)
@@ -102,13 +110,14 @@ def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
         # The lesson deletes the clone later, so only the measurements are left to check.
         fresh, changed = read_number(evidence, "fresh"), read_number(evidence, "changed")
         if fresh < table_mb / 2 and table_mb / 40 <= changed - fresh < table_mb / 2:
+            _require_reported(region, library, fresh, changed)
             return Passed(
                 f"The clone is gone. It used {fresh:g} MB at first, and {changed:g} MB after the update."
             )
     clone = require_cluster(
         region,
         CLONE_CLUSTER,
-        f"Create it with `restore_db_cluster_to_point_in_time`, as `{CLONE_CLUSTER}`. Did you already remove it?",
+        f"Create it with `restore_db_cluster_to_point_in_time`, as `{CLONE_CLUSTER}`.",
     )
     if not clone.get("CloneGroupId") or clone["CloneGroupId"] != library.get("CloneGroupId"):
         raise Mistake(
@@ -120,10 +129,10 @@ def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
     if (uppercase_in_range, uppercase) != (LAST_CHANGED_NUMBER, LAST_CHANGED_NUMBER):
         raise Mistake(
             "other-books",
-            f"On `{CLONE_CLUSTER}`, {uppercase} texts are in uppercase, {uppercase_in_range} of them up to "
+            f"On `{CLONE_CLUSTER}`, {uppercase} rows are in uppercase, {uppercase_in_range} of them up to "
             f"number {LAST_CHANGED_NUMBER}.",
             f"All of them up to {LAST_CHANGED_NUMBER}, and no others.",
-            "What does your `where` say? You can always delete the clone and create it again.",
+            "Run the update from the task on the clone. To start over, delete the clone and create it again.",
         )
     fresh, changed = read_number(evidence, "fresh"), read_number(evidence, "changed")
     if changed - fresh < table_mb / 40:
@@ -136,9 +145,22 @@ def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "too-much",
             f"The clone used {fresh:g} MB, and {changed:g} MB after the update. The whole table is {table_mb:.0f} MB.",
-            "A tenth of the texts are rewritten, and no more.",
+            "Only 10% of the rows are updated.",
         )
+    _require_reported(region, library, fresh, changed)
     return Passed(
         f"The clone used {fresh:g} MB of its own at first, and {changed:g} MB after the update. The whole table is "
         f"{table_mb:.0f} MB. In `library`, nothing has changed."
     )
+
+
+def _require_reported(region: RegionView, library: Document, *sizes_mb: float) -> None:
+    """Raise Mistake `constant` unless CloudWatch has reported each of the sizes for the clone."""
+    points = region.metric(CLONE_CLUSTER, "VolumeBytesUsed", library["ClusterCreateTime"])
+    for size_mb in sizes_mb:
+        if not any(abs(value / 1e6 - size_mb) <= TOLERANCE_MB for _, value in points):
+            raise Mistake(
+                "constant",
+                f"CloudWatch never reported {size_mb:g} MB for `{CLONE_CLUSTER}`.",
+                "Two measurements of the clone.",
+            )

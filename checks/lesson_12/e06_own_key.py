@@ -26,13 +26,13 @@ def _restore_snapshot_code(key_argument: str) -> str:
         + "rds.restore_db_cluster_from_snapshot(\n"
         + f'    DBClusterIdentifier="library-own", SnapshotIdentifier="library-move", {key_argument}\n'
         + '    Engine="aurora-postgresql",\n'
-        + ")\nmoved.add()\n"
+        + ")\nmoved.add_instance()\n"
     )
 
 
 @exercise(
     "12.6",
-    "Move to a key of your own",
+    "Move to a customer managed key",
     needs=("12.1", "12.2"),
     hints=[
         "Three calls: a snapshot, a restore from it, and an instance. The key goes into one of them.",
@@ -42,23 +42,23 @@ def _restore_snapshot_code(key_argument: str) -> str:
         'rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier="library-move")\n'
         "rds.restore_db_cluster_from_snapshot(\n"
         '    DBClusterIdentifier="library-own", SnapshotIdentifier=..., Engine="aurora-postgresql", KmsKeyId=...)\n'
-        "moved.add()",
+        "moved.add_instance()",
     ],
     wrong={
         "no-cluster": Wrong(
             'rds.modify_db_cluster(DBClusterIdentifier="library", KmsKeyId=key)\n',
-            "`modify_db_cluster` has no such parameter: a cluster's key is fixed when it's created [11.13]. So you "
-            "need a new cluster, from a snapshot.",
+            "A cluster's key is fixed when it's created [11.13], so you need a new cluster. Restore a snapshot of "
+            "`library` as `library-own`.",
         ),
         "still-awss-key": Wrong(
             _restore_snapshot_code(""),
-            "A restore keeps the source's encryption, unless you name a key. Remove the cluster with "
+            "A restore keeps the source's encryption, unless you name a key. Delete the cluster with "
             "`moved.delete()`, and restore the same snapshot with `KmsKeyId=key`.",
             delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
         "managed-key": Wrong(
             _restore_snapshot_code('KmsKeyId="alias/aws/rds", '),
-            "`alias/aws/rds` is a key in your account that AWS manages, so the library can't turn it off. Remove the "
+            "`alias/aws/rds` is a key in your account that AWS manages, so the library can't disable it. Delete the "
             "cluster, and restore the same snapshot with `KmsKeyId=key`.",
             delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
@@ -69,9 +69,9 @@ def _restore_snapshot_code(key_argument: str) -> str:
         "b",
         "You can't change or add a key in place. But you can restore a snapshot under another key [11.13].",
         tempting="**a**. There's a call to modify a cluster, so why not this?",
-        ask="What has to happen to the old copies, if you change the key for a reason?",
+        ask="What has to happen to the old copies, if you change the key because it was compromised?",
         question="The cluster `library` is encrypted with a key that AWS owns. How does it get a key that you "
-        "can turn off yourself?",
+        "can disable?",
     ),
 )
 def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed:
@@ -88,7 +88,7 @@ def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed
             "fewer-loans",
             f"`{CUSTOMER_KEY_CLUSTER}` has {format_loan_range(loans)}.",
             f"The {TOTAL_LOANS} loans from `{LIBRARY}`.",
-            "Is it a snapshot of `library`, taken after 12.2?",
+            "Finish 12.2 first. Then take a new snapshot of `library`, and restore that one.",
         )
     return Passed(
         f"`{CUSTOMER_KEY_CLUSTER}` is encrypted with your key ({cluster['StorageEncryptionType']}), and has "
@@ -112,6 +112,6 @@ def _require_learner_key(cluster: Document, evidence: Evidence) -> None:
             "other-key",
             seen,
             f"{expected} It holds {key}.",
-            "Did you run the cell with `kms.create_key` twice? Delete the cluster, and restore it under the newest "
-            "key.",
+            "Each run of `kms.create_key` creates a different key. Delete the cluster, and restore it with the key "
+            "that `key` holds now.",
         )

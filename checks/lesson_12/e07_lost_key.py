@@ -7,42 +7,44 @@ from .common import CUSTOMER_KEY_CLUSTER, format_loan_range, loan_times
 INACCESSIBLE_STATUS = "inaccessible-encryption-credentials"
 
 _DISABLE_KEY = "kms.disable_key(KeyId=key)\n"
-_WAIT_UNTIL_INACCESSIBLE = 'moved.becomes("inaccessible")\n'
+_WAIT_UNTIL_INACCESSIBLE = 'moved.wait_for_status("inaccessible")\n'
 _ENABLE_KEY = "kms.enable_key(KeyId=key)\n"
-_START_CLUSTER = 'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes("available")\n'
+_START_CLUSTER = (
+    'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved.wait_for_status("available")\n'
+)
 
 
 @exercise(
     "12.7",
-    "Lose it, and come back",
+    "Disable the key, and recover",
     needs=("12.6",),
     leaves="",
     hints=[
         "Two calls to KMS, and one to RDS. Look at the status after each one.",
-        'After `kms.disable_key`, wait with `moved.becomes("inaccessible")`. To come back, the cluster needs '
-        "its key, and then someone to start it.",
+        'After `kms.disable_key`, wait with `moved.wait_for_status("inaccessible")`. To recover, enable the '
+        "key, and then start the cluster.",
         "Nearly all of it:\n"
         "kms.disable_key(KeyId=key)\n"
         "... wait until it is inaccessible\n"
         "kms.enable_key(KeyId=key)\n"
         "rds.start_db_cluster(DBClusterIdentifier=...)\n"
-        'moved.becomes("available")',
+        'moved.wait_for_status("available")',
     ],
     wrong={
         "never-lost": Wrong(
-            'rds.stop_db_cluster(DBClusterIdentifier="library-own")\nmoved.becomes("stopped")\n'
+            'rds.stop_db_cluster(DBClusterIdentifier="library-own")\nmoved.wait_for_status("stopped")\n'
             + _START_CLUSTER,
-            "As far as the cluster knows, its key was never gone. Turn the key off, and wait until the cluster is "
-            "inaccessible before you turn it on again. (Stopping the cluster is something else.)",
+            "The cluster never noticed a disabled key. Disable the key, and wait until the cluster is "
+            "inaccessible before you enable it again.",
         ),
         "key-still-off": Wrong(
             _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE,
-            "The key is still turned off, so nobody can read the volume. Enable it, then start the cluster.",
+            "The key is still disabled, so nobody can read the volume. Enable it, then start the cluster.",
             _ENABLE_KEY + _START_CLUSTER,
         ),
         "not-started": Wrong(
             _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE + _ENABLE_KEY,
-            "The key is back, but a cluster that's down doesn't start on its own: use `rds.start_db_cluster`.",
+            "The key is enabled, but an inaccessible cluster doesn't start on its own: use `rds.start_db_cluster`.",
             _START_CLUSTER,
         ),
     },
@@ -53,8 +55,8 @@ _START_CLUSTER = 'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved
         "back on its own.",
         tempting="**b**. The key is back, so the cluster should be, too.",
         ask="Would you notice that a key is gone before the database does?",
-        question="A cluster is encrypted with a key of your own. Someone turns that key off, and turns it "
-        "back on an hour later. Nobody touches the database. What state is the cluster in by then?",
+        question="A cluster is encrypted with a customer managed key. Someone disables the key, and enables "
+        "it again later that day. Nobody touches the database. What state is the cluster in by then?",
     ),
 )
 def check_disabled_key_recovery(region: RegionView, _evidence: Evidence) -> Passed:
@@ -78,12 +80,12 @@ def check_disabled_key_recovery(region: RegionView, _evidence: Evidence) -> Pass
     if not key_event_times:
         raise Mistake(
             "never-lost",
-            f"`{CUSTOMER_KEY_CLUSTER}` is {status}, and its event log doesn't mention a lost key.",
-            "A cluster that lost its key, and is back.",
+            f"`{CUSTOMER_KEY_CLUSTER}` is {status}, and its event log doesn't mention a disabled key.",
+            "A cluster that was inaccessible, and is available again.",
         )
     require_writer(cluster)
     loans = loan_times(region, cluster)
     return Passed(
-        f"The key was gone at {key_event_times[-1]:%H:%M:%S}. `{CUSTOMER_KEY_CLUSTER}` is back, with "
+        f"The last key event was at {key_event_times[-1]:%H:%M:%S}. `{CUSTOMER_KEY_CLUSTER}` is available, with "
         f"{format_loan_range(loans)}."
     )

@@ -11,7 +11,7 @@ _DELETE_BRANCH = (
     'rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")\n'
 )
 _RECREATE_ADVICE = (
-    "You can't change how long a branch lives once it exists. Delete it with "
+    "You can't change the lifetime of an existing branch. Delete it with "
     '`rds.delete_branch(BranchName="pr-7", DBClusterIdentifier="library")`, wait until it\'s gone '
     '(`rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")`), and create it again'
 )
@@ -26,7 +26,7 @@ def _create_branch_code(extra_arguments: str) -> str:
 
 @exercise(
     "12.8",
-    "A branch for pull request 7",
+    "Create a branch",
     needs=("12.1",),
     hints=[
         "Two calls: one creates the branch, and the other waits for it.",
@@ -38,7 +38,7 @@ def _create_branch_code(extra_arguments: str) -> str:
     wrong={
         "a-day": Wrong(
             _create_branch_code(""),
-            f"Unless you say otherwise, a branch lives for 24 hours [17.2]. {_RECREATE_ADVICE}, with `TtlSeconds`.",
+            f"By default, a branch expires after 24 hours [17.2]. {_RECREATE_ADVICE}, with `TtlSeconds`.",
             _DELETE_BRANCH,
         ),
         "other-life": Wrong(
@@ -48,7 +48,7 @@ def _create_branch_code(extra_arguments: str) -> str:
         ),
         "a-clone": Wrong(
             restore_cluster_code("pr-7", 'RestoreType="copy-on-write", UseLatestRestorableTime=True'),
-            'That\'s a clone. Nobody deletes it for you. Remove it with `lab.cluster("pr-7").delete()`, and call '
+            'That\'s a cluster, which never expires. Delete it with `lab.cluster("pr-7").delete()`, and call '
             "`rds.create_branch`.",
             delete_cluster_code('lab.cluster("pr-7")'),
         ),
@@ -69,18 +69,18 @@ def check_branch_ttl(region: RegionView, _evidence: Evidence) -> Passed:
     require_cluster(region, LIBRARY)
     if BRANCH not in region.branches(LIBRARY) and region.cluster(BRANCH):
         raise Mistake(
-            "a-clone", f"`{BRANCH}` is a DB cluster of its own.", f"A branch `{BRANCH}` of `{LIBRARY}`."
+            "a-clone", f"`{BRANCH}` is a DB cluster, not a branch.", f"A branch `{BRANCH}` of `{LIBRARY}`."
         )
     branch = require_branch(region)
     ttl_seconds = branch["TtlSeconds"]
     if ttl_seconds != TTL_DAYS * DAY_SECONDS:
         raise Mistake(
             "a-day" if ttl_seconds == DAY_SECONDS else "other-life",
-            f"`{BRANCH}` lives for {ttl_seconds:,} seconds, which is {ttl_seconds / DAY_SECONDS:.3g} days.",
+            f"`{BRANCH}` expires after {ttl_seconds:,} seconds, which is {ttl_seconds / DAY_SECONDS:.3g} days.",
             f"{TTL_DAYS} days.",
         )
     hours = (branch["BranchExpiryTime"] - branch["BranchCreateTime"]).total_seconds() / 3600
     return Passed(
-        f"`{BRANCH}` has an endpoint of its own, and all the data that `{LIBRARY}` had when you created it. It "
-        f"deletes itself after {TTL_DAYS} days: on the lab's clock, that's {hours:.1f} hours from now."
+        f"`{BRANCH}` has its own endpoint, and the data that `{LIBRARY}` had when you created it. It expires after "
+        f"{TTL_DAYS} days on the lab's clock, which is {hours:.1f} hours of real time."
     )

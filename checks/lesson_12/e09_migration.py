@@ -2,58 +2,57 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exerci
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..common import require_cluster
-from .common import BRANCH, LIBRARY, LOGIN, psql_code, query_writer, require_branch
+from .common import BRANCH, LIBRARY, LOGIN, query_code, query_writer, require_branch
 
 _CREATE_TITLES = "create table titles (title text primary key)"
 _INSERT_TITLES = "insert into titles select distinct book from loans"
-_DROP_TITLES = psql_code("BRANCH", "drop table if exists titles")
+
+
+def _branch_code(statement: str) -> str:
+    return f'lab.query(BRANCH, "{statement}")\n'
+
+
+_DROP_TITLES = _branch_code("drop table if exists titles")
 
 
 @exercise(
     "12.9",
-    "Correct the migration",
+    "Fix the migration",
     needs=("12.1", "12.8"),
     hints=[
-        "What does the error message say about the title that it names?",
-        "`titles` takes each title once, but `loans` has one row for each loan. Which word in a `select` removes "
-        "duplicates?",
-        "Nearly all of it:\n"
-        '!psql -h "$BRANCH" -c "create table titles (title text primary key); insert into titles select ... book '
-        'from loans"',
+        "What does the error say about the title that it names?",
+        "`titles` allows each title once, but `loans` has one row for each loan. Which keyword removes duplicates "
+        "from a `select`?",
+        "Nearly all of it: `insert into titles select ... book from loans`",
     ],
     wrong={
         "on-the-original": Wrong(
-            psql_code("WRITER", f"{_CREATE_TITLES}; {_INSERT_TITLES}"),
-            "`$WRITER` leads to the library itself, and the pull request isn't merged yet. Drop the table there (`drop "
-            "table titles`), and run the migration on `$BRANCH`.",
-            psql_code("WRITER", "drop table titles"),
+            query_code("library", f"{_CREATE_TITLES}; {_INSERT_TITLES}"),
+            "The migration ran in production, before the pull request was merged. Run `drop table titles` on "
+            "`library`, and run the migration with `lab.query(BRANCH, ...)`.",
+            query_code("library", "drop table titles"),
         ),
         "other-data": Wrong(
-            psql_code(
-                "BRANCH", "delete from loans a using loans b where a.book = b.book and a.number > b.number"
-            )
-            + '!psql -q -h "$BRANCH" -c "$MIGRATION"\n',
-            "The migration works now, but only because you deleted loans on the branch. In production, they'd still be "
-            "there. Put them back, drop `titles`, and change the migration instead.",
-            psql_code("BRANCH", "drop table titles; truncate loans")
-            + '!psql -h "$WRITER" -c "copy loans to stdout" | psql -h "$BRANCH" -c "copy loans from stdin"\n',
+            _branch_code(
+                "create table saved as table loans; "
+                "delete from loans a using loans b where a.book = b.book and a.number > b.number"
+            ),
+            "The branch no longer has production's loans, so a test there proves nothing. Delete the branch, create "
+            "it again, and change the migration instead of the data.",
+            _branch_code("truncate loans; insert into loans table saved; drop table saved"),
         ),
         "missing-titles": Wrong(
-            psql_code("BRANCH", f"{_CREATE_TITLES}; insert into titles select min(book) from loans"),
-            "It's not enough that the migration runs: the table should have every title. Drop it, and remove only the "
-            "duplicates.",
+            _branch_code(f"{_CREATE_TITLES}; insert into titles select min(book) from loans"),
+            "The migration runs, but the table has to have every title. Leave out only the duplicates.",
             _DROP_TITLES,
         ),
         "written-out": Wrong(
-            psql_code(
-                "BRANCH",
+            _branch_code(
                 f"{_CREATE_TITLES}; insert into titles select 'Encyclopedia, volume ' || n from "
-                "generate_series(1, 40) n",
+                "generate_series(0, 40) n"
             ),
-            (
-                "You've written out the titles yourself, but production will have different ones. Drop the table, "
-                "and let the migration read them from `loans`."
-            ),
+            "Production will have different titles by the time the migration runs, so it has to read them from "
+            "`loans`.",
             _DROP_TITLES,
         ),
     },
@@ -85,8 +84,8 @@ def check_migration_on_branch(region: RegionView, _evidence: Evidence) -> Passed
             "no-titles",
             f"`{BRANCH}` says: {error}.",
             expected,
-            "The migration hasn't worked on the branch yet. What does psql say? If it can't find the host, "
-            "run the cell above once more: it puts the branch's endpoint into `BRANCH`.",
+            "The migration hasn't succeeded on the branch yet. Read the error in your answer cell. The cell above it "
+            "sets `BRANCH`, so run that first.",
         ) from error
     if title_rows > distinct_titles:
         raise Mistake(
@@ -111,6 +110,6 @@ def check_migration_on_branch(region: RegionView, _evidence: Evidence) -> Passed
             "The titles that `loans` has.",
         )
     return Passed(
-        f"`titles` has all {loan_titles} titles, from {branch_loans} loans. `{LIBRARY}` never noticed: now the "
-        "pull request can be merged."
+        f"`titles` has all {loan_titles} titles, from {branch_loans} loans. `{LIBRARY}` is unchanged, and the "
+        "pull request is ready to merge."
     )

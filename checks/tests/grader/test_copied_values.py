@@ -175,11 +175,11 @@ def answer_with_time(seconds: int) -> Callable[[str], str]:
     """Return an answer that restores to the audit row's time, rounded down, plus `seconds`."""
 
     def answer(printed: str) -> str:
-        match = re.search(r"(\S+ \S+)\.\d+\+00 \| Pat", printed)
+        match = re.search(r"(\S+ \S+)\.\d+\+00:00 \| Pat", printed)
         assert match
         moment = datetime.fromisoformat(match[1]) + timedelta(seconds=seconds)
         call = f'"library-friday", SourceDBClusterIdentifier="library", RestoreToTime="{moment}+00:00"'
-        return f"rds.restore_db_cluster_to_point_in_time(DBClusterIdentifier={call})\nfriday.add()"
+        return f"rds.restore_db_cluster_to_point_in_time(DBClusterIdentifier={call})\nfriday.add_instance()"
 
     return answer
 

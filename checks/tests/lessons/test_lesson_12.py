@@ -1,8 +1,10 @@
-"""Tests the GitHub Actions workflow that lesson 12 shows."""
+"""Tests the GitHub Actions workflow that lesson 12 shows, and the check of its branch."""
 
 from __future__ import annotations
 
 import re
+from types import SimpleNamespace
+from typing import Any
 from unittest.mock import create_autospec
 
 import boto3
@@ -10,6 +12,7 @@ import pytest
 import yaml
 from botocore.stub import Stubber
 
+from aurora_lab.course.exercises import Mistake, Pending, load_lesson
 from aurora_lab.course.places import find_places
 
 
@@ -45,3 +48,15 @@ def test_workflow_creates_branch_on_pr_open_and_deletes_on_close(
         stub.add_response(operation, {}, {"BranchName": "pr-7", cluster: "library"})
         exec(workflow_script(action), {})
         stub.assert_no_pending_responses()
+
+
+@pytest.mark.parametrize(("status", "is_pending"), [("creating", True), ("deleting", False)])
+def test_branch_check_waits_only_for_a_branch_that_can_become_available(
+    status: str, is_pending: bool
+) -> None:
+    region: Any = SimpleNamespace(
+        cluster=lambda name: {"DBClusterIdentifier": name}, branches=lambda _: {"pr-7": {"Status": status}}
+    )
+    with pytest.raises(Mistake) as raised:
+        load_lesson(find_places().checks_path("12"))["12.8"].check(region, {})
+    assert isinstance(raised.value, Pending) == is_pending
