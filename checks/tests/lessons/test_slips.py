@@ -1,6 +1,7 @@
 """Tests how checks treat slips, which are small errors in a correct answer.
 
-A check must accept the answer or name the slip. `support/plugins/slips.py` tries each slip on every exercise.
+A check must accept the answer or name the slip. It must refuse constants.
+`support/plugins/slips.py` tries each slip on every exercise.
 """
 
 from __future__ import annotations
@@ -43,6 +44,8 @@ SECOND_RUN_MISTAKES = {
     "08.6": {"other-answer"},
 }
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
+OPTIONAL_VARIABLES: set[str] = set()
+"""Exercises that are decided by the region's state. Their variables only make the card more specific."""
 
 SlipVerdicts = Callable[[str], list[dict[str, Any]]]
 
@@ -146,6 +149,8 @@ def test_slips_pass_or_get_accurate_mistake(slip_verdicts: SlipVerdicts, lesson:
 
 def is_accurate(verdict: dict[str, Any]) -> bool:
     exercise, name = verdict["exercise"], verdict["name"]
+    if verdict["slip"] in slips.CONSTANT_SLIPS:
+        return exercise in OPTIONAL_VARIABLES if verdict["passed"] else name != CHECK_CRASHED
     if verdict["passed"]:
         return True
     if verdict["slip"] == slips.CLUSTER_RENAMED:

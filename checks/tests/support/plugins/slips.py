@@ -89,6 +89,25 @@ FORMAT_SLIPS: dict[str, tuple[Callable[[Any], bool], Callable[[Any], Any]]] = {
 """Correct values in another format. Each has a predicate for the values it applies to, and a conversion."""
 
 
+def replace_values(value: Any, constant: int) -> Any:
+    """Return a value of the same shape, with the constant in place of every number and string."""
+    if isinstance(value, dict):
+        return {key: replace_values(item, constant) for key, item in value.items()}
+    if isinstance(value, list):
+        return [replace_values(item, constant) for item in value]
+    return constant if is_number(value) else str(constant) if isinstance(value, str) else value
+
+
+CONSTANT_SLIPS: dict[str, Callable[[Any], Any]] = {
+    "every value is 0": lambda value: replace_values(value, 0),
+    "every value is 42": lambda value: replace_values(value, 42),
+    "the variables are left empty": lambda value: (
+        type(value)() if isinstance(value, str | list | dict) else None
+    ),
+}
+"""Answers that skip the work: each converts all of an exercise's variables. No check may pass them."""
+
+
 class RenamedClustersView(RegionView):
     """A view of the region as if all its clusters had been renamed."""
 
@@ -111,6 +130,10 @@ def try_slips(item: ExerciseItem) -> Iterator[tuple[str, str, Verdict]]:
         for slip, (applies_to, convert) in FORMAT_SLIPS.items():
             if applies_to(value):
                 yield slip, name, run_check(exercise, view, {**evidence, name: convert(value)})
+    for slip, convert in CONSTANT_SLIPS.items():
+        constants = {name: convert(value) for name, value in evidence.items()}
+        if constants != evidence:
+            yield slip, "", run_check(exercise, view, constants)
     yield (
         CLUSTER_RENAMED,
         "",
