@@ -1,0 +1,73 @@
+"""Tests what this course's lessons have in common, beyond the rules that `aurora-lab build` enforces for any lesson."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from aurora_lab.cli.authoring.outline import (
+    COMMANDS_HEADING,
+    SUMMARY_HEADING,
+    find_first_picture,
+    read_section,
+    read_steps,
+)
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.lesson_source import OPTIONAL_HEADING, REAL_AWS
+from aurora_lab.course.places import find_places
+from aurora_lab.course.scenarios.old_names import RENAMED_METHODS
+from support.course.lesson_sources import load_source
+
+PLACES = find_places()
+SHELL_ESCAPE = re.compile(r"^\s*(?:\w+ = )?!\w.*", re.MULTILINE)
+ADVANCED_PYTHON = re.compile(r"\blambda\b|\bpartial\(|\*\*[A-Za-z_{]")
+OLD_METHOD = re.compile(rf"\.(?:{'|'.join(RENAMED_METHODS.keys() - {'add', 'remove'})}|wait_for|later|mend)\(")
+LAST_BASIC_LESSON = "09"
+
+pytestmark = [pytest.mark.house, pytest.mark.parametrize("number", PLACES.lesson_numbers())]
+
+
+def read_code(number: str, *, with_extras: bool) -> str:
+    """Return the lesson's Python cells, except those for real AWS."""
+    cells, is_optional = [], False
+    for cell in load_source(number).cells:
+        if cell.kind == "markdown":
+            headings = re.findall(r"^## (.*)", cell.source, re.MULTILINE)
+            is_optional = OPTIONAL_HEADING in headings[-1] if headings else is_optional
+        elif cell.role != REAL_AWS and not cell.source.startswith("%%") and (with_extras or not is_optional):
+            cells.append(cell.source)
+    return "\n".join(cells)
+
+
+def test_exercises_are_in_order_and_their_minutes_fit_the_lesson(number: str) -> None:
+    source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
+    steps = list(read_steps(source, lesson))
+    assert [step.exercise.id for step in steps] == list(lesson.exercises)
+    assert [step.exercise.id for step in steps if not step.minutes] == []
+    assert sum(step.minutes for step in steps if not step.is_optional) <= source.front_matter.minutes
+
+
+def test_lesson_has_a_picture_a_summary_and_commands_for_work(number: str) -> None:
+    source = load_source(number)
+    assert find_first_picture(source)
+    assert read_section(source, SUMMARY_HEADING)
+    assert "```" in read_section(source, COMMANDS_HEADING)
+
+
+def test_lesson_uses_no_shell_escapes_or_old_names_and_begins_with_simple_python(number: str) -> None:
+    code = read_code(number, with_extras=True)
+    assert SHELL_ESCAPE.findall(code) + OLD_METHOD.findall(code) == []
+    if number <= LAST_BASIC_LESSON:
+        assert ADVANCED_PYTHON.findall(read_code(number, with_extras=False)) == []
+
+
+def test_no_given_cell_contains_a_solution(number: str) -> None:
+    source = load_source(number)
+    seen = ""
+    steps = {step.exercise.id: step for step in read_steps(source, load_lesson(PLACES.checks_path(number)))}
+    for cell in source.cells:
+        if cell.role == "given" and cell.kind == "code":
+            seen += "".join(cell.source.split())
+        elif cell.role == "answer":
+            assert "".join(steps[cell.exercise].solution.split()) not in seen, cell.exercise
