@@ -23,10 +23,10 @@
 # ![The console, the AWS CLI and boto3 all call the RDS API, which manages the cluster. psql connects to the cluster's
 # endpoints](attachment:19_one_api.png)
 #
-# The **console** is AWS's website for managing your resources. It calls the same API as the CLI and boto3 did in
-# lesson 00. In this lesson, you run a museum's ticket database by clicking, and see the commands behind each click.
+# The **console** is AWS's website for managing your resources. It calls the same API as boto3 did in lesson 00, and as
+# the **AWS CLI**, AWS's command-line tool, does. In this lesson, you run a museum's ticket database by clicking, and see the commands behind each click.
 #
-# Run the next cell. It sets the login for psql, and opens the lab's console beside this notebook. If you close the
+# Run the next cell. It sets the login for **psql**, PostgreSQL's command-line client, and opens the lab's console beside this notebook. If you close the
 # console, the **Console** button in the toolbar brings it back.
 
 # %% [markdown] tags=["instructor"]
@@ -50,7 +50,7 @@ lab.console()
 # %% [markdown]
 # ## 1 · Create a cluster
 #
-# **Predict.** In lesson 00, `aws rds create-db-cluster` created a cluster without instances. What does the console's
+# **Predict.** In lesson 00, `create_db_cluster` created a cluster without instances. What does the console's
 # form create?
 #
 # - **a** the same: an empty cluster
@@ -77,7 +77,8 @@ lab.predict("19.1", choice)
 # | Master username | `postgres` |
 # | Master password, twice | `open-daily-19` |
 #
-# A grader sees only this notebook, so **record each action** here:
+# A grader sees only this notebook, so **record each action** here. (A cell that starts with `%%bash` runs commands as a
+# terminal does.)
 #
 # 1. Click the answer cell below.
 # 2. In the console's green banner, click **Show as code**, and then **Insert into notebook**. (If the banner is gone,
@@ -133,24 +134,28 @@ lab.predict("19.2", choice)
 #
 # aws rds delete-db-cluster --db-cluster-identifier from-cli --skip-final-snapshot > /dev/null
 
+# %%
+lab.reveal("19.2")
+
 # %% [markdown]
 # The CLI's cluster keeps backups for only one day [11.1]. It also accepts **Extended Support**, a fee for running an
 # old engine version, which the console declines [1.31]. So when you turn clicks into a script, copy the options, too.
 #
 # Now find out where to connect. In the console, click the name `museum`. The **Connectivity & security** tab lists the
-# cluster's endpoints. The next cell gets the same host names from the API, and stores them in `$WRITER` and `$READER`.
+# cluster's endpoints. The one of type **Writer** is the cluster endpoint. The next cell gets the same host names from
+# the API, and stores them in `$WRITER` and `$READER`.
 
 # %%
 cluster = rds.describe_db_clusters(DBClusterIdentifier="museum")["DBClusters"][0]
 os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
 os.environ.update(PGUSER=cluster["MasterUsername"], PGPORT=str(cluster["Port"]))
-print("writer endpoint:", cluster["Endpoint"])
+print("cluster endpoint:", cluster["Endpoint"])
 print("reader endpoint:", cluster["ReaderEndpoint"])
 
 # %% [markdown]
 # ### 19.2 Connect with psql
 #
-# Sell the first tickets. In the answer cell, run these two statements through the writer endpoint. For each one, type
+# Sell the first tickets. In the answer cell, run these two statements through the cluster endpoint. For each one, type
 # `psql -h "$WRITER" -c "..."` on a line of its own, with the statement in place of the dots.
 #
 # ```sql
@@ -207,12 +212,12 @@ lab.check("19.3")
 # %% [markdown]
 # ## 4 · Observe the endpoints
 #
-# Open **Live map** in the console, and follow the lines from the writer and reader endpoints. Each instance also has
+# Open **Live map** in the console, and follow the lines from the cluster and reader endpoints. Each instance also has
 # its own endpoint, which the map doesn't show. Ignore the storage nodes; lesson 04 explains them.
 #
 # | endpoint | connects you to | use it for |
 # |---|---|---|
-# | writer endpoint | the current writer [3.1] | everything that writes |
+# | cluster endpoint | the current writer [3.1] | everything that writes |
 # | reader endpoint | a reader, or the writer if there is none [3.11] | queries that only read |
 # | instance endpoint | always the same instance [3.3] | troubleshooting |
 #
@@ -292,7 +297,7 @@ lab.check("19.5")
 # psql -h "$WRITER" -c "select aurora_db_instance_identifier(), count(*) from tickets"
 
 # %% [markdown]
-# The writer endpoint followed the writer, so an application keeps its settings. It does have to reconnect: a failover
+# The cluster endpoint followed the writer, so an application keeps its settings. It does have to reconnect: a failover
 # closes the connections to the old writer [3.19].
 #
 # ## 6 · Modify an instance
@@ -399,7 +404,7 @@ lab.check("19.7")
 # | a final snapshot | proposed | name it or skip it [1.36] |
 
 # %% [markdown]
-# ### Commands for work
+# ## Commands for work
 #
 # These build a cluster named `orders`, and cost money on AWS. They use the default network, and let AWS Secrets
 # Manager keep the password.

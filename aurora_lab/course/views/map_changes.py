@@ -55,7 +55,7 @@ def _cluster_changes(old: LiveState, new: LiveState) -> list[str]:
     old_targets = {route.label: set(route.instances) for route in endpoint_routes(old)}
     for route in endpoint_routes(new):
         if route.label in old_targets and old_targets[route.label] != set(route.instances):
-            clauses.append(f"the {route.label} leads to {route.target_text}")
+            clauses.append(f"the {route.label} points to {route.target_text}")
     return clauses
 
 

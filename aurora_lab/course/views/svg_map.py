@@ -1,7 +1,7 @@
 """Renders the region's live state as an SVG map. It does no I/O.
 
 Color is never the only indicator of a role. A writer has a diamond, a thick outline and a label, a reader has a
-circle, and an RDS standby has a square. Lines are solid for the writer endpoint, dashed for the reader endpoint, and
+circle, and an RDS standby has a square. Lines are solid for the cluster endpoint, dashed for the reader endpoint, and
 dotted for custom endpoints. Text and background use the notebook's theme (JupyterLab's and VS Code's variables).
 Lines have colors of medium lightness, which are visible on light and dark themes.
 """
@@ -213,7 +213,7 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute)
     if len(endpoint.instances) > 1 and len(target) + 2 > chars_that_fit(width - 12, 12):
         target = f"{len(endpoint.instances)} instances"
     return (
-        markup + f"<g><title>{escape(endpoint.label)} leads to {escape(endpoint.target_text)}</title>"
+        markup + f"<g><title>{escape(endpoint.label)} points to {escape(endpoint.target_text)}</title>"
         f"<rect x='{left:g}' y='{PILL_TOP}' width='{width:g}' height='{PILL_HEIGHT}' rx='12' fill='{BACKGROUND_COLOR}' "
         f"stroke='{color}' stroke-width='2'{dashes}/>"
         + svg_text(

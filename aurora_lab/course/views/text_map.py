@@ -36,7 +36,7 @@ def endpoint_routes(cluster: LiveState) -> list[EndpointRoute]:
     """Return a cluster's endpoints, without instance endpoints, whose targets never change."""
     targets = cluster.get("leads_to") or {}
     return [
-        EndpointRoute(WRITER, "writer endpoint", tuple(targets.get(WRITER) or ())),
+        EndpointRoute(WRITER, "cluster endpoint", tuple(targets.get(WRITER) or ())),
         EndpointRoute(READER, "reader endpoint", tuple(targets.get(READER) or ())),
         *(
             EndpointRoute(
@@ -169,7 +169,7 @@ def format_connection(connection: LiveState) -> str:
     labels = {
         ".cluster-ro-": "reader endpoint of ",
         ".cluster-custom-": "custom endpoint ",
-        ".cluster-": "writer endpoint of ",
+        ".cluster-": "cluster endpoint of ",
         ".global-": "global writer endpoint of ",
         ".dsql.": "endpoint of DSQL cluster ",
     }
@@ -234,9 +234,9 @@ def _cluster_lines(cluster: LiveState) -> list[str]:
         lines.append("  no instance")
     for route in endpoint_routes(cluster):
         name = route.label.replace("custom: ", "custom endpoint ")
-        lines.append(f"  the {name} leads to {route.target_text}")
+        lines.append(f"  the {name} points to {route.target_text}")
     if cluster["instances"]:
-        lines.append("  the endpoint of an instance always leads to that instance")
+        lines.append("  the endpoint of an instance always points to that instance")
     if volume := cluster.get("volume"):
         lines.append(f"  cluster volume: {format_volume_health(volume)}")
         lines += [f"    {'; '.join(detail_lines)}"] if (detail_lines := format_volume_details(volume)) else []
@@ -263,7 +263,7 @@ def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
         lines.append(
             f"  {item['id']:<20} {role:<7} {item['az']:<12} {instance_status(item)}, {format_connections_and_lag(item)}"
         )
-        lines.append(f"    its endpoint leads to {', '.join(item.get('leads_to') or ()) or 'nothing'}")
+        lines.append(f"    its endpoint points to {', '.join(item.get('leads_to') or ()) or 'nothing'}")
         lines += [f"    {cause}" for cause in unique_problems([item])]
         if standby := item.get("standby"):
             lines.append(f"    standby in {standby['az']}: {format_standby_state(standby)}, serves nobody")

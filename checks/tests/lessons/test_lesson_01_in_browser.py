@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytes
 EXECUTION_COUNT = re.compile(r"\[\d+\]")
 
 
-WRITER_PATTERN = re.compile(r"the writer endpoint leads to ([\w-]+)")
+WRITER_PATTERN = re.compile(r"the cluster endpoint points to ([\w-]+)")
 
 
 def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request() -> None:
@@ -44,7 +44,7 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
             if cell.role == "check":
                 expect_output(code_cell, f"{cell.exercise}", "passed", "You predicted that.")
             if number == indexes["answer", "01.7"]:
-                before = re.compile(f"the writer endpoint leads to {writers[0]}\\b")
+                before = re.compile(f"the cluster endpoint points to {writers[0]}\\b")
                 expect(earlier_map).not_to_have_attribute("aria-label", before)
                 writers.append(_writer_on_map(earlier_map))
         # Counted last, because JupyterLab adds cells one by one while the browser is idle.

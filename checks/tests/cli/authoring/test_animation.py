@@ -21,8 +21,8 @@ def frame_texts(svg: str) -> list[str]:
 
 def test_animation_shows_writer_change_and_ends_with_card() -> None:
     first, *_, last = frame_texts(animation.render_animation(PLACES))
-    writer = re.search(r"writer endpoint → (\S+)", first)
-    new_writer = re.search(r"writer endpoint → (\S+)", last)
+    writer = re.search(r"cluster endpoint → (\S+)", first)
+    new_writer = re.search(r"cluster endpoint → (\S+)", last)
     assert writer is not None
     assert new_writer is not None
     assert writer[1] != new_writer[1]

@@ -120,7 +120,7 @@ def test_map_shows_zones_and_role_tier_connections_and_lag_of_instances() -> Non
         {"w"},
         {"r1", "r2"},
     ]
-    assert "the reader endpoint leads to r1, r2" in repr(rendered)
+    assert "the reader endpoint points to r1, r2" in repr(rendered)
 
 
 def test_narrow_map_wraps_text_instead_of_truncating_it() -> None:
@@ -156,7 +156,7 @@ def test_failover_moves_endpoint_arrows_and_is_listed_as_change() -> None:
     assert "cluster c is failing-over." in frames.advance(region_state(between), NOW).recent_changes[-1]
     frame = frames.advance(region_state(after), NOW)
     changes = frame.recent_changes[-1].partition(" ")[2]
-    assert changes.startswith("r1 is the writer now; cluster c is available; the writer endpoint leads to r1")
+    assert changes.startswith("r1 is the writer now; cluster c is available; the cluster endpoint points to r1")
     assert [arrow_targets(frame.rendered.svg, "writer"), arrow_targets(frame.rendered.svg, "reader")] == [
         {"r1"},
         {"r2", "w"},
@@ -214,7 +214,7 @@ def test_endpoint_arrows_reach_all_targets_for_up_to_16_instances(count: int) ->
     rendered = render_map(region_state(cluster("w", readers, custom=custom)))
     assert arrow_targets(rendered.svg, "reader") == (set(readers.split()) or {"w"})
     assert arrow_targets(rendered.svg, "custom") == {"w"}
-    assert "the custom endpoint mine leads to w" in repr(rendered)
+    assert "the custom endpoint mine points to w" in repr(rendered)
 
 
 def test_rds_instance_shows_standby_replica_and_endpoint() -> None:
@@ -307,7 +307,7 @@ def test_terminal_map_shows_instances_storage_nodes_and_endpoints(width: int) ->
 @pytest.mark.parametrize(
     ("host", "expected"),
     [
-        ("shop.cluster-abc.us-west-2", "the writer endpoint of shop to shop-1"),
+        ("shop.cluster-abc.us-west-2", "the cluster endpoint of shop to shop-1"),
         ("shop.cluster-ro-abc.us-west-2", "the reader endpoint of shop to shop-1"),
         ("shop-1.abc.us-west-2", "the instance endpoint shop-1 to shop-1"),
         ("shop.proxy-abc.us-west-2", "the proxy shop"),

@@ -57,7 +57,7 @@ def test_map_follows_failover_while_cell_runs_and_is_saved_as_picture(lesson_pag
     # An expanded section stays open while its text changes.
     expect(events.locator("pre")).to_contain_text("Completed failover to DB instance: shop-2")
     expect(events.locator("pre")).to_be_visible()
-    expect(picture).to_have_attribute("aria-label", re.compile("the writer endpoint leads to shop-2"))
+    expect(picture).to_have_attribute("aria-label", re.compile("the cluster endpoint points to shop-2"))
     expect(scratch.locator(".jp-InputPrompt")).to_have_text("[*]:")
 
     # Only the picture is saved, because the widget ends with its kernel. The file is fetched as text: if

@@ -113,11 +113,11 @@ def test_map_updates_while_cell_runs_and_freezes_when_newer_map_opens(
     )
     bundle = frontend.maps()[-1]
     assert {"text/plain", "text/html", WIDGET_VIEW} == set(bundle)
-    assert f"the writer endpoint leads to {writer}" in bundle["text/plain"]
+    assert f"the cluster endpoint points to {writer}" in bundle["text/plain"]
     frontend.wait_until(lambda: map_id in frontend.widget_states, "the map's widget state has arrived")
 
     region.rds.failover_db_cluster(DBClusterIdentifier=cluster)
-    expected = f"the writer endpoint leads to {reader}"
+    expected = f"the cluster endpoint points to {reader}"
     frontend.wait_until(
         lambda: expected in frontend.widget_states[map_id]["words"], "the failover is on the map"
     )
