@@ -7,126 +7,132 @@
 #     title: Hands-on with Aurora MySQL
 #     minutes: 60
 #     objectives:
-#       - bring a dump into Aurora MySQL, without the rights of root
-#       - add a reader, and say why it needs no relay log
-#       - get a client with one long-lived connection through a failover
-#       - rewind a cluster in place, and know what you lose
-#       - read the binlog, and say what it costs
-#     when_late: Leave out part 4 (18.5). Nothing later depends on it.
+#       - import a dump into Aurora MySQL without root privileges
+#       - add a reader, and explain why it doesn't need the binlog
+#       - get a client with a long-lived connection through a failover
+#       - rewind a cluster with Backtrack, and say what you lose
+#     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are extra, beyond the 60 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
 #     name: python3
 # ---
 
-# %% [markdown]
-# ## A school moves in
+# %% [markdown] picture="18_migration.png"
+# ## A school moves to Aurora
 #
-# A school keeps its grades in MySQL, on a server under the stairs. Today you'll move them to **Aurora MySQL**. The SQL
-# and the drivers stay the same. What changes is everything you used to do as root.
+# ![Left: your own MySQL server, with root, my.cnf and a local disk. A dump leads to the right: Aurora MySQL, with a writer
+# and a reader on one volume, a master user, a parameter group and Backtrack](attachment:18_migration.png)
 #
-# The first cell downloads MySQL (60 MB) if the lab doesn't have it yet.
+# A school keeps its grades on its own MySQL server. Today you'll move them to **Aurora MySQL**. The SQL and the drivers
+# stay the same. What changes is everything that you used to do as root.
+#
+# You'll work with the AWS CLI and the `mysql` client, in cells that start with `%%bash`. The first cell sets the password
+# for `mysql`, and downloads MySQL (60 MB) if the lab doesn't have it yet.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 18.1 | 18.2 | 18.3 (extra) | 18.4 | 18.5 | 18.6 | 18.7 (extra) |
+# | exercise | 18.1 | 18.2 | 18.3 | 18.4 | 18.5 | 18.6 | 18.7 |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 6 | 5 | 8 | 4 | 5 | 3 | 5 |
+# | minutes | 11 | 14 | 11 | 11 | 13 | 11 | 11 |
 #
-# Each machine downloads MySQL once. If a whole class would do that at the same time, have them run the first cell the
-# day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.
+# 18.3 and 18.7 are extra, and 18.7 needs 18.3. Each machine downloads MySQL once, so have a large class run the first cell
+# the day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.
 
 # %%
 import os
-from datetime import timedelta
 
-import boto3
 import pymysql
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_18 import SchoolScenario
 
 os.environ.update(MYSQL_PWD="chalk-dust-18")
-rds = boto3.client("rds")
 school = lab.cluster("school")
-ready = lab.mysql(needed=True)
+scenario = SchoolScenario(school)  # simulates the school's users
+ready = lab.ensure_mysql(needed=True)
 
 # %% [markdown]
-# ## 1 · A cluster
+# ## 1 · Create a cluster
 #
-# New to AWS? A **cluster** holds the data, in a storage **volume**. Its **instances** are the servers: one **writer**,
-# and any readers. Each runs in an Availability Zone (**AZ**), roughly a data center. Clients connect to an
-# **endpoint**, a DNS name. `rds` is AWS's API, and `school` is the lab's helper. Lesson 03 has the full tour. Numbers in
-# square brackets point to the course's sources.
+# A **cluster** keeps the data in a storage **volume**. Its **instances** are the servers: one **writer**, and any number of
+# **readers**. Each runs in an Availability Zone (**AZ**), which is roughly a data center. Clients connect to an
+# **endpoint**, which is a DNS name.
+#
+# **Backtrack** lets you rewind a cluster, and you'll need it later. You can't turn it on for an existing cluster [12.11].
 
 # %% [markdown]
-# ### 18.1 Create it
+# ### 18.1 Create the cluster and its writer
 #
-# Create the cluster with `rds.create_db_cluster`. Then give it a writer with `school.add(name, zone)`: `school-a`, in
-# `us-west-2a`. That can take a minute. If you make a mistake, run `school.delete()`, and then the corrected cell.
+# Copy these commands, and fill in the three blanks. The engine is `aurora-mysql` [1.20]. The backtrack window is 24 hours,
+# in seconds.
 #
-# | argument | value |
-# |---|---|
-# | `DBClusterIdentifier`, `DatabaseName` | both `school` |
-# | `Engine` | `aurora-mysql` [1.20] |
-# | `MasterUsername`, `MasterUserPassword` | `teacher`, `chalk-dust-18` |
-# | `BacktrackWindow` | 24 hours, in seconds |
+# ```sh
+# aws rds create-db-cluster --db-cluster-identifier school --engine ... \
+#   --database-name school --master-username teacher \
+#   --master-user-password "$MYSQL_PWD" --backtrack-window ... --query DBCluster.Status
+# aws rds create-db-instance --db-instance-identifier school-a \
+#   --db-cluster-identifier ... --engine aurora-mysql --db-instance-class db.t4g.medium \
+#   --availability-zone us-west-2a --query DBInstance.DBInstanceStatus
+# aws rds wait db-instance-available --db-instance-identifier school-a
+# ```
 #
-# **Backtrack** lets you rewind the cluster, and you'll need it later. You can't turn it on for a cluster that already
-# exists [12.11].
+# This can take a minute. To start over, run `school.delete()` in a new cell.
 
-# %% exercise="18.1"
-### BEGIN SOLUTION
-rds.create_db_cluster(
-    DBClusterIdentifier="school",
-    Engine="aurora-mysql",
-    DatabaseName="school",
-    MasterUsername="teacher",
-    MasterUserPassword="chalk-dust-18",
-    BacktrackWindow=24 * 3600,
-)
-school.add("school-a", "us-west-2a")
-### END SOLUTION
-lab.map()
+# %% exercise="18.1" language="bash"
+# ### BEGIN SOLUTION
+# aws rds create-db-cluster --db-cluster-identifier school --engine aurora-mysql \
+#   --database-name school --master-username teacher \
+#   --master-user-password "$MYSQL_PWD" --backtrack-window 86400 --query DBCluster.Status
+# aws rds create-db-instance --db-instance-identifier school-a \
+#   --db-cluster-identifier school --engine aurora-mysql --db-instance-class db.t4g.medium \
+#   --availability-zone us-west-2a --query DBInstance.DBInstanceStatus
+# aws rds wait db-instance-available --db-instance-identifier school-a
+# ### END SOLUTION
 
 # %% check="18.1"
 lab.check("18.1")
 
 # %% [markdown]
-# Now connect with `mysql`. It takes the password and the port from the environment. `@@aurora_server_id` is the
-# instance that answers.
+# Each `%%bash` cell is a new shell, so an `export` wouldn't last. This cell sets the variables for all of them. `$WRITER` is
+# the cluster endpoint, which points to the writer, and `$READER` is the reader endpoint.
 
 # %%
-cluster = school.about()
+cluster = school.describe()
 os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
 os.environ.update(MYSQL_TCP_PORT=str(cluster["Port"]))
-# !mysql -h "$WRITER" -u teacher -t -e "select @@aurora_server_id, aurora_version()"
+output = ""  # 18.4 stores a result here
+lab.map()
 
 # %% [markdown]
-# **Predict.** Here are three old habits: a connection without TLS, a quick `set global`, and a table in memory. How many
-# of them still work? Make up your mind, then run the cell.
+# The first command below connects, and asks which instance answered. The other three are common habits: a connection
+# without TLS (encryption), `set global`, and a table in memory. How many of them do you expect to work?
+# (`--no-raise-error` lets the notebook continue after an error.)
+
+# %% language="bash" magic_args="--no-raise-error"
+# mysql -h "$WRITER" -u teacher -t -e "select @@aurora_server_id, aurora_version()"
+# mysql -h "$WRITER" -u teacher --ssl-mode=DISABLED -e "select 1"
+# mysql -h "$WRITER" -u teacher -e "set global max_connections = 500"
+# mysql -h "$WRITER" -u teacher school -e "create table quick (n int) engine = MEMORY"
+
+# %% [markdown]
+# None of them. Version 8.4 requires TLS by default [12.19]. The master user doesn't have the `SUPER` privilege [12.22]. And
+# every table uses the InnoDB storage engine, so convert any MyISAM tables before you migrate [12.12].
+#
+# ## 2 · Import a dump
+#
+# Here's a shortened version of what `mysqldump` wrote on the old server:
 
 # %%
-# !mysql -h "$WRITER" -u teacher --ssl-mode=DISABLED -e "select 1"
-# !mysql -h "$WRITER" -u teacher -e "set global max_connections = 500"
-# !mysql -h "$WRITER" -u teacher school -e "create table quick (n int) engine = MEMORY"
+scenario.write_dump("school.sql")
+
+# %% language="bash"
+# cat school.sql
 
 # %% [markdown]
-# None. Version 8.4 requires TLS by default [12.19]. The master user isn't root: it has no `SUPER` privilege [12.22]. And
-# every table uses the storage engine InnoDB, so convert any MyISAM tables before you move [12.12].
-# Settings live in *parameter groups*, which you can try in an extra at the end (18.3).
-#
-# ## 2 · The dump
-#
-# Here's what `mysqldump` wrote on the old server, a little shortened:
-
-# %%
-school.create_dump("school.sql")
-# !cat school.sql
-
-# %% [markdown]
-# **Predict.** You feed it to `mysql` as it is. How far does it get?
+# **Predict.** You pass this file to `mysql` unchanged. How far does the import get?
 #
 # - **a** to the end
-# - **b** to the view, whose `DEFINER` (the user it runs as) doesn't exist here
+# - **b** to the view, whose `DEFINER` (the user that it runs as) doesn't exist here
 # - **c** not even to the first table
 
 # %% predict="18.2"
@@ -136,21 +142,24 @@ choice = "c"
 ### END SOLUTION
 lab.predict("18.2", choice)
 
+# %% language="bash" magic_args="--no-raise-error"
+# mysql -h "$WRITER" -u teacher school < school.sql
+
 # %%
-# !mysql -h "$WRITER" -u teacher school < school.sql
+lab.reveal("18.2")
 
 # %% [markdown]
-# ### 18.2 Bring it in
+# ### 18.2 Import the dump
 #
-# Load the dump, so that both tables have their rows, and **`select * from averages` works**. Try that query yourself: an
-# import without errors doesn't prove it.
+# Import the dump, so that both tables have their rows, and **`select * from averages` works**. Run that query yourself,
+# because an import without errors doesn't prove it.
 #
-# Real dumps are too big for an editor, so leave the file as it is, and filter it on its way in. For example,
-# `grep -v -e ONE -e TWO school.sql | mysql ...` leaves out the lines with either word.
+# Real dumps are too big for an editor, so leave the file unchanged, and filter it in a pipe. For example,
+# `grep -v -e ONE -e TWO school.sql | mysql ...` drops the lines that contain either word.
 
 # %% exercise="18.2" language="bash"
 # mysql -h "$WRITER" -u teacher school -e "drop view if exists averages;
-#   drop table if exists students, grades"  # every try starts from scratch
+#   drop table if exists students, grades"  # undoes your previous attempt
 # ### BEGIN SOLUTION
 # grep -v -e SQL_LOG_BIN -e GTID_PURGED -e DEFINER= school.sql |
 #   mysql -h "$WRITER" -u teacher --database=school
@@ -161,20 +170,92 @@ lab.predict("18.2", choice)
 lab.check("18.2")
 
 # %% [markdown]
-# The `SQL_LOG_BIN` and `GTID_PURGED` lines are meant for setting up a replica. Next time,
-# `mysqldump --set-gtid-purged=OFF` leaves them out.
+# The `SQL_LOG_BIN` and `GTID_PURGED` lines are for setting up a replica. `mysqldump --set-gtid-purged=OFF` leaves them out.
 #
-# The definer is sneakier: Aurora accepts one that doesn't exist [12.20], and you only find out when somebody
-# uses the view.
+# The definer is harder to spot. Aurora accepts one that doesn't exist [12.20], so you only find out when someone queries
+# the view.
 
 # %% [markdown]
-# ## 3 · A reader
+# ## If you have time: parameter groups
 #
-# A MySQL replica starts from a copy of the data. Then it fetches the source's **binlog**, its log of changes, into a
-# **relay log**, and repeats every write on its own disk.
+# (Otherwise, continue with section 3.)
 #
-# **Predict.** On Aurora, the binlog is off by default [12.18], and you haven't turned it on. You ask for a reader. What
-# happens on AWS?
+# **Predict.** A new student's name has 21 characters, and the column is a `varchar(12)`. The old server would reject it.
+# What does Aurora do?
+#
+# - **a** it rejects the name, too
+# - **b** it stores the first 12 characters
+# - **c** it stores all 21
+
+# %% predict="18.3"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("18.3", choice)
+
+# %% language="bash"
+# mysql -h "$WRITER" -u teacher school -t -e "
+#   replace into students values (5, 'Maximiliana Rodriguez');
+#   select * from students"
+
+# %%
+lab.reveal("18.3")
+
+# %% [markdown]
+# There's no `my.cnf` file in which to change `sql_mode`. Settings are in a **parameter group**, and you can't modify the
+# default one [12.22]. This cell creates your own:
+
+# %% language="bash" magic_args="--no-raise-error"
+# aws rds create-db-cluster-parameter-group --description "for the school" \
+#   --db-cluster-parameter-group-name school-settings \
+#   --db-parameter-group-family aurora-mysql8.4 --output text
+
+# %% [markdown]
+# ### 18.3 Turn on strict mode
+#
+# Set `sql_mode` to `STRICT_TRANS_TABLES` for every client of the writer. Set the value in your group, and then attach the
+# group to the cluster:
+#
+# ```sh
+# aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name ... \
+#   --parameters ParameterName=...,ParameterValue=...,ApplyMethod=immediate
+# aws rds modify-db-cluster --db-cluster-identifier school --apply-immediately \
+#   --db-cluster-parameter-group-name ... --query DBCluster.Status
+# aws rds wait db-cluster-available --db-cluster-identifier school
+# ```
+#
+# Is that enough? Look at the status that the cell prints. If you need a reboot, add
+# `aws rds reboot-db-instance --db-instance-identifier "$writer"`.
+
+# %% exercise="18.3" language="bash"
+# writer=$(aws rds describe-db-clusters --db-cluster-identifier school --output text \
+#   --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier')
+# ### BEGIN SOLUTION
+# aws rds modify-db-cluster-parameter-group \
+#   --db-cluster-parameter-group-name school-settings --parameters \
+#   ParameterName=sql_mode,ParameterValue=STRICT_TRANS_TABLES,ApplyMethod=immediate
+# aws rds modify-db-cluster --db-cluster-identifier school --apply-immediately \
+#   --db-cluster-parameter-group-name school-settings --query DBCluster.Status
+# aws rds wait db-cluster-available --db-cluster-identifier school
+# aws rds reboot-db-instance --db-instance-identifier "$writer" \
+#   --query DBInstance.DBInstanceStatus
+# ### END SOLUTION
+# aws rds wait db-instance-available --db-instance-identifier "$writer"
+# aws rds describe-db-clusters --db-cluster-identifier school \
+#   --query 'DBClusters[0].DBClusterMembers'
+
+# %% check="18.3"
+lab.check("18.3")
+
+# %% [markdown]
+# ## 3 · Add a reader
+#
+# An ordinary MySQL replica starts from a copy of the data. It then fetches the source's **binlog** (binary log of changes)
+# into its own **relay log**, and repeats every write on its own disk.
+#
+# **Predict.** On Aurora, the binlog is off by default [12.18], and you haven't turned it on. What happens on AWS when you
+# add a reader?
 #
 # - **a** you're told to turn the binlog on first
 # - **b** Aurora turns it on for you
@@ -190,33 +271,38 @@ lab.predict("18.4", choice)
 # %% [markdown]
 # ### 18.4 Add a reader
 #
-# 1. Add `school-b`, in a different AZ from the writer, such as `us-west-2b`.
-# 2. Write a `query` that selects `@@aurora_server_id` and `@@innodb_read_only`. That's how a session finds out whether
-#    it's on a reader [12.23]. The cell sends it to the **reader endpoint**.
+# 1. Create the instance `school-b` in another AZ, such as `us-west-2b`. Adapt the second command from 18.1. (If you run the
+#    cell again, that command reports that the instance exists, which is harmless.)
+# 2. Write `query="select ..."` to get `@@aurora_server_id` and `@@innodb_read_only`. That's how a session finds out whether
+#    it's on a reader [12.23].
+#
+# The last line sends your query to the reader endpoint. `--out output` saves the result for the check, and the next cell
+# prints it.
 
-# %% exercise="18.4"
-query, said = "select ...", []
-if "school-b" not in school.instances():
-    ...  # add it here, so that you can run the cell again
-### BEGIN SOLUTION
-if "school-b" not in school.instances():
-    school.add("school-b", "us-west-2b")
-query = "select @@aurora_server_id, @@innodb_read_only"
-### END SOLUTION
-school.settle()
-# said = !mysql -h {os.environ["READER"]} -u teacher -t -e "{query}"
-print(*said, sep="\n")
+# %% exercise="18.4" language="bash" magic_args="--out output"
+# ### BEGIN SOLUTION
+# aws rds create-db-instance --db-instance-identifier school-b \
+#   --db-cluster-identifier school --engine aurora-mysql --db-instance-class db.t4g.medium \
+#   --availability-zone us-west-2b --query DBInstance.DBInstanceStatus
+# query="select @@aurora_server_id, @@innodb_read_only"
+# ### END SOLUTION
+# aws rds wait db-instance-available --filters Name=db-cluster-id,Values=school
+# sleep 1  # until DNS has the new reader
+# mysql -h "$READER" -u teacher -v -t -e "$query" 2>&1
+
+# %%
+print(output)
 
 # %% check="18.4"
 lab.check("18.4")
 
 # %% [markdown]
-# An Aurora reader has no data of its own to keep up to date: it reads the writer's volume [12.23]. The writer sends it
-# InnoDB's redo log (its write-ahead log), but only to refresh the pages in its cache [2.38]. There's no write to repeat,
-# so there's no relay log. To see how far behind a reader is, you query a table, not `show replica status` [12.23].
+# An Aurora reader has no copy of the data to keep up to date, because it reads the writer's volume [12.23]. The writer sends
+# it InnoDB's redo log, but only to refresh its cache [2.38]. So there's no relay log, and you get the lag from a table, not
+# from `show replica status` [12.23].
 #
-# **This is where the lab cheats.** It runs ordinary MySQL, which can't share a volume. So its reader is an ordinary
-# replica, and its binlog is always on. The second command gives that away:
+# **The lab differs here.** It runs ordinary MySQL, which can't share a volume. Its reader is an ordinary replica, and its
+# binlog is always on, as the second command shows:
 
 # %% language="bash"
 # mysql -h "$READER" -u teacher -t -e "select server_id, replica_lag_in_milliseconds
@@ -224,19 +310,19 @@ lab.check("18.4")
 # mysql -h "$READER" -u teacher -E -e "show replica status" | sed -n /Relay_Log_File/p
 
 # %% [markdown]
-# ## 4 · Failover, with the driver you have
+# ## 4 · Get through a failover
 #
-# The school's exam program uses PyMySQL, and keeps one connection open all day. When it loses that connection, it opens
-# a new one. That has worked for years.
+# The school's exam application uses the Python driver PyMySQL. It keeps one connection open all day, and reconnects only if
+# that connection is lost.
 #
-# In `school.exam`, ten students hand in their answers. After an error, a student tries again, up to five times. Halfway
-# through, the cluster fails over. The old writer comes back as a reader [3.13], and for a moment, DNS still points to it
+# Ten students submit their answers, and each makes up to five attempts. Halfway through, the cluster **fails over**: the
+# reader becomes the writer, and the old writer restarts as a reader [3.13]. For a moment, DNS still points to the old writer
 # [3.16].
 #
-# **Predict.** The program reconnects at exactly that moment. For how long do the students get errors?
+# **Predict.** The application reconnects at exactly that moment. How long do the students get errors?
 #
-# - **a** for one try
-# - **b** until DNS is right again
+# - **a** for one attempt
+# - **b** until DNS is up to date
 # - **c** for the rest of the exam
 
 # %% predict="18.5"
@@ -247,55 +333,56 @@ choice = "c"
 lab.predict("18.5", choice)
 
 # %% [markdown]
-# ### 18.5 Get all ten answers
+# ### 18.5 Store all ten answers
 #
-# Run the cell as it is, and read the errors (one that repeats is only printed once). Then fix `hand_in`, so that all ten
-# answers arrive. Keep using one connection for as long as it works. `school.connect()` calls `pymysql.connect` with
-# the writer endpoint.
+# Run the cell unchanged, and read the errors. (A repeated error is printed only once.) Then fix `submit`, so that all ten
+# answers are stored. Keep using one connection for as long as it works.
+#
+# `scenario.connect()` calls `pymysql.connect` with the cluster endpoint.
 
 # %% exercise="18.5"
-session = school.connect()
+session = scenario.connect()
 
 
-def hand_in(number):
+def submit(number):
     try:
         session.cursor().execute("insert into answers (number) values (%s)", [number])
     except pymysql.OperationalError as error:
         if error.args[0] in (2006, 2013):  # the connection is lost
-            session.connect()  # a new one, to the same host name
+            session.connect()  # reconnect to the same host name
         raise  # the student sees the error, and tries again
 
 
 ### BEGIN SOLUTION
-def hand_in(number):
+def submit(number):
     try:
         session.cursor().execute("insert into answers (number) values (%s)", [number])
     except pymysql.OperationalError as error:
-        if error.args[0] in (2006, 2013, 1290):  # lost, or led to a reader
+        if error.args[0] in (2006, 2013, 1290):  # lost, or connected to a reader
             session.connect()
         raise
 
 
 ### END SOLUTION
-school.exam(hand_in)
+scenario.run_exam_with_failover(submit)
 
 # %% check="18.5"
 lab.check("18.5")
 
 # %% [markdown]
-# The connection was healthy. It just led to the wrong instance, so a pool's `ping` wouldn't have noticed, either. AWS's
-# drivers avoid the problem: they ask the cluster who the writer is, instead of DNS [7.13].
+# The connection was healthy, but it went to the wrong instance, so a connection pool's `ping` wouldn't have noticed either.
+# AWS's own drivers avoid this problem: they ask the cluster which instance is the writer, instead of relying on DNS [7.13].
 #
-# ## 5 · Rewind a mistake
+# ## 5 · Backtrack
 #
-# The teachers are entering grades. Somebody wants to delete one, and forgets the `where`.
+# The teachers are entering grades. One of them wants to delete a grade, and forgets the `where`.
 
 # %%
-mistake = school.delete_by_mistake()
-# !mysql -h "$WRITER" -u teacher school -t -e "select * from grades"
+deleted_at = scenario.delete_grades_by_mistake()
+os.environ.update(DELETED_AT=str(int(deleted_at.timestamp())))  # in seconds since 1970
 
 # %% [markdown]
-# **Predict.** Grades 1 to 9 are gone, and grade 10 came in afterward. You rewind the cluster to just before the
+# **Predict.** Grades 1 to 9 are gone, and grade 10 was entered afterward. You rewind the cluster to just before the
 # `delete`. Which grades will it have?
 #
 # - **a** all ten
@@ -310,37 +397,38 @@ choice = "b"
 lab.predict("18.6", choice)
 
 # %% [markdown]
-# ### 18.6 Backtrack
+# ### 18.6 Rewind the cluster
 #
-# Get grades 1 to 9 back with `rds.backtrack_db_cluster`. It takes a `DBClusterIdentifier`, and a time in `BacktrackTo`.
-# `mistake` holds the time at which the `delete` ran, just before its commit. Subtract a `timedelta` to be safe, but
-# look at when grade 9 came in. If you miss, just try again: a cluster can also be moved **forward** [12.17].
+# Get grades 1 to 9 back with `aws rds backtrack-db-cluster`. It takes `--db-cluster-identifier`, and a time in
+# `--backtrack-to`. The CLI accepts seconds since 1970, so `$((DELETED_AT - 60))` is a minute before the `delete`. Is that
+# the right time? Look at when grade 9 was entered.
+#
+# If you pick the wrong time, try again. Backtrack can also move a cluster **forward** [12.17].
 
-# %% exercise="18.6"
-### BEGIN SOLUTION
-rds.backtrack_db_cluster(
-    DBClusterIdentifier="school",
-    BacktrackTo=mistake - timedelta(seconds=1),
-)
-### END SOLUTION
-school.settle()
-# !mysql -h "$WRITER" -u teacher school -t -e "select * from grades"
+# %% exercise="18.6" language="bash"
+# ### BEGIN SOLUTION
+# aws rds backtrack-db-cluster --db-cluster-identifier school \
+#   --backtrack-to $((DELETED_AT - 1))
+# ### END SOLUTION
+# aws rds wait db-cluster-available --db-cluster-identifier school
+# aws rds wait db-instance-available --filters Name=db-cluster-id,Values=school
+# mysql -h "$WRITER" -u teacher school -t -e "select * from grades"
 
 # %% check="18.6"
 lab.check("18.6")
 
 # %% [markdown]
-# Same cluster, same endpoints, and on AWS it takes minutes, where a restore can take hours [12.17]. But all connections
-# are closed, and the **whole cluster** goes back [12.11], so you can't get all ten grades this way. If you can't
-# afford to lose what came later, restore to a new cluster instead, as in lesson 12.
+# You keep the same cluster and endpoints. On AWS, a backtrack takes minutes, while a restore can take hours [12.17]. But it
+# closes all connections, and rewinds the **whole cluster** [12.11]. If you need the later changes, too, restore to a new
+# cluster instead, as in lesson 12.
 
 # %% [markdown]
-# ## 6 · The binlog
+# ## If you have time: the binlog
 #
-# Readers and backups don't need the binlog [12.3]. You only need it if something **outside** the cluster follows your
+# Readers and backups don't need the binlog [12.3]. You only need it if a system **outside** the cluster replicates your
 # changes, such as a search index or a data warehouse. So what does it cost?
 #
-# **Predict.** An essay is 10 KB long. The teacher adds one point to its grade. How much does that commit write to the
+# **Predict.** A row holds a 10 KB essay and its grade. The teacher adds one point. How much does that commit write to the
 # binlog?
 #
 # - **a** a few hundred bytes
@@ -354,140 +442,120 @@ choice = "c"
 ### END SOLUTION
 lab.predict("18.7", choice)
 
-# %%
-school.sql("create table if not exists essays (id int primary key, points int, essay text)")
-school.sql("replace into essays values (1, 70, repeat('blah ', 2000))")
-school.logged("update essays set points = points + 1")  # runs it, then reads the binlog
-
-# %% [markdown]
-# The row is in there twice, with all its columns: as it was, and as it is now [12.18]. The other four events are
-# overhead, however small the change. Your turn: what does a tiny row cost? And an `update` that changes nothing?
-
-# %%
-school.logged("update grades set points = points + 1 where id = 1")
-
-# %% [markdown]
-# On AWS, those bytes are extra writes on your bill [12.18], and commits get slower [12.3]. AWS puts the overhead at up
-# to 50%, or about 13% with its *enhanced binlog* [12.25]. The lab can't show you that slowdown: its binlog is always on.
-
-# %% [markdown]
-# ## If you have time: no my.cnf
+# %% language="bash"
+# sql() { mysql -h "$WRITER" -u teacher school -N -e "$1"; }
+# sql "create table if not exists essays (id int primary key, points int, essay text);
+#   replace into essays values (1, 70, repeat('blah ', 2000))"
+# read file position rest <<< "$(sql "show binary logs" | tail -1)"
 #
-# (If you don't, skip to "Clean up".)
+# sql "update essays set points = points + 1"
 #
-# **Predict.** A new student's name has 21 characters, and the column is a `varchar(12)`. The old server would refuse it.
-# What does this one do?
-#
-# - **a** it refuses the name, too
-# - **b** it stores the first 12
-# - **c** it stores all 21
-
-# %% predict="18.3"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("18.3", choice)
+# # Print the type and the size of each new event
+# sql "show binlog events in '$file' from $position" | awk '{ print $3, $5 - $2, "bytes" }'
 
 # %%
-# !mysql -h "$WRITER" -u teacher school \
-#   -e "replace into students values (5, 'Maximiliana Rodriguez')"
-# !mysql -h "$WRITER" -u teacher school -t -e "select * from students"
+lab.reveal("18.7")
 
 # %% [markdown]
-# No error! The setting `sql_mode` decides that, and on Aurora it isn't strict by default [12.21]. There's no `my.cnf`
-# file to edit: settings live in a **parameter group**, and you can't change the default one [12.22].
-
-# %% [markdown]
-# ### 18.3 Make it strict
+# On AWS, those bytes are extra writes on your bill [12.18], and commits get slower [12.3]. AWS puts the overhead at up to
+# 50%, or about 13% with its *enhanced binlog* [12.25].
 #
-# Get `sql_mode` to be `STRICT_TRANS_TABLES` for every client of the writer. After that, the cell above should fail.
+# ### 18.7 Turn on the binlog
 #
-# The answer cell starts by creating a group of your own. Pass `**group` to the next two calls, too:
+# The school board's data warehouse is going to replicate the grades. Set that up as you would on AWS [12.24]:
 #
-# 1. `rds.modify_db_cluster_parameter_group` sets the value. `Parameters` is a list of dicts, each with a
-#    `ParameterName`, a `ParameterValue` and an `ApplyMethod`, here `immediate`.
-# 2. `rds.modify_db_cluster` gives the group to the cluster that you name in `DBClusterIdentifier`.
-# 3. Is that enough? Look at what the cell prints. If you need a restart, that's `rds.reboot_db_instance`, with a
-#    `DBInstanceIdentifier`. A failover changes the writer: `school.writer()` is its name. (`school.settle()`
-#    waits until everything is available.)
-
-# %% exercise="18.3"
-group = {"DBClusterParameterGroupName": "school-settings"}
-school.create_group("school-settings")
-### BEGIN SOLUTION
-strict = {"ParameterName": "sql_mode", "ParameterValue": "STRICT_TRANS_TABLES"}
-rds.modify_db_cluster_parameter_group(
-    **group,
-    Parameters=[{**strict, "ApplyMethod": "immediate"}],
-)
-rds.modify_db_cluster(DBClusterIdentifier="school", **group, ApplyImmediately=True)
-school.settle()
-rds.reboot_db_instance(DBInstanceIdentifier=school.writer())
-### END SOLUTION
-school.settle()
-print(*school.about()["DBClusterMembers"], sep="\n")
-
-# %% check="18.3"
-lab.check("18.3")
-
-# %% [markdown]
-# ## If you have time: a binlog for a warehouse
-#
-# ### 18.7 Turn it on
-#
-# The school board's data warehouse is going to follow the grades. Do what it takes on AWS [12.24]:
-#
-# 1. The warehouse may be down for a long weekend, so keep the log for three days:
-#    `school.sql("call mysql.rds_set_configuration('binlog retention hours', ...)")`.
-# 2. Set `binlog_format` to `ROW` in your group from 18.3. This parameter can't be applied right away: its `ApplyMethod` is
+# 1. The warehouse may be down for a long weekend, so keep the binlog for three days. With `mysql`, run
+#    `call mysql.rds_set_configuration('binlog retention hours', ...)`.
+# 2. Set `binlog_format` to `ROW` in your group from 18.3. This parameter is static, so its `ApplyMethod` is
 #    `pending-reboot`.
-# 3. Reboot the writer, as in 18.3.
+# 3. Reboot the writer.
 
-# %% exercise="18.7"
-### BEGIN SOLUTION
-school.sql("call mysql.rds_set_configuration('binlog retention hours', 72)")
-row = {"ParameterName": "binlog_format", "ParameterValue": "ROW"}
-rds.modify_db_cluster_parameter_group(
-    DBClusterParameterGroupName="school-settings",
-    Parameters=[{**row, "ApplyMethod": "pending-reboot"}],
-)
-rds.reboot_db_instance(DBInstanceIdentifier=school.writer())
-### END SOLUTION
-school.settle()
-print(*school.about()["DBClusterMembers"], sep="\n")
+# %% exercise="18.7" language="bash"
+# writer=$(aws rds describe-db-clusters --db-cluster-identifier school --output text \
+#   --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier')
+# ### BEGIN SOLUTION
+# mysql -h "$WRITER" -u teacher \
+#   -e "call mysql.rds_set_configuration('binlog retention hours', 72)"
+# aws rds modify-db-cluster-parameter-group \
+#   --db-cluster-parameter-group-name school-settings \
+#   --parameters ParameterName=binlog_format,ParameterValue=ROW,ApplyMethod=pending-reboot
+# aws rds reboot-db-instance --db-instance-identifier "$writer" \
+#   --query DBInstance.DBInstanceStatus
+# ### END SOLUTION
+# aws rds wait db-instance-available --db-instance-identifier "$writer"
 
 # %% check="18.7"
 lab.check("18.7")
 
 # %% [markdown]
-# There's one more cost. With the binlog on, a backtrack is refused unless you force it [12.11]: the warehouse would
+# There's one more cost. With the binlog on, a backtrack fails unless you force it [12.11], because the warehouse would
 # already have changes that the cluster has undone.
 #
 # ## Clean up
 #
-# School's out. This also works after a kernel restart. (To go on with the lesson after one, run `lab.resume()`.)
+# This deletes the cluster without a final snapshot. In production, always take one.
 
 # %%
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_18 import SchoolScenario
 
 school = lab.cluster("school")
 school.delete()
-school.delete_group("school-settings")
+SchoolScenario(school).delete_parameter_group("school-settings")
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - The master user isn't root. Remove `SQL_LOG_BIN`, `GTID_PURGED` and `DEFINER` from a dump before you import it.
+# - Settings are in a parameter group, and the default `sql_mode` isn't strict.
+# - Readers share the writer's volume, so they need no binlog.
+# - After a failover, treat error 1290 (read-only) like a lost connection, and reconnect.
+# - Backtrack rewinds the whole cluster in place. You have to turn it on when you create the cluster.
+
+# %% [markdown]
+# ## Commands for work
+#
+# Set `MYSQL_PWD` first. `school.sql` is your dump.
+#
+# ```sh
+# aws rds create-db-cluster-parameter-group --db-cluster-parameter-group-name school-settings \
+#   --db-parameter-group-family aurora-mysql8.4 --description "for the school"
+# aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name school-settings \
+#   --parameters ParameterName=sql_mode,ParameterValue=STRICT_TRANS_TABLES,ApplyMethod=immediate
+# host=$(aws rds create-db-cluster --db-cluster-identifier school --engine aurora-mysql \
+#   --database-name school --master-username teacher --master-user-password "$MYSQL_PWD" \
+#   --db-cluster-parameter-group-name school-settings --backtrack-window 86400 \
+#   --query DBCluster.Endpoint --output text)
+# for zone in a b; do
+#   aws rds create-db-instance --db-instance-identifier "school-$zone" \
+#     --db-cluster-identifier school --engine aurora-mysql \
+#     --db-instance-class db.t4g.medium --availability-zone "us-west-2$zone"
+#   aws rds wait db-instance-available --db-instance-identifier "school-$zone"
+# done
+#
+# grep -v -e SQL_LOG_BIN -e GTID_PURGED -e DEFINER= school.sql |
+#   mysql -h "$host" -u teacher school
+#
+# # Only after a mistake: this discards every change since that time
+# # aws rds backtrack-db-cluster --db-cluster-identifier school \
+# #   --backtrack-to 2026-12-18T17:54:59Z
+# ```
+#
+# `grep` drops whole lines, so check that these words don't occur in your data, triggers or routines.
 
 # %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | MySQL, `mysql`, PyMySQL, TLS | the master user's rights and Aurora's defaults, set on ordinary MySQL | Aurora's own engine [2.11] |
+# | MySQL, `mysql`, PyMySQL, TLS | the master user's privileges and Aurora's defaults, set on ordinary MySQL | Aurora's own engine [2.11] |
 # <!-- held by test_mysql_connector_sqlalchemy_and_mysql_cli_connect_by_endpoint_name | test_rds_superuser_role_grants_match_aws_guide, test_default_sql_mode_is_not_strict_and_truncates_long_values -->
-# | a reader refuses writes | it has a copy of the data, and a relay log | one volume, shared by all instances [12.23] |
+# | a reader rejects writes | it has a copy of the data, and a relay log | one volume, shared by all instances [12.23] |
 # <!-- held by test_write_on_reader_fails_with_read_only_error_1290 | test_reader_replicates_commits_and_rejects_writes -->
 # | a failover loses no commit | it takes seconds, and the exam delays the DNS update on purpose | often under 30 s [4.8] |
 # <!-- held by test_replica_promotion_under_load_loses_no_acknowledged_commit | test_alternative_answers_pass_and_print_expected_mysql_output -->
-# | the data goes back and forth | Backtrack is a restore in place | a fee for the changes it keeps [8.7] |
+# | moving the data back and forward | Backtrack is a restore in place | a fee for the changes it keeps [8.7] |
 # <!-- held by test_backtrack_restores_deleted_rows_on_writer_and_reader | test_backtrack_moves_volume_back_and_forward_within_backup_window -->
 # | the binlog's events, and their sizes | it's on, whatever `binlog_format` says | slower commits once it's on [12.3] |
 # <!-- held by test_alternative_answers_pass_and_print_expected_mysql_output | test_alternative_answers_pass_and_print_expected_mysql_output -->
@@ -495,5 +563,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# The school gained a reader that can take over, and a way back from mistakes. It gave up root. Amazon RDS also runs
-# plain MySQL: would that have been enough? Which single requirement decides it? That's lesson 13.
+# The school gained a reader that can take over, and a fast way to undo mistakes. It gave up root access. Amazon RDS also
+# runs plain MySQL. Would that have been enough? Lesson 13 helps you decide.

@@ -6,6 +6,11 @@ from aurora_lab.course.region_view import Document, RegionView
 from ..common import require_available_writer, require_cluster
 
 CLUSTER, PARAMETER_GROUP = "school", "school-settings"
+MYSQL_COMMAND = 'mysql -h "$WRITER" -u teacher school'
+WAIT_COMMANDS = (
+    "aws rds wait db-cluster-available --db-cluster-identifier school",
+    "aws rds wait db-instance-available --filters Name=db-cluster-id,Values=school",
+)
 MYSQL = True
 CELL_SECONDS = 120  # MySQL takes seconds to start, and longer for a region's first cluster
 
@@ -25,7 +30,7 @@ def require_cluster_and_writer(region: RegionView) -> tuple[Document, str]:
             "no-instance",
             f"`{CLUSTER}` has no DB instance.",
             "A writer.",
-            'Add one, as in 18.1: `school.add("school-a", "us-west-2a")`.',
+            "Add one with `aws rds create-db-instance`, as in 18.1.",
         )
     return cluster, require_available_writer(region, cluster)
 
@@ -51,11 +56,14 @@ def is_writer_pending_reboot(cluster: Document) -> bool:
     )
 
 
-def set_parameter_code(name: str, value: str, apply_method: str) -> str:
-    """Return notebook code that sets a parameter in the school's cluster parameter group."""
-    return f"""
-rds.modify_db_cluster_parameter_group(
-    DBClusterParameterGroupName="{PARAMETER_GROUP}",
-    Parameters=[{{"ParameterName": "{name}", "ParameterValue": "{value}", "ApplyMethod": "{apply_method}"}}],
-)
-"""
+def bash_cell(*commands: str) -> str:
+    """Return a notebook cell that runs these shell commands."""
+    return "\n".join(["%%bash", *commands, ""])
+
+
+def set_parameter_command(name: str, value: str, apply_method: str) -> str:
+    """Return a command that sets a parameter in the school's cluster parameter group."""
+    return (
+        f"aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name {PARAMETER_GROUP} "
+        f"--parameters ParameterName={name},ParameterValue={value},ApplyMethod={apply_method}"
+    )

@@ -2,55 +2,49 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exerci
 from aurora_lab.course.region_view import Login, RegionView
 
 from ..common import require_cluster
-from .common import CLUSTER, require_cluster_and_writer
+from .common import CLUSTER, WAIT_COMMANDS, bash_cell, require_cluster_and_writer
 
 DAY_SECONDS = 24 * 3600
 RETRY_ADVICE = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."
 """Advice that tells the learner to fix the answer cell itself, because a grader may run only that cell."""
 
 
-def _create_cluster_code(extra_arguments: str) -> str:
-    return f"""
-rds.create_db_cluster(
-    DBClusterIdentifier="school", Engine="aurora-mysql", MasterUsername="teacher",
-    MasterUserPassword="chalk-dust-18", {extra_arguments}
-)
-school.settle()
-"""
+def _create_cluster_code(options: str) -> str:
+    return bash_cell(
+        "aws rds create-db-cluster --db-cluster-identifier school --engine aurora-mysql --master-username teacher "
+        f'--master-user-password "$MYSQL_PWD" {options}',
+        WAIT_COMMANDS[0],
+    )
 
 
 @exercise(
     "18.1",
-    "Create it",
+    "Create the cluster and its writer",
     hints=[
-        "It takes two calls: one for the cluster, with the six arguments in the table, and one for its writer.",
-        'Pass each argument by its name, as in `Engine="aurora-mysql"`. `BacktrackWindow` is a number, and the others '
-        "are strings.",
-        "Nearly all of it:\n"
-        'rds.create_db_cluster(DBClusterIdentifier="school", Engine="aurora-mysql",\n'
-        '    MasterUsername="teacher", BacktrackWindow=24 * 3600, ...two are missing...)\n'
-        'school.add("school-a", "us-west-2a")',
+        "Copy all three commands into the answer cell, below `%%bash`. Then replace each `...`.",
+        "An hour has 3,600 seconds. The instance belongs to the cluster that the first command creates.",
+        "The blanks are `aurora-mysql`, the result of 24 × 3600, and the cluster's identifier.",
     ],
     wrong={
         "no-database": Wrong(
-            _create_cluster_code("BacktrackWindow=86400"),
-            f"The identifier names the cluster, and `DatabaseName` the first database in it. {RETRY_ADVICE}",
+            _create_cluster_code("--backtrack-window 86400"),
+            f"The identifier names the cluster, and `--database-name` names the first database in it. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "no-backtrack": Wrong(
-            _create_cluster_code('DatabaseName="school"'),
-            f"Backtrack can't be turned on afterward [12.11], so the call needs `BacktrackWindow`. {RETRY_ADVICE}",
+            _create_cluster_code("--database-name school"),
+            f"You can't turn Backtrack on later [12.11], so the command needs `--backtrack-window`. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "short-window": Wrong(
-            _create_cluster_code('DatabaseName="school", BacktrackWindow=24'),
+            _create_cluster_code("--database-name school --backtrack-window 24"),
             f"The window is in seconds. {RETRY_ADVICE}",
             "school.delete()",
         ),
         "no-instance": Wrong(
-            _create_cluster_code('DatabaseName="school", BacktrackWindow=86400'),
-            "A new cluster is only a volume [1.26]. It gets its writer from `school.add`. Keep both calls in your "
-            f"answer cell, because a grader starts without a cluster. {RETRY_ADVICE}",
+            _create_cluster_code("--database-name school --backtrack-window 86400"),
+            "A new cluster has no instances [1.26]. It gets its writer from `aws rds create-db-instance`. Keep all "
+            "three commands in your answer cell, and run it again. Ignore the error that the cluster exists.",
             "school.delete()",
         ),
     },
@@ -79,7 +73,7 @@ def check_mysql_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     if not region.can_log_in_to_mysql(cluster["Endpoint"], Login("teacher", "chalk-dust-18", "school")):
         raise Mistake(
             "other-password",
-            "`teacher` can't sign in with the password `chalk-dust-18`.",
+            "`teacher` can't log in with the password `chalk-dust-18`.",
             "That password: the lesson's cells use it.",
             RETRY_ADVICE,
         )

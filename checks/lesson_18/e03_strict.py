@@ -4,74 +4,70 @@ from aurora_lab.course.region_view import RegionView
 from .common import (
     CLUSTER,
     PARAMETER_GROUP,
+    WAIT_COMMANDS,
+    bash_cell,
     is_writer_pending_reboot,
     require_cluster_and_writer,
-    set_parameter_code,
+    set_parameter_command,
 )
 
 STRICT_MODES = ("STRICT_TRANS_TABLES", "STRICT_ALL_TABLES", "TRADITIONAL")
 
-_CREATE_GROUP = f'school.create_group("{PARAMETER_GROUP}")\n'
-_SET_STRICT_MODE = set_parameter_code("sql_mode", "STRICT_TRANS_TABLES", "immediate")
-_DELETE_GROUP = f'rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName="{PARAMETER_GROUP}")\n'
+_SET_STRICT_MODE = set_parameter_command("sql_mode", "STRICT_TRANS_TABLES", "immediate")
+_RESET_GROUP = (
+    f"aws rds reset-db-cluster-parameter-group --db-cluster-parameter-group-name {PARAMETER_GROUP} "
+)
+_RESET_GROUP += "--reset-all-parameters"
 
 
-def _change_group_code(group: str) -> str:
+def _attach_group(group: str) -> tuple[str, ...]:
     return (
-        f'rds.modify_db_cluster(DBClusterIdentifier="school", DBClusterParameterGroupName={group}, '
-        "ApplyImmediately=True)\nschool.settle()\n"
+        "aws rds modify-db-cluster --db-cluster-identifier school --apply-immediately "
+        f"--db-cluster-parameter-group-name {group}",
+        *WAIT_COMMANDS,
     )
 
 
-_RESTORE_DEFAULT_GROUP = (
-    _change_group_code('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELETE_GROUP
-)
+_UNDO = bash_cell(*_attach_group("default.aurora-mysql8.4"), _RESET_GROUP)
 
 
 @exercise(
     "18.3",
-    "Make it strict",
+    "Turn on strict mode",
     needs=("18.1", "18.2"),
     hints=[
-        "The group needs the value, the cluster needs the group, and the instance has to pick it up. You can repeat "
-        "each of these calls, so keep them all in the cell.",
-        "The answer cell prints `pending-reboot` for an instance that hasn't picked up its new group yet. "
-        "`rds.reboot_db_instance` takes a `DBInstanceIdentifier`.",
-        "Nearly all of it:\n"
-        "rds.modify_db_cluster_parameter_group(**group, Parameters=[\n"
-        '    {"ParameterName": ..., "ParameterValue": ..., "ApplyMethod": "immediate"}])\n'
-        'rds.modify_db_cluster(DBClusterIdentifier="school", **group, ApplyImmediately=True)\n'
-        "school.settle()\n"
-        "rds.reboot_db_instance(...)",
+        "The group needs the value, the cluster needs the group, and the instance has to pick it up. Each of these "
+        "commands is safe to repeat, so keep them all in the cell.",
+        "The cell prints `pending-reboot` for an instance that hasn't picked up its new group yet.",
+        "The group is `school-settings`, and the parameter is `sql_mode`. After the three commands from the task, "
+        "add the one that reboots `$writer`.",
     ],
     wrong={
         "default-group": Wrong(
-            _CREATE_GROUP + _SET_STRICT_MODE,
-            "A group does nothing until a cluster uses it. Once yours exists, pass its name to "
-            "`rds.modify_db_cluster`, as `DBClusterParameterGroupName`.",
-            _DELETE_GROUP,
+            bash_cell(_SET_STRICT_MODE),
+            "A group has no effect until a cluster uses it. Attach yours with `aws rds modify-db-cluster`.",
+            bash_cell(_RESET_GROUP),
         ),
         "not-strict": Wrong(
-            _CREATE_GROUP + _change_group_code(repr(PARAMETER_GROUP)),
+            bash_cell(*_attach_group(PARAMETER_GROUP)),
             "A new group has the default values. Set `sql_mode` in this one, with "
-            "`rds.modify_db_cluster_parameter_group`.",
-            _RESTORE_DEFAULT_GROUP,
+            "`aws rds modify-db-cluster-parameter-group`.",
+            _UNDO,
         ),
         "not-rebooted": Wrong(
-            _CREATE_GROUP + _SET_STRICT_MODE + _change_group_code(repr(PARAMETER_GROUP)),
-            "`immediate` is about changes to a group that an instance already has. An instance only picks up a "
-            "different group when it's rebooted [12.22]. Call `rds.reboot_db_instance` for the current writer: "
-            "`school.writer()`.",
-            _RESTORE_DEFAULT_GROUP,
+            bash_cell(_SET_STRICT_MODE, *_attach_group(PARAMETER_GROUP)),
+            "`immediate` applies to changes in a group that an instance already uses. An instance only picks up a "
+            "different group when it's rebooted [12.22]. Run `aws rds reboot-db-instance` for the writer.",
+            _UNDO,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "Without a strict `sql_mode`, MySQL cuts the value off, and only leaves a warning, which few programs read. "
+        "Without a strict `sql_mode`, MySQL truncates the value, and only issues a warning, which few programs read. "
         "That's Aurora's default [12.21].",
         tempting="**a**. MySQL itself has been strict for years.",
-        ask="How long would it take you to notice? And could you get the lost letters back?",
+        ask="How long would it take you to notice? And could you get the lost characters back?",
         question="A new Aurora MySQL cluster has the default parameter group. You insert a name of 21 characters "
         "into a `varchar(12)`. What does the server do?",
     ),
@@ -94,14 +90,12 @@ def check_strict_sql_mode(region: RegionView, _evidence: Evidence) -> Passed:
     if is_writer_pending_reboot(cluster):
         raise Mistake("not-rebooted", f"{seen} Its status is `pending-reboot`.", expected)
     explanation = (
-        f"Has {writer} been rebooted since the cluster got this group? If not, call `rds.reboot_db_instance`. If it "
-        "has, and you've only just changed the value, check again in a moment."
+        f"{writer} has to be rebooted once after the cluster gets this group: `aws rds reboot-db-instance`. If "
+        "you've done that, and have only just changed the value, check again in a moment."
     )
     instance_group = region.instances(CLUSTER)[writer]["DBParameterGroups"][0]["DBParameterGroupName"]
     if not instance_group.startswith("default."):
-        explanation += (
-            f" Or does its own DB parameter group, `{instance_group}`, set `sql_mode`? That group wins."
-        )
+        explanation += f" Also check its own DB parameter group, `{instance_group}`, which takes precedence."
     raise Mistake("not-applied", seen, expected, explanation)
 
 

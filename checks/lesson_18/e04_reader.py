@@ -4,23 +4,26 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import count_connections, describe_variable, format_names
-from .common import CLUSTER, require_cluster_and_writer
+from .common import CLUSTER, WAIT_COMMANDS, require_cluster_and_writer
 
 SERVER_ID_VARIABLE, READ_ONLY_VARIABLE = "aurora_server_id", "innodb_read_only"
 
-_REMOVE_READER = 'school.remove("school-b")'
+QUERY_SEPARATOR = "\n--------------\n"
+"""`mysql -v` prints this line before the query. What precedes it in a cell's output comes from other commands."""
+
+_COLUMNS = "@@aurora_server_id, @@innodb_read_only"
+_REMOVE_READER = 'school.delete_instances("school-b")'
 
 
-def _add_reader_code(zone: str = "us-west-2b") -> str:
-    return f'school.add("school-b", "{zone}")\nschool.settle()\n'
-
-
-def _query_variables_code(
-    host: str = "READER", columns: str = "@@aurora_server_id, @@innodb_read_only", options: str = "-t"
-) -> str:
-    return (
-        f'query = "select {columns}"\nsaid = !mysql -h "${host}" -u teacher {options} -e "select {columns}"\n'
+def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLUMNS) -> str:
+    create = (
+        "aws rds create-db-instance --db-instance-identifier school-b --db-cluster-identifier school "
+        f"--engine aurora-mysql --db-instance-class db.t4g.medium --availability-zone {zone}"
     )
+    query = (
+        f'mysql -h "${host}" -u teacher -v -t -e "select {columns}"' if host else "echo school-b 1 " + columns
+    )
+    return "\n".join(["%%bash --out output", create if zone else "", *WAIT_COMMANDS, "sleep 1", query])
 
 
 @exercise(
@@ -28,48 +31,49 @@ def _query_variables_code(
     "Add a reader",
     needs=("18.1",),
     hints=[
-        "You add a reader just as you added the writer: every instance after the first is a reader.",
-        '`school.add("school-b", "us-west-2b")`. Keep it in the cell, under its `if`: a grader starts without a '
-        "reader. You select a variable like a column, and need no `from`.",
+        "You add a reader the same way as the writer. Every instance after the first is a reader.",
+        "In the command from 18.1, change the instance's identifier and its AZ. In SQL, you select a variable like "
+        "a column, without `from`.",
         "Nearly all of it:\n"
-        'query = "select @@aurora_server_id, ..."\n'
-        'if "school-b" not in school.instances():\n'
-        '    school.add("school-b", "us-west-2b")',
+        "aws rds create-db-instance --db-instance-identifier school-b ... --availability-zone us-west-2b\n"
+        'query="select @@aurora_server_id, ..."',
     ],
     wrong={
         "no-reader": Wrong(
-            _query_variables_code(),
-            "Without a reader, even the reader endpoint leads to the writer. Add `school-b` with `school.add`.",
+            _answer(zone=""),
+            "Without a reader, even the reader endpoint points to the writer. Add `school-b` with "
+            "`aws rds create-db-instance`.",
         ),
         "not-asked": Wrong(
-            _add_reader_code() + 'said = ["@@aurora_server_id @@innodb_read_only", "school-b 1"]',
-            (
-                "A program only knows the reader endpoint, not the instances behind it. Run the query with `mysql`, "
-                "through `$READER`."
-            ),
+            _answer(host=""),
+            "An application only knows the reader endpoint, not the instances behind it. Run the query with "
+            "`mysql`, through `$READER`.",
             _REMOVE_READER,
         ),
         "same-az": Wrong(
-            _add_reader_code("us-west-2a") + _query_variables_code(),
-            "If that AZ fails, there's nobody left to take over [4.16]. Remove the reader with `school.remove`, "
-            "which takes its name, and add it in another AZ.",
+            _answer("us-west-2a"),
+            "If that AZ fails, no instance is left to take over [4.16]. Delete the reader by running "
+            '`school.delete_instances("school-b")` in a new cell, and add it in another AZ.',
             _REMOVE_READER,
         ),
         "other-variable": Wrong(
-            _add_reader_code()
-            + _query_variables_code(columns="@@aurora_server_id, @@read_only", options="-N"),
+            _answer(columns="@@aurora_server_id, @@read_only"),
             "On Aurora, `@@aurora_server_id` is the instance's name, and `@@innodb_read_only` says whether it's a "
             "reader [12.23]. Select just these two.",
             _REMOVE_READER,
         ),
+        "constant": Wrong(
+            _answer(columns="'school-b', @@innodb_read_only"),
+            "The reader endpoint can point to any reader, so the query has to ask the server for its name.",
+            _REMOVE_READER,
+        ),
         "the-writer": Wrong(
-            _add_reader_code() + _query_variables_code("WRITER"),
-            "Did you connect to `$WRITER`? Or did you ask before DNS included the new reader? Ask again through "
-            "`$READER`, without adding another reader.",
+            _answer(host="WRITER"),
+            "The query has to go to `$READER`. If it did, DNS didn't have the new reader yet, so run the cell again.",
             _REMOVE_READER,
         ),
     },
-    variables=["said", "query"],
+    variables=["output", "said", "query"],  # only notebooks of earlier releases set the last two
     prediction=Prediction(
         "abc",
         "c",
@@ -88,15 +92,16 @@ def check_mysql_reader(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("no-reader", f"{writer} is the only instance.", "A writer and a reader.")
     if len(set(zones.values())) == 1:
         raise Mistake("same-az", f"{format_names(zones)} are in {zones[writer]}.", "A reader in another AZ.")
-    value = need(evidence, "said")
+    name = "said" if evidence.get("output") is None and evidence.get("said") is not None else "output"
+    value = need(evidence, name)
+    if isinstance(value, str):
+        value = f"\n{value}".split(QUERY_SEPARATOR, 1)[-1]
     text = re.sub(r"\\[nt]|\b1\.? row", " ", str(value))  # Drop the 1 of mysql's row count: it isn't a value.
     tokens = re.findall(r"[\w-]+", text)
     expected = "The reader's name, and its `@@innodb_read_only`."
     if "ERROR" in tokens:
-        explanation = (
-            "`mysql` answered with an error. The cell above prints all of it: what does it complain about?"
-        )
-        raise Mistake("error", describe_variable("said", value), expected, explanation)
+        explanation = "`mysql` returned an error. The cell above prints the full message."
+        raise Mistake("error", describe_variable(name, value), expected, explanation)
     named_readers = readers.intersection(tokens)
     if writer in tokens and not named_readers:
         raise Mistake("the-writer", f"The answer came from {writer}, the writer.", expected)
@@ -106,25 +111,29 @@ def check_mysql_reader(region: RegionView, evidence: Evidence) -> Passed:
     if queried <= {SERVER_ID_VARIABLE}:
         queried |= _extract_server_variables(str(evidence.get("query") or ""))
     if missing not in queried and (other_variables := queried - {SERVER_ID_VARIABLE, READ_ONLY_VARIABLE}):
-        seen = f"You asked for {format_names(f'`@@{name}`' for name in other_variables)}, but not for `@@{missing}`."
+        seen = (
+            f"You selected {format_names(f'`@@{name}`' for name in other_variables)}, but not `@@{missing}`."
+        )
         raise Mistake("other-variable", seen, expected)
     if not named_readers or not {"1", "ON"}.intersection(tokens):
         raise Mistake(
             "other-output",
-            describe_variable("said", value),
+            describe_variable(name, value),
             expected,
-            "Select both values, and store all that `mysql` prints in `said`.",
+            "Put a query for both values into `query`, and keep the other lines of the answer cell.",
         )
     if READ_ONLY_VARIABLE not in queried:
         raise Mistake(
             "unnamed",
-            f"Neither `query` nor a column name in `said` mentions `@@{READ_ONLY_VARIABLE}`.",
+            f"Neither the query nor a column name mentions `@@{READ_ONLY_VARIABLE}`.",
             expected,
-            "Many variables are 1, so the value alone doesn't show which one you asked for. Put your SQL in `query`.",
+            "Many variables are 1, so the value alone doesn't show which one you selected. Put your SQL in `query`.",
         )
+    if SERVER_ID_VARIABLE not in f"{text} {evidence.get('query')}".lower():
+        raise Mistake("constant", f"The query doesn't select `@@{SERVER_ID_VARIABLE}`.", expected)
     reader = min(named_readers)
     if not count_connections(region, cluster["ReaderEndpoint"])[reader]:
-        seen = f"`said` names {reader}, but no connection has reached it through the reader endpoint."
+        seen = f"The output names {reader}, but no connection has reached it through the reader endpoint."
         raise Mistake("not-asked", seen, "A query through `$READER`.")
     return Passed(f"{reader} is a reader in {zones[reader]}, and it answered through the reader endpoint.")
 
@@ -133,5 +142,9 @@ def _extract_server_variables(text: str) -> set[str]:
     """Return the server variables that a `select` or `show variables` statement, or its output, names."""
     text = text.lower()
     selected = re.findall(r"@@(?:\w+\.)?(\w+)", text)
-    listed = re.findall(r"\b\w*read_only\b", text) if re.search("variable_name|variables", text) else []
+    listed = (
+        re.findall(r"\b(?:\w*read_only|aurora_server_id)\b", text)
+        if re.search("variable_name|variables", text)
+        else []
+    )
     return {*selected, *listed}

@@ -13,48 +13,48 @@ CLOSED_CONNECTION_ERROR = "(0, '')"
 """PyMySQL's entire error message for a query on a closed connection."""
 
 
-def _hand_in_code(on_error: str, first_statement: str = "pass") -> str:
+def _submit_code(on_error: str, first_statement: str = "pass") -> str:
     return f"""
-session = school.connect()
-def hand_in(number):
+session = scenario.connect()
+def submit(number):
     {first_statement}
     try:
         session.cursor().execute("insert into answers (number) values (%s)", [number])
     except pymysql.OperationalError as error:
         {on_error}
-school.exam(hand_in)
+scenario.run_exam_with_failover(submit)
 """
 
 
 @exercise(
     "18.5",
-    "Get all ten answers",
+    "Store all ten answers",
     needs=("18.1", "18.4"),
     leaves="",
     hints=[
         (
-            "DNS is right again after a moment, but the errors continue. When does a program look up a host name? "
+            "DNS is up to date after a moment, but the errors continue. When does a program look up a host name? "
             "And which instance is this program connected to?"
         ),
-        "A reader refuses a write with its own error number, and the connection stays open. Treat that error like a "
+        "A reader rejects a write with its own error number, and the connection stays open. Treat that error like a "
         "lost connection.",
         "Nearly all of it:\nif error.args[0] in (2006, 2013, ...):\n    session.connect()\nraise",
     ],
     wrong={
         "stays-on-a-reader": Wrong(
-            _hand_in_code("session.open or session.connect(); raise"),
+            _submit_code("session.open or session.connect(); raise"),
             "That error comes from the old writer, which is a reader now. DNS never moves an open connection [3.19]. "
-            "After this error, does `hand_in` open a new one, to `$WRITER`, and use it from then on?",
+            "`submit` has to reconnect after this error, too, and use the new connection from then on.",
         ),
         "not-stored": Wrong(
-            _hand_in_code("session.connect()"),
+            _submit_code("session.connect()"),
             (
-                "The student thinks that the answer is handed in, and doesn't try again. Does `hand_in` swallow an "
-                "error, where it should `raise` it or repeat the insert? Or does it leave the insert uncommitted?"
+                "If `submit` returns normally, the student doesn't try again. So it must only return once the insert "
+                "is committed. After an error, `raise` it, or repeat the insert."
             ),
         ),
         "new-each-time": Wrong(
-            _hand_in_code("raise", first_statement="session = school.connect()"),
+            _submit_code("raise", first_statement="session = scenario.connect()"),
             "That gets through the failover, but every answer pays for a TLS handshake and a login. Keep the "
             "connection, and only replace it after an error.",
         ),
@@ -62,8 +62,8 @@ school.exam(hand_in)
     prediction=Prediction(
         "abc",
         "c",
-        "The new connection led to the old writer, and stayed there: a name is only looked up when you connect "
-        "[3.19]. A reader answers every write with error 1290, but it doesn't hang up.",
+        "The new connection went to the old writer, and stayed there: a name is only looked up when you connect "
+        "[3.19]. A reader answers every write with error 1290, but keeps the connection open.",
         tempting="**b**. DNS caused it, so DNS should fix it.",
         ask="What would your monitoring show? The database is up, and so is the connection.",
         question="A program keeps one connection to Aurora MySQL, and only reconnects when it loses it. After a "
@@ -78,7 +78,7 @@ def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> P
         raise Mistake(
             "no-exam",
             "No exam has run to completion.",
-            "`school.exam(hand_in)` has run.",
+            "`scenario.run_exam_with_failover(submit)` has run.",
             "Run your answer cell, and read what it prints.",
         )
     expected = f"All {TOTAL_ANSWERS} answers, from before and after the failover."
@@ -88,7 +88,7 @@ def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> P
     )
     for number, error, instance, _ in exam:
         if error:
-            seen = f"{stored_summary} The last try for {number} ended with: {error}"
+            seen = f"{stored_summary} The last attempt for {number} ended with: {error}"
             if "--read-only" in error:
                 raise Mistake("stays-on-a-reader", seen, expected)
             if error == CLOSED_CONNECTION_ERROR:
@@ -97,14 +97,14 @@ def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> P
                     seen,
                     expected,
                     "That's PyMySQL's error for a connection that is already closed. `session.connect()` reopens it, "
-                    "while `school.connect()` returns another one. Which connection does the next try use?",
+                    "while `scenario.connect()` returns another one. The next attempt has to use an open one.",
                 )
             raise Mistake(
                 "still-fails",
                 seen,
                 expected,
-                "Start with the first error that the exam printed. After an error, does the next try get a "
-                "connection that works, and does `hand_in` return once the answer is stored?",
+                "Start with the first error that the exam printed. After an error, the next attempt needs a "
+                "working connection, and `submit` has to return once the answer is stored.",
             )
         if instance is None:
             lost = format_names(
@@ -112,15 +112,13 @@ def check_reconnect_after_failover(region: RegionView, _evidence: Evidence) -> P
             )
             raise Mistake(
                 "not-stored",
-                f"{stored_summary} Missing, although `hand_in` raised no error: {lost}.",
+                f"{stored_summary} Missing, although `submit` raised no error: {lost}.",
                 expected,
             )
     expected_reuse = "One connection, for as long as it works."
     for half in (exam[:ANSWERS_BEFORE_FAILOVER], exam[ANSWERS_BEFORE_FAILOVER:]):
         if len({session for *_, session in half}) == len(half):
-            seen = (
-                f"{stored_summary} {half[0][0]} to {half[-1][0]} each came through a connection of their own."
-            )
+            seen = f"{stored_summary} {half[0][0]} to {half[-1][0]} each used a separate connection."
             raise Mistake("new-each-time", seen, expected_reuse)
     writers = dict.fromkeys(instance for _, _, instance, _ in exam)
     return Passed(f"{stored_summary} They went to {', and then to '.join(writers)}.")

@@ -3,7 +3,15 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .common import CLUSTER, list_tables, require_cluster_and_writer, row_ids
+from .common import (
+    CLUSTER,
+    MYSQL_COMMAND,
+    WAIT_COMMANDS,
+    bash_cell,
+    list_tables,
+    require_cluster_and_writer,
+    row_ids,
+)
 
 EXPECTED_GRADE_IDS = set(range(1, 10))
 GRADE_9_ENTRY = "grade 9 is entered"
@@ -12,39 +20,39 @@ LAST_ENTRY_QUERY = "select at, did from school.diary order by at desc limit 1"
 
 
 def _backtrack_code(target_time: str) -> str:
-    return f'rds.backtrack_db_cluster(DBClusterIdentifier="school", BacktrackTo={target_time})\nschool.settle()\n'
+    return bash_cell(
+        f"aws rds backtrack-db-cluster --db-cluster-identifier school --backtrack-to {target_time}",
+        *WAIT_COMMANDS,
+    )
 
 
 @exercise(
     "18.6",
-    "Backtrack",
+    "Rewind the cluster",
     needs=("18.1", "18.2"),
     hints=[
         "The cell above the prediction printed three times. You want a moment between the first two.",
-        "The call takes `DBClusterIdentifier` and `BacktrackTo`. One second before the `delete` is "
-        "`mistake - timedelta(seconds=1)`.",
-        'Nearly all of it:\nrds.backtrack_db_cluster(DBClusterIdentifier="school", BacktrackTo=mistake - ...)',
+        "Grade 9 was entered two seconds before the `delete`, so go back only one second.",
+        "Nearly all of it:\n"
+        "aws rds backtrack-db-cluster --db-cluster-identifier school --backtrack-to $((DELETED_AT - ...))",
     ],
     wrong={
         "not-rewound": Wrong(
-            '!grep -v -e SQL_LOG_BIN -e GTID_PURGED -e DEFINER= school.sql | mysql -h "$WRITER" -u teacher school',
-            (
-                "The dump is too old: only a backtrack brings back all nine grades. Call `rds.backtrack_db_cluster`. "
-                "If it ends with an error, read the message."
-            ),
+            bash_cell(f"grep -v -e SQL_LOG_BIN -e GTID_PURGED -e DEFINER= school.sql | {MYSQL_COMMAND}"),
+            "Only a backtrack brings back all nine grades, because the dump is older than grade 9. Run "
+            "`aws rds backtrack-db-cluster`. If it fails, read its error message.",
         ),
         "too-late": Wrong(
-            _backtrack_code("mistake + timedelta(seconds=1.5)"),
-            "`BacktrackTo` is the moment you want to go back to. Choose one between grade 9 and the `delete` that "
-            "follows it, and backtrack again.",
+            _backtrack_code("$((DELETED_AT + 2))"),
+            "`--backtrack-to` is the moment that you want to return to. Choose one between grade 9 and the `delete`, "
+            "and backtrack again.",
         ),
         "too-early": Wrong(
-            "with school.connect() as mine, mine.cursor() as cursor:\n"
-            '    cursor.execute("select min(at) from diary")\n'
-            "    graded = cursor.fetchone()[0].replace(tzinfo=mistake.tzinfo)\n"
-            + _backtrack_code("graded - timedelta(seconds=0.1)"),
-            "Everything after that moment is undone, the good with the bad. Nothing is lost yet: backtrack again, to a "
-            "moment between grade 9 and the `delete`.",
+            _backtrack_code(
+                f'"$({MYSQL_COMMAND} -N -e "select min(at) - interval 100000 microsecond from diary")Z"'
+            ),
+            "Everything after that moment is undone, including the changes that you wanted. Nothing is lost yet: "
+            "backtrack again, to a moment between grade 9 and the `delete`.",
         ),
     },
     prediction=Prediction(
@@ -54,7 +62,7 @@ def _backtrack_code(target_time: str) -> str:
         "didn't exist yet.",
         tempting="**a**. That's what undo means everywhere else.",
         ask="Which of your databases could you rewind in the middle of the day?",
-        question="Somebody deletes grades 1 to 9, of which the last dump has 1 to 8. Then grade 10 comes in. You "
+        question="Somebody deletes grades 1 to 9, of which the last dump has 1 to 8. Then grade 10 is entered. You "
         "backtrack the cluster to just before the `delete`. Which grades does it have?",
     ),
 )
@@ -83,6 +91,6 @@ def check_backtrack(region: RegionView, _evidence: Evidence) -> Passed:
             "changed-since",
             f"{seen} That's the right moment, but grade {missing[0]} isn't there now.",
             expected,
-            "Has something changed the table since? Backtrack to the same moment again.",
+            "The table has changed since the backtrack. Backtrack to the same moment again.",
         )
     return Passed(f"{seen} Grades 1 to 9 are back.")

@@ -1,47 +1,52 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .common import is_writer_pending_reboot, require_cluster_and_writer, set_parameter_code
+from .common import (
+    MYSQL_COMMAND,
+    bash_cell,
+    is_writer_pending_reboot,
+    require_cluster_and_writer,
+    set_parameter_command,
+)
 
 RETENTION_HOURS = 3 * 24
 RETENTION_QUERY = "select value from mysql.rds_configuration where name = 'binlog retention hours'"
 
-_SET_ROW_FORMAT = set_parameter_code("binlog_format", "ROW", "pending-reboot")
+_SET_ROW_FORMAT = set_parameter_command("binlog_format", "ROW", "pending-reboot")
 
 
-def _set_retention_code(hours: int) -> str:
-    return f"""school.sql("call mysql.rds_set_configuration('binlog retention hours', {hours})")\n"""
+def _set_retention(hours: int) -> str:
+    return f"""{MYSQL_COMMAND} -e "call mysql.rds_set_configuration('binlog retention hours', {hours})\""""
 
 
 @exercise(
     "18.7",
-    "Turn it on",
+    "Turn on the binlog",
     needs=("18.1", "18.2", "18.3"),
     hints=[
         "The first step is one line of SQL. The rest is 18.3 again, except that the cluster already has your group.",
-        "Each failover changes the writer: `school.writer()` is its current name. Call the procedure before "
-        "the reboot, or run `school.settle()` in between.",
+        "Call the procedure before the reboot, while the writer is still available. Three days are 72 hours.",
         "Nearly all of it:\n"
-        "school.sql(\"call mysql.rds_set_configuration('binlog retention hours', ...)\")\n"
-        'rds.modify_db_cluster_parameter_group(DBClusterParameterGroupName="school-settings", Parameters=[\n'
-        '    {"ParameterName": ..., "ParameterValue": ..., "ApplyMethod": "pending-reboot"}])\n'
-        "rds.reboot_db_instance(DBInstanceIdentifier=...)",
+        'mysql -h "$WRITER" -u teacher -e "call mysql.rds_set_configuration(...)"\n'
+        "aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name school-settings \\\n"
+        "  --parameters ParameterName=...,ParameterValue=...,ApplyMethod=pending-reboot\n"
+        'aws rds reboot-db-instance --db-instance-identifier "$writer"',
     ],
     wrong={
         "not-row": Wrong(
-            _set_retention_code(RETENTION_HOURS),
-            "The lab's binlog is always on, but on AWS this parameter decides. Set it in the cluster's own group, as "
-            "you set `sql_mode` in 18.3.",
+            bash_cell(_set_retention(RETENTION_HOURS)),
+            "The lab's binlog is always on, but on AWS, this parameter turns it on. Set it in the cluster's own "
+            "group, as you set `sql_mode` in 18.3.",
         ),
         "too-short": Wrong(
-            _set_retention_code(3) + _SET_ROW_FORMAT,
+            bash_cell(_set_retention(3), _SET_ROW_FORMAT),
             "The number is in hours. Without this setting, Aurora usually drops the binlog within a day [12.24]. Call "
             "`mysql.rds_set_configuration` with enough for three days.",
         ),
         "writer-not-rebooted": Wrong(
-            _set_retention_code(RETENTION_HOURS) + _SET_ROW_FORMAT,
-            "The binlog starts when the writer is rebooted [12.24]. If you did reboot, was it the instance that "
-            "writes now, and did you reboot after setting the parameter?",
+            bash_cell(_set_retention(RETENTION_HOURS), _SET_ROW_FORMAT),
+            "The binlog starts when the writer is rebooted [12.24]. Reboot the current writer, after you have set the "
+            "parameter.",
         ),
     },
     prediction=Prediction(

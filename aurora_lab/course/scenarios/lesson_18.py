@@ -83,7 +83,7 @@ class SchoolScenario(Scenario):
             self.cluster.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=name)
 
     def connect(self) -> Any:
-        """Return a PyMySQL connection to the writer endpoint, as the master user and with autocommit."""
+        """Return a PyMySQL connection to the cluster endpoint, as the master user and with autocommit."""
         return self._connect_mysql(self.cluster.describe()["Endpoint"])
 
     def query(self, statement: str) -> list[tuple[Any, ...]]:
@@ -213,7 +213,7 @@ def _hand_in_with_retries(hand_in: Callable[[int], object], number: int, attempt
         error, timed_out = call_with_timeout(hand_in, number)
         error = TIMEOUT_MESSAGE if timed_out else error
         if error != last_error or not error:
-            print_line(f"{number}  {error or 'handed in'}")
+            print_line(f"{number}  {error or 'stored'}")
         last_error = error
         if timed_out or not error:
             break

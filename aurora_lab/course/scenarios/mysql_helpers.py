@@ -63,5 +63,5 @@ class MySqlHelpers:
         with suppress(PermissionError):  # the home may belong to another user
             self._home.programs_folder.mkdir(exist_ok=True)
             write_mysql_launchers(self._home.programs_folder)
-        print_line(f"MySQL {version} is here.")
+        print_line(f"MySQL {version} is ready.")
         return True

@@ -31,6 +31,8 @@ PLACES = find_places()
 LESSON = load_lesson(PLACES.checks_path("18"))
 ALTERNATIVE_ANSWERS = {
     "18.1": """
+import boto3
+rds = boto3.client("rds")
 !aws rds create-db-cluster --db-cluster-identifier school --engine aurora-mysql --database-name school \\
   --master-username teacher --master-user-password a-typo-here --backtrack-window 259200 > /dev/null
 school.add()
@@ -45,7 +47,6 @@ school.settle()
 """,
     "18.3": """
 group = {"DBClusterParameterGroupName": "school-settings"}
-rds.create_db_cluster_parameter_group(**group, DBParameterGroupFamily="aurora-mysql8.4", Description="mine")
 rds.modify_db_cluster(DBClusterIdentifier="school", **group)
 mode = {"ParameterName": "sql_mode", "ParameterValue": "NO_ZERO_DATE,STRICT_ALL_TABLES"}
 rds.modify_db_cluster_parameter_group(**group, Parameters=[{**mode, "ApplyMethod": "pending-reboot"}])
@@ -57,7 +58,8 @@ school.settle()
     "18.4": """
 school.add("school-2", "us-west-2c")
 school.settle()
-said = !mysql -h "$READER" -u teacher -t -e "select @@aurora_server_id; show variables like 'innodb_read_only'"
+query = "show global variables where variable_name in ('aurora_server_id', 'innodb_read_only')"
+output = !mysql -h "$READER" -u teacher -t -e "{query}"
 """,
     "18.5": """
 import time
@@ -72,7 +74,7 @@ def hand_in(number):
 school.exam(hand_in)
 """,
     "18.6": """
-rds.backtrack_db_cluster(DBClusterIdentifier="school", BacktrackTo=f"{mistake:%Y-%m-%dT%H:%M:%S}Z")
+rds.backtrack_db_cluster(DBClusterIdentifier="school", BacktrackTo=f"{deleted_at:%Y-%m-%dT%H:%M:%S}Z")
 school.settle()
 !mysql -h "$WRITER" -u teacher school -tNe "select group_concat(id) from grades"
 """,
@@ -109,7 +111,7 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
         solutions["18.3"],
         solutions["18.4"],
         solutions["18.4"],
-        'school.logged("update grades set id = id")',
+        'scenario.print_binlog_events("update grades set id = id")',
     ]
     # After the dump has been loaded, rerun the original answer cell with a filter that makes the load fail.
     untouched = next(
@@ -126,14 +128,14 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
     text = run_notebook(notebook)
     assert find_failed_checks(notebook) == []
     for pattern in (
-        "can't sign in with the password",
+        "can't log in with the password",
         *(r"ERROR 3159", r"ERROR 1227 \S+ at line 1:", "MEMORY is disabled"),
         *(r"ERROR 1227 \S+ at line 4:", r"ERROR 1227 \S+ at line 5:", "Access denied for user 'teacher'"),
         *(r"\| Maximiliana  \|", "Data too long"),
         r"Relay_Log_File: relay\.",
         "DNS still resolves to school-1",
         r"\| 1,2,3,4,5,6,7,8,9 \|",
-        r"Gtid .*\nQuery .*\nTable_map .*\nUpdate_rows +20,0\d\d bytes\nXid ",
+        r"Gtid .*\nQuery .*\nTable_map .*\nUpdate_rows 200\d\d bytes\nXid ",
         "0 events were logged",
         "has no table `students`",
     ):
@@ -172,7 +174,7 @@ def test_grader_raises_if_port_3306_is_taken(monkeypatch: pytest.MonkeyPatch) ->
 
 def test_standalone_exercise_sets_up_mysql_before_cluster() -> None:
     before = "\n".join(build_standalone_exercise(PLACES, "18.4", TransformerManager().transform_cell).setup)  # type: ignore[no-untyped-call]
-    assert before.index("lab.mysql(") < before.index("create_db_cluster(")
+    assert before.index("lab.ensure_mysql(") < before.index("create-db-cluster ")
 
 
 def test_only_lesson_18_needs_mysql() -> None:
@@ -253,12 +255,20 @@ def test_reader_check_parses_any_mysql_output_format(output: Any, expected: str)
         ("select @@aurora_server_id, @@read_only", "other-variable"),
         ("select @@aurora_server_id, @@read_only as innodb_read_only", "other-variable"),
         ("select @@aurora_server_id, 1", "unnamed"),
+        ("select 'school-2', @@innodb_read_only", "constant"),
         ("select ...", "unnamed"),
         (None, "unnamed"),
     ],
 )
 def test_output_without_column_names_is_judged_by_query(query: str | None, expected: str) -> None:
     assert verdict("18.4", fake_region([]), said=["school-2\t1"], query=query) == expected
+
+
+@pytest.mark.parametrize(("row", "expected"), [("school-2 | 1", "passed"), ("school-1 | 0", "the-writer")])
+def test_reader_check_ignores_output_before_the_query(row: str, expected: str) -> None:
+    query = "select @@aurora_server_id, @@innodb_read_only"
+    output = f'{{"DBInstanceIdentifier": "school-2"}}\n--------------\n{query}\n--------------\n\n| {row} |'
+    assert verdict("18.4", fake_region([]), output=output) == expected
 
 
 @pytest.mark.parametrize(
@@ -293,5 +303,5 @@ def test_ineffective_parameter_group_card_advises_reboot(instance_group: str) ->
     }
     with pytest.raises(Mistake) as raised:
         LESSON["18.3"].check(region, {})
-    assert "reboot_db_instance" in raised.value.explanation
+    assert "reboot-db-instance" in raised.value.explanation
     assert ("its own DB parameter group" in raised.value.explanation) == (instance_group == "lenient")
