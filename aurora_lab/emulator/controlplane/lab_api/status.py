@@ -297,7 +297,7 @@ def _summarize_rds_instance(
             region, metrics_source, instance, active_server_id(instance), lab_fields["port"]
         ),
     }
-    if standby:
+    if standby and "SecondaryAvailabilityZone" in instance:  # a standby that is being removed has no AZ
         summary["standby"] = {
             "az": instance["SecondaryAvailabilityZone"],
             "synchronous": lab_fields["synchronous"],

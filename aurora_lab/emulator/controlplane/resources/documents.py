@@ -272,10 +272,10 @@ def instance_server_ports(instance: Instance) -> dict[str, int]:
 
 
 def server_zone(instance: Instance, server: str) -> str:
-    """Return the Availability Zone of one of the instance's servers."""
-    return str(
-        instance["AvailabilityZone" if server == active_server_id(instance) else "SecondaryAvailabilityZone"]
-    )
+    """Return the Availability Zone of one of the instance's servers, or "" for a standby that is being removed."""
+    if server == active_server_id(instance):
+        return instance["AvailabilityZone"]
+    return instance.get("SecondaryAvailabilityZone", "")
 
 
 def cluster_members(store: Store, cluster: str) -> list[Instance]:
