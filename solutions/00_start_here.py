@@ -238,7 +238,7 @@ lab.check("00.4")
 #
 # - **a** `first`, the cluster
 # - **b** `first-1`, the writer
-# - **c** nothing, because the connection fails
+# - **c** the endpoint's host name
 
 # %% predict="00.5"
 choice = "?"

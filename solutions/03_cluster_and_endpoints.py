@@ -7,31 +7,40 @@
 #     title: Cluster and endpoints
 #     minutes: 55
 #     objectives:
-#       - read an Aurora host name, and know where it leads today and after a failover
-#       - spread connections over readers, and know why queries don't spread on their own
-#       - give each client the endpoint it needs, or its own group of instances
-#       - know when a name with `-ro` in it can write, and how to prevent that
-#     when_late: Skip 03.5 and 03.7. Nothing else needs them.
+#       - read an Aurora host name, and say where it points before and after a failover
+#       - spread connections over readers, and explain why queries aren't balanced
+#       - give a client its own group of instances with a custom endpoint
+#       - say when the reader endpoint accepts writes, and prevent that
+#     when_late: Skip 03.5 and 03.7. Nothing later depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
 #     name: python3
 # ---
 
-# %% [markdown]
-# ## Names that lead to instances
+# %% [markdown] picture="03_four_endpoints.png"
+# ## Four kinds of endpoints
 #
-# A theater sells tickets. Its cluster has a writer and two readers, and clients reach them through **endpoints**: host
-# names.
+# ![The cluster endpoint points to the writer, an instance endpoint to one instance, the reader endpoint to any reader,
+# and a custom endpoint to a group that you choose](attachment:03_four_endpoints.png)
 #
-# | endpoint | host name | leads to |
+# A theater sells tickets. Its cluster, `tickets`, has a writer and two readers. Clients reach them through
+# **endpoints**, which are host names:
+#
+# | endpoint | host name | points to |
 # |---|---|---|
-# | cluster, or writer | `tickets.cluster-ID.us-west-2.rds.amazonaws.com` | whichever instance is the writer now [3.1] |
-# | reader | `tickets.cluster-ro-ID.…` | one of the readers [3.2] |
-# | instance | `tickets-1.ID.…` | this instance, whatever its role [3.3] |
-# | custom | `NAME.cluster-custom-ID.…` | a group you choose [3.4] |
+# | cluster endpoint | `tickets.cluster-SUFFIX` | the current writer [3.1] |
+# | reader endpoint | `tickets.cluster-ro-SUFFIX` | one of the readers [3.2] |
+# | instance endpoint | `tickets-1.SUFFIX` | that instance, whatever its role [3.3] |
+# | custom endpoint | `NAME.cluster-custom-SUFFIX` | a group that you choose [3.4] |
 #
-# `ID` is the same for all your endpoints in one account and Region [3.5].
+# The suffix, such as `c7tj4example.us-west-2.rds.amazonaws.com`, is the same for all your endpoints in one account and
+# Region [3.5]. The console calls the cluster endpoint the writer endpoint.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 03.1 | 03.2 | 03.3 | 03.4 | 03.5 | 03.6 | 03.7 |
+# |---|---|---|---|---|---|---|---|
+# | minutes | 8 | 8 | 8 | 9 | 7 | 8 | 7 |
 
 # %%
 import os
@@ -43,35 +52,32 @@ import psycopg
 
 from aurora_lab import lab
 
+# The login that all SQL in this notebook uses.
 os.environ.update(PGUSER="clerk", PGPASSWORD="front-row-7", PGDATABASE="tickets")
 rds = boto3.client("rds")
-rds.create_db_cluster(
-    DBClusterIdentifier="tickets",
-    Engine="aurora-postgresql",
-    DatabaseName="tickets",
-    MasterUsername="clerk",
-    MasterUserPassword="front-row-7",
-)
 tickets = lab.cluster("tickets")
-add, remove = tickets.add, tickets.remove
-for number, zone in enumerate(("us-west-2a", "us-west-2b", "us-west-2c"), start=1):
-    add(f"tickets-{number}", zone)
+tickets.create()
+tickets.add_instance("tickets-1", "us-west-2a")
+tickets.add_instance("tickets-2", "us-west-2b")
+tickets.add_instance("tickets-3", "us-west-2c")
 lab.map()
 
-
 # %%
-def own_name(instance):
-    """The instance endpoint."""
-    found = rds.describe_db_instances(DBInstanceIdentifier=instance)["DBInstances"]
-    return found[0]["Endpoint"]["Address"]
+WHICH_INSTANCE = "select aurora_db_instance_identifier()"
 
 
-own_name("tickets-1")
+def instance_endpoint(name):
+    response = rds.describe_db_instances(DBInstanceIdentifier=name)
+    return response["DBInstances"][0]["Endpoint"]["Address"]
+
+
+suffix = instance_endpoint("tickets-1").removeprefix("tickets-1.")
+print(suffix)
 
 # %% [markdown]
-# ## 1 · Read a name
+# ## 1 · Read a host name
 #
-# **Predict.** Nobody has created a custom endpoint. How many of this cluster's host names can you connect to?
+# **Predict.** The cluster has three instances and no custom endpoints. How many host names can you connect to?
 #
 # - **a** 1
 # - **b** 2
@@ -85,69 +91,65 @@ choice = "c"
 lab.predict("03.1", choice)
 
 # %% [markdown]
-# ### 03.1 Three names, three mistakes
+# ### 03.1 Fix three host names
 #
-# A colleague builds the names himself. `label` is right: it's the ending they all share. Run the cell, compare the
-# names with the table at the top, and fix all three, so that each leads where its key says.
+# A colleague builds the host names by hand, and has made a mistake in each. Run the cell. Then use the table at the top
+# to fix the names, so that each points where its key says.
 
 # %% exercise="03.1"
-label = own_name("tickets-1").partition(".")[2]
 hosts = {
-    "writer": f"tickets.{label}",
-    "reader": f"tickets-ro.cluster-{label}",
-    "tickets-2": f"tickets-2.cluster-{label}",
+    "writer": f"tickets.{suffix}",
+    "reader": f"tickets-ro.cluster-{suffix}",
+    "tickets-2": f"tickets-2.cluster-{suffix}",
 }
 ### BEGIN SOLUTION
 hosts = {
-    "writer": f"tickets.cluster-{label}",
-    "reader": f"tickets.cluster-ro-{label}",
-    "tickets-2": f"tickets-2.{label}",
+    "writer": f"tickets.cluster-{suffix}",
+    "reader": f"tickets.cluster-ro-{suffix}",
+    "tickets-2": f"tickets-2.{suffix}",
 }
 ### END SOLUTION
 for key, host in hosts.items():
     try:
-        with psycopg.connect(host=host) as session:
-            who = session.execute("select aurora_db_instance_identifier()").fetchone()
-        print(key, "→", *who)
+        print(key, "→", lab.query(host, WHICH_INSTANCE, retry=False)[0][0])
     except psycopg.Error as error:
-        print(key, "→", str(error).strip())
+        print(key, "→", error)
 
 # %% check="03.1"
 lab.check("03.1")
 
 # %% [markdown]
-# In a real program, ask the API for the names instead of building them. They're in `Endpoint` and `ReaderEndpoint`.
+# ## 2 · Which endpoint survives a failover?
 #
-# ## 2 · Which name stays right?
-#
-# Each ticket records who sold it, and when. The box office connects to the writer by its instance name, which is in the
-# settings. It works:
+# In a real application, get the names from the API, as the next cell does. The cell also creates a table, and sells the
+# first ticket. The box office's `host` setting is the instance endpoint of `tickets-1`, which works for now.
 
 # %%
-cluster = rds.describe_db_clusters(DBClusterIdentifier="tickets")["DBClusters"][0]
-os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
-os.environ["TABLE"] = """create table sold (id integer primary key,
-  sold_by text default aurora_db_instance_identifier(),
-  at timestamptz default clock_timestamp())"""
-# !psql -h "$WRITER" -c "$TABLE"
+cluster_endpoint = tickets.describe()["Endpoint"]
+reader_endpoint = tickets.describe()["ReaderEndpoint"]
+lab.query(
+    cluster_endpoint,
+    """create table if not exists sold (
+      id integer primary key,
+      sold_by text default aurora_db_instance_identifier(),
+      at timestamptz default clock_timestamp())""",
+)
 
 
 def sell(number, host):
-    """Sell one ticket through a host name, and print who sold it."""
-    statement = "insert into sold (id) values (%s) returning sold_by"
+    sql = "insert into sold values (%s) returning sold_by"
     try:
-        with psycopg.connect(host=host) as box_office:
-            by = box_office.execute(statement, [number]).fetchone()[0]
-        print(f"ticket {number}: sold by {by}")
+        rows = lab.query(host, sql, number, retry=False)
+        print(f"Ticket {number} was sold by {rows[0][0]}.")
     except psycopg.Error as error:
-        print(f"ticket {number}: {error.sqlstate or ''} {error}")
+        print(f"Ticket {number} failed: {error}")
 
 
-host = own_name("tickets-1")
+host = instance_endpoint("tickets-1")
 sell(1, host)
 
 # %% [markdown]
-# **Predict.** After a failover, `tickets-2` is the writer. Where does the name in the settings lead now?
+# **Predict.** After a failover, `tickets-2` is the writer. Where does `host` point now?
 #
 # - **a** to `tickets-2`
 # - **b** to `tickets-1`, which is now a reader
@@ -161,13 +163,12 @@ choice = "b"
 lab.predict("03.2", choice)
 
 # %% [markdown]
-# ### 03.2 Break it, and repair it
+# ### 03.2 Fail over, and fix the setting
 #
-# 1. Fail over to `tickets-2`: `rds.failover_db_cluster`, with `TargetDBInstanceIdentifier`. Then run
-#    `tickets.settle()`: `tickets-1` has to restart, and `settle` waits until the cluster and all its instances are
-#    available.
-# 2. Sell ticket 2 with the old setting, `sell(2, host)`, and read the error.
-# 3. Put a better name into `host`, one that will still be right after the next failover. Sell ticket 3.
+# 1. Fail over to `tickets-2`: `rds.failover_db_cluster(DBClusterIdentifier=..., TargetDBInstanceIdentifier=...)`.
+# 2. Wait for the failover to finish: `tickets.wait_until_available()`.
+# 3. Try `sell(2, host)`, and read the error.
+# 4. Set `host` to an endpoint that will also work after the next failover, and sell ticket 3.
 
 # %% exercise="03.2"
 ### BEGIN SOLUTION
@@ -175,11 +176,9 @@ rds.failover_db_cluster(
     DBClusterIdentifier="tickets",
     TargetDBInstanceIdentifier="tickets-2",
 )
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
-rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="tickets-1")
+tickets.wait_until_available()
 sell(2, host)
-host = os.environ["WRITER"]
-time.sleep(lab.dns_ttl())
+host = cluster_endpoint
 sell(3, host)
 ### END SOLUTION
 lab.map()
@@ -188,26 +187,23 @@ lab.map()
 lab.check("03.2")
 
 # %% [markdown] tags=["instructor"]
-# **03.2, 7 minutes.** Two surprises can get in the way. Right after the failover, the old writer is restarting, so
-# ticket 2 fails with a broken connection instead of 25006. And while an old DNS answer is still cached, the writer
-# endpoint can lead to the old writer, so ticket 3 gets 25006. A program on AWS sees both. The answer is the same: wait,
-# and sell again.
+# **03.2.** Anyone who skips the wait sees other errors. Ticket 2 fails to connect while the old writer restarts, and
+# ticket 3 can reach the old writer through a cached DNS answer. Applications on AWS see both errors, and have to retry.
 
 # %% [markdown]
-# `25006` is PostgreSQL's code for a write in a read-only transaction: the old name now leads to a reader. If ticket 3
-# failed too, your machine was still using an old DNS answer: each one is good for 5 seconds [3.16], or `lab.dns_ttl()`
-# seconds here. A name says where to connect **next**. An open connection never moves [3.19].
-#
 # ## 3 · Connections, not queries
 #
-# When a website starts, it opens a pool of 20 connections through the reader endpoint, all at once, and keeps them
-# open. Two readers are behind that name.
+# Endpoints work through **DNS**, the system that translates host names to IP addresses. A DNS answer may be cached for
+# its time to live (**TTL**). For Aurora, that's 5 seconds [3.16]. The lab's TTL is shorter: `lab.dns_ttl()` returns it.
 #
-# **Predict.** How do the 20 connections spread out?
+# The theater's website uses a **connection pool**, a set of connections that it keeps open and reuses. At startup, it
+# opens 20 connections to the reader endpoint, all at once.
 #
-# - **a** 10 and 10
+# **Predict.** How are these 20 connections spread over the two readers?
+#
+# - **a** 10 on each
 # - **b** most or all on one reader
-# - **c** according to how busy each reader is
+# - **c** according to each reader's load
 
 # %% predict="03.3"
 choice = "?"
@@ -216,38 +212,34 @@ choice = "b"
 ### END SOLUTION
 lab.predict("03.3", choice)
 
+
 # %%
-WHO = "select aurora_db_instance_identifier()"
-
-
-def show(names):
-    """A bar for each instance that has answered."""
+def print_bars(names):
     for name in sorted(set(names)):
         bar = "█" * round(40 * names.count(name) / len(names))
         print(f"{name:10} {bar} {names.count(name)}")
 
 
-def connect(_):
-    return psycopg.connect(host=os.environ["READER"])
+def connect(host):
+    return psycopg.connect(host=host)  # unlike lab.query, this keeps the connection open
 
 
-with ThreadPoolExecutor(20) as threads:  # all at once
-    pool = list(threads.map(connect, range(20)))
-show([connection.execute(WHO).fetchone()[0] for connection in pool])
-for connection in pool:
-    connection.close()
+with ThreadPoolExecutor(20) as threads:  # 20 connections at once
+    pool = list(threads.map(connect, [reader_endpoint] * 20))
+print_bars([session.execute(WHICH_INSTANCE).fetchone()[0] for session in pool])
+for session in pool:
+    session.close()
+lab.reveal("03.3")
 
 # %% [markdown]
-# The reader endpoint balances **connections** [3.9] through DNS: each answer is one reader, chosen at random [3.10].
-# Everyone who connects while an answer is still good goes to the same reader, and all their queries run there. (Did you
-# see both readers? Then an answer expired partway through: here, it's good for `lab.dns_ttl()` seconds.)
+# Each DNS answer names one reader, chosen at random [3.10]. All connections that use that answer go to the same reader,
+# and stay there. So the reader endpoint balances **connections, not queries** [3.9]. (If you saw both readers, the
+# answer expired while the pool was connecting.)
 #
-# ### 03.3 One pool, both readers
+# ### 03.3 Spread the pool
 #
-# This time, the cell opens one connection after another, and waits `pause` seconds after each. Choose `pause` so that
-# every connection gets a new DNS answer, no matter how fast your machine is. (In the lab, an answer is good for
-# `lab.dns_ttl()` seconds, not for 5.) The cell then runs 5 queries on each connection. Of these 100 queries, each
-# reader should answer at least 15.
+# This cell opens the connections one at a time, and then runs five queries on each. Set `pause`, in seconds, so that
+# every connection gets a new DNS answer. Each reader should get at least 15 of the 100 queries.
 
 # %% exercise="03.3"
 pause = 0
@@ -256,51 +248,35 @@ pause = lab.dns_ttl()
 ### END SOLUTION
 pool = []
 for _ in range(20):
-    pool.append(psycopg.connect(host=os.environ["READER"]))
+    pool.append(connect(reader_endpoint))
     time.sleep(pause)
-answers = [session.execute(WHO).fetchone()[0] for session in pool for _ in range(5)]
-show(answers)
-for connection in pool:
-    connection.close()
+answers = []
+for session in pool:
+    for _ in range(5):
+        answers.append(session.execute(WHICH_INSTANCE).fetchone()[0])
+    session.close()
+print_bars(answers)
 
 # %% check="03.3"
 lab.check("03.3")
 
 # %% [markdown]
-# A real pool doesn't have to wait when it starts. It closes each connection after a few minutes and opens a new one, so
-# the connections spread out on their own, even to a reader that was added later.
+# In a real pool, set a maximum connection lifetime of a few minutes instead. As connections are replaced, they spread
+# over all readers, including new ones.
 #
-# ## 4 · Your own groups
+# ## 4 · Custom endpoints
 #
-# The theater's monthly report reads everything, and slows down anyone who shares a reader with it. It should have
-# `tickets-3` to itself. The website should have all the other readers, **including the ones you add next year**.
-
-
-# %%
-def host_of(endpoint):
-    """The host name of a custom endpoint."""
-    found = rds.describe_db_cluster_endpoints(DBClusterEndpointIdentifier=endpoint)
-    return found["DBClusterEndpoints"][0]["Endpoint"]
-
-
-def visit(host, times=12):
-    """Connect again and again, each time with a fresh DNS answer, and show who answers."""
-    names = []
-    for _ in range(times):
-        names += lab.ask(host, WHO)[0]
-        time.sleep(lab.dns_ttl())
-    show(names)
-
-
-# %% [markdown]
-# A custom endpoint has a type and one list: a list of members or a list of exceptions, never both [3.15].
+# The monthly report slows down every other client on its reader, so it should have `tickets-3` to itself. The website
+# should use all the other readers, **including any that you add later**.
 #
-# **Predict.** The website's endpoint has a list of exceptions, `["tickets-3"]`. The report's endpoint has a list of
-# members, `["tickets-3"]`. You add the reader `tickets-4`. Which of the two leads to it?
+# A custom endpoint has either a **static list** of members, or an **exclusion list** of instances to leave out [3.15].
+#
+# **Predict.** The report's endpoint has `tickets-3` on a static list. The website's endpoint has it on an exclusion
+# list. You add the reader `tickets-4`. Which endpoint uses it?
 #
 # - **a** both
-# - **b** the website's
-# - **c** neither, until you add it
+# - **b** only the website's
+# - **c** neither
 
 # %% predict="03.4"
 choice = "?"
@@ -309,13 +285,40 @@ choice = "b"
 ### END SOLUTION
 lab.predict("03.4", choice)
 
+
+# %%
+def custom_endpoint(name):
+    response = rds.describe_db_cluster_endpoints(DBClusterEndpointIdentifier=name)
+    return response["DBClusterEndpoints"][0]["Endpoint"]
+
+
+def sample_endpoint(name, times=12):
+    """Connect several times, each with a new DNS answer, and show which instances reply."""
+    host, instances = custom_endpoint(name), []
+    for _ in range(times):
+        instances.append(lab.query(host, WHICH_INSTANCE)[0][0])
+        time.sleep(lab.dns_ttl())
+    print(f"{name}:")
+    print_bars(instances)
+
+
 # %% [markdown]
-# ### 03.4 Report and website
+# ### 03.4 Separate the report from the website
 #
-# 1. Create the custom endpoints `report` and `website`, both with the type `READER` and with the lists above:
-#    `rds.create_db_cluster_endpoint`, with `StaticMembers` or `ExcludedMembers`.
-# 2. Add the reader `tickets-4` in `us-west-2a`. The last lines of the cell then visit both endpoints, 12 times each,
-#    and wait for a new DNS answer every time. That takes about 15 seconds.
+# 1. Create the custom endpoint `report` with the code below.
+# 2. Create `website` in the same way, but with `ExcludedMembers` instead of `StaticMembers`.
+# 3. Add the reader `tickets-4` in `us-west-2a`, with `tickets.add_instance`.
+#
+# ```python
+# rds.create_db_cluster_endpoint(
+#     DBClusterIdentifier="tickets",
+#     DBClusterEndpointIdentifier=...,
+#     EndpointType="READER",
+#     StaticMembers=[...],
+# )
+# ```
+#
+# The cell's last two lines test both endpoints, which takes about 15 seconds.
 
 # %% exercise="03.4"
 ### BEGIN SOLUTION
@@ -331,29 +334,23 @@ rds.create_db_cluster_endpoint(
     EndpointType="READER",
     ExcludedMembers=["tickets-3"],
 )
-add("tickets-4", "us-west-2a")
+tickets.add_instance("tickets-4", "us-west-2a")
 ### END SOLUTION
-for name in ("report", "website"):
-    print(name)
-    visit(host_of(name))
+sample_endpoint("report")
+sample_endpoint("website")
 
 # %% check="03.4"
 lab.check("03.4")
 
-# %%
-lab.map()
-
 # %% [markdown]
 # ## 5 · The report's reader is promoted
 #
-# One night, the writer `tickets-2` dies, and `tickets-3` happens to be the one that takes over.
+# **Predict.** The report's endpoint has the type `READER` and one member, `tickets-3`. A failover makes `tickets-3` the
+# writer. What happens when the report connects?
 #
-# **Predict.** The report starts. Its endpoint has the type `READER` and a single member, `tickets-3`. Where does it
-# lead?
-#
-# - **a** to `tickets-3`, alongside all the writes
-# - **b** not to `tickets-3`: it's not a reader anymore
-# - **c** to the other readers
+# - **a** it runs on `tickets-3`, alongside all the writes
+# - **b** it can't connect
+# - **c** it runs on another reader
 
 # %% predict="03.5"
 choice = "?"
@@ -363,61 +360,56 @@ choice = "b"
 lab.predict("03.5", choice)
 
 # %%
-rds.failover_db_cluster(
-    DBClusterIdentifier="tickets",
-    TargetDBInstanceIdentifier="tickets-3",
-)
-tickets.settle()
+tickets.fail_over("tickets-3")
 time.sleep(lab.dns_ttl())
-os.environ["REPORT"] = host_of("report")
-# !psql -h "$REPORT" -c "select count(*) from sold"
+report_endpoint = custom_endpoint("report")
+try:
+    print(lab.query(report_endpoint, WHICH_INSTANCE, retry=False))
+except psycopg.Error as error:
+    print(error)
+lab.reveal("03.5")
 
 # %% [markdown]
 # ### 03.5 Repair the report
 #
-# Change both endpoints (`rds.modify_db_cluster_endpoint`) so that
+# Change both lists with `rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier=..., ...)`:
 #
-# - the report runs again, on a reader, and has a second instance of its own, in case that reader gets promoted, too;
-# - the website never shares an instance with it, and still gets every reader you add.
+# - The report needs two members, so that it still has a reader if one is promoted.
+# - The website must not share an instance with the report, and should still get every new reader.
 
 # %% exercise="03.5"
 ### BEGIN SOLUTION
 group = ["tickets-2", "tickets-3"]
 rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="report", StaticMembers=group)
-rds.modify_db_cluster_endpoint(
-    DBClusterEndpointIdentifier="website", ExcludedMembers=["tickets-2", "tickets-3"]
-)
+rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ExcludedMembers=group)
 ### END SOLUTION
-# !psql -h "$REPORT" -c "select aurora_db_instance_identifier(), count(*) from sold"
-lab.map()
+time.sleep(lab.dns_ttl())
+lab.query(report_endpoint, WHICH_INSTANCE, retry=False)
 
 # %% check="03.5"
 lab.check("03.5")
 
 # %% [markdown]
-# Anyone who connected before you changed the lists stays connected: changing the members doesn't close any connections
-# [3.15].
+# Changing a list affects only new connections. Open ones stay where they are [3.15].
 #
-# ## 6 · Is `-ro` read-only?
+# ## 6 · Is the reader endpoint read-only?
 #
-# It's summer, the theater is closed, and the owner removes all readers. A job that everyone has forgotten about still
-# runs every night, through the reader endpoint: "nothing can go wrong there".
+# The theater closes for the summer, and the owner deletes all readers. A forgotten job still runs every night, and tries
+# to empty the table `kept`, an archive of sales. It uses the reader endpoint, so it has always failed.
 
 # %%
-remove("tickets-1", "tickets-2", "tickets-4")
+tickets.delete_instances("tickets-1", "tickets-2", "tickets-4")
 time.sleep(lab.dns_ttl())
-os.environ["KEPT"] = "create table kept (like sold, since timestamptz)"
-os.environ["KEEP"] = "truncate kept; insert into kept select *, clock_timestamp() from sold"
-os.environ["JOB"] = "delete from kept"
-# !psql -q -h "$WRITER" -c "$KEPT" -c "$KEEP"
+FILL_ARCHIVE = "truncate kept; insert into kept select *, clock_timestamp() from sold"
+lab.query(cluster_endpoint, "create table kept (like sold, since timestamptz)")
+lab.query(cluster_endpoint, FILL_ARCHIVE)
 
 # %% [markdown]
-# **Predict.** The table `kept` is a copy of `sold`. The job runs `delete from kept`, and it connects through `$READER`.
-# What happens?
+# **Predict.** The cluster has no readers. The job runs `delete from kept` through the reader endpoint. What happens?
 #
-# - **a** no connection: there's no reader behind the name
-# - **b** it's refused, as always
-# - **c** the rows are gone
+# - **a** the connection fails
+# - **b** the `delete` is rejected, as usual
+# - **c** the rows are deleted
 
 # %% predict="03.6"
 choice = "?"
@@ -427,40 +419,44 @@ choice = "c"
 lab.predict("03.6", choice)
 
 # %%
-# !psql -h "$READER" -c "$JOB"
-# !psql -h "$READER" -At -c "show transaction_read_only"
+print(lab.query(reader_endpoint, "delete from kept", retry=False))
+lab.reveal("03.6")
 
 # %% [markdown]
-# ### 03.6 Make the job harmless
+# ### 03.6 Make the job read-only
 #
-# The first line of the cell brings the rows back. You write the second: run the job through `$READER` again, but make
-# **PostgreSQL itself** refuse to write, no matter which instance is behind the name. Store what psql prints in `job`
-# (`job = !psql …` keeps errors, too).
+# The next cell restores the rows, and runs the job again. Make **PostgreSQL itself** reject the job's writes, whichever
+# instance it reaches. Other clients must still be able to write.
 #
-# With the setting `default_transaction_read_only=on`, a session is read-only from the start. psql takes settings from
-# the variable `PGOPTIONS`, in the form `"-c name=value"`, quotes included. Set it for this one command, in front of
-# `psql`: everyone else still has to be able to write.
+# The connection parameter `options` applies settings to one session, in the form `"-c name=value"`. The setting that you
+# need is `default_transaction_read_only`, which can be `on` or `off`.
 
 # %% exercise="03.6"
-# !psql -q -h "$WRITER" -c "$KEEP"
-job = []
+options = ""
 ### BEGIN SOLUTION
-# job = !PGOPTIONS="-c default_transaction_read_only=on" psql -h "$READER" -c "$JOB"
+options = "-c default_transaction_read_only=on"
 ### END SOLUTION
-print(*job, sep="\n")
-for_others = os.environ.get("PGOPTIONS", "")  # what the next command would get
+lab.query(cluster_endpoint, FILL_ARCHIVE)
+try:
+    with psycopg.connect(host=reader_endpoint, options=options) as session:
+        job = session.execute("delete from kept").statusmessage
+except psycopg.Error as error:
+    job = str(error)
+print(job)
 
 # %% check="03.6"
 lab.check("03.6")
 
 # %% [markdown]
-# ## 7 · A new name for the theater
+# This setting prevents accidents, but a session can turn it off. To enforce read-only access, use a database user that
+# has only the `select` privilege.
 #
-# **Predict.** You're renaming the cluster to `boxoffice`. Your programs use the cluster's endpoints.
-# What happens to those names?
+# ## 7 · Rename the cluster
 #
-# - **a** there are new ones, and the old ones still work
-# - **b** there are new ones, and the old ones are gone
+# **Predict.** You rename the cluster to `boxoffice`. What happens to its cluster and reader endpoints?
+#
+# - **a** it gets new ones, and the old ones still work
+# - **b** it gets new ones, and the old ones stop working
 # - **c** they stay the same
 
 # %% predict="03.7"
@@ -471,11 +467,13 @@ choice = "b"
 lab.predict("03.7", choice)
 
 # %% [markdown]
-# ### 03.7 Rename it
+# ### 03.7 Rename the cluster
 #
-# 1. Rename the cluster: `rds.modify_db_cluster`, with `NewDBClusterIdentifier` and `ApplyImmediately=True`.
-# 2. Try to sell ticket 100 through `$WRITER`, unchanged. What does the error say?
-# 3. Ask the API for the new endpoint, put it into `$WRITER`, and sell ticket 100.
+# 1. Call `rds.modify_db_cluster` with `DBClusterIdentifier`, `NewDBClusterIdentifier` and `ApplyImmediately=True`.
+# 2. Wait for it: `lab.cluster("boxoffice").wait_until_available()`. Then let the DNS answer expire:
+#    `time.sleep(lab.dns_ttl())`.
+# 3. Try `sell(100, cluster_endpoint)`, and read the error.
+# 4. Get the new `"Endpoint"` from `lab.cluster("boxoffice").describe()`, and sell ticket 100 through it.
 
 # %% exercise="03.7"
 ### BEGIN SOLUTION
@@ -484,48 +482,42 @@ rds.modify_db_cluster(
     NewDBClusterIdentifier="boxoffice",
     ApplyImmediately=True,
 )
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="boxoffice")
+lab.cluster("boxoffice").wait_until_available()
 time.sleep(lab.dns_ttl())
-sell(100, os.environ["WRITER"])
-cluster = rds.describe_db_clusters(DBClusterIdentifier="boxoffice")["DBClusters"][0]
-os.environ["WRITER"] = cluster["Endpoint"]
-sell(100, os.environ["WRITER"])
+sell(100, cluster_endpoint)
+new_endpoint = lab.cluster("boxoffice").describe()["Endpoint"]
+sell(100, new_endpoint)
 ### END SOLUTION
 
 # %% check="03.7"
 lab.check("03.7")
 
 # %% [markdown] tags=["instructor"]
-# **After 03.7.** Ask the room: which of today's names would you put in a program? The cluster endpoint and the reader
-# endpoint, read from the API or from a single place in the settings. A custom endpoint, if certain clients have to stay
-# apart. An instance endpoint only to look at one particular instance.
+# **After 03.7.** Ask which endpoints belong in an application's configuration. Usually it's the cluster endpoint and
+# the reader endpoint. Use custom endpoints to keep clients apart, and instance endpoints only for troubleshooting.
 
 # %% [markdown]
 # ## Clean up
+#
+# This cell deletes the cluster under either name. It skips the final snapshot, which you shouldn't do in production.
 
 # %%
-last = rds.describe_db_instances(DBInstanceIdentifier="tickets-3")["DBInstances"][0]
-house = last["DBClusterIdentifier"]  # boxoffice, if you have renamed it
-found = rds.describe_db_cluster_endpoints(DBClusterIdentifier=house)
-for item in found["DBClusterEndpoints"]:
-    if item["EndpointType"] == "CUSTOM":
-        name = item["DBClusterEndpointIdentifier"]
-        rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)
-lab.cluster(house).delete()
+for name in ("tickets", "boxoffice"):
+    lab.cluster(name).delete()
 lab.progress()
 
 # %% [markdown]
 # ## Optional: the same on AWS
 #
-# The next cells use a real AWS account and cost money. They do nothing until you tell them to: remove the `#` in the
-# first one, and name a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
+# The next cells use a real AWS account and cost money. To enable them, remove the `#` in the first one, and enter
+# a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
 # `aurora-lab aws plan 03 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists what's yours; run it again to delete it.
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists your resources. Run it again to delete them.
 # Without this notebook, run `aurora-lab aws teardown 03 --profile my-profile --region us-east-1`, with your profile
 # and Region.
 #
-# Here's what the lab couldn't show you: how real DNS answers, and when its answers change.
+# These cells show something that the lab can't: real DNS answers, and how quickly they change.
 
 # %% tags=["real-aws"]
 # lab.use_real_aws("my-profile")
@@ -534,7 +526,7 @@ lab.progress()
 # %%real_aws 03 | 2 Aurora db.t4g.medium
 import secrets
 
-real, mine = lab.aws.rds, lab.aws.name  # a name that nobody else has in this account
+real, mine = lab.aws.rds, lab.aws.name  # a name that is unique in this account
 real.create_db_cluster(
     DBClusterIdentifier=mine,
     Engine="aurora-postgresql",
@@ -556,8 +548,8 @@ for name in (f"{mine}-1", f"{mine}-2"):
     real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
 
 # %% [markdown]
-# Ask DNS where the names lead, and the API which instance is the writer. The addresses belong to the account's private
-# network: you just look at them, and don't connect. (Some home routers block answers like these. Then the cell prints
+# Look up each endpoint's IP address. The addresses belong to the account's private network, so the cell doesn't
+# connect to them. (Some home routers block answers like these. Then the cell prints
 # `no answer`.)
 
 # %% tags=["real-aws"]
@@ -566,7 +558,6 @@ import socket
 
 
 def address(host):
-    """What DNS answers."""
     try:
         return socket.gethostbyname(host)
     except OSError:
@@ -576,13 +567,13 @@ def address(host):
 cluster = real.describe_db_clusters(DBClusterIdentifier=mine)["DBClusters"][0]
 for member in cluster["DBClusterMembers"]:
     name = member["DBInstanceIdentifier"]
-    found = real.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][0]
-    print(address(found["Endpoint"]["Address"]), name, "writes:", member["IsClusterWriter"])
+    item = real.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][0]
+    print(address(item["Endpoint"]["Address"]), name, "writes:", member["IsClusterWriter"])
 print(address(cluster["Endpoint"]), "the cluster endpoint")
 print(address(cluster["ReaderEndpoint"]), "the reader endpoint")
 
 # %% [markdown]
-# Then fail over, and see how long the old answer lasts. The fact table says typically under 30 s [3.18].
+# Then fail over, and see how long the old answer lasts. Typically, it changes in under 30 s [3.18].
 
 # %% tags=["real-aws"]
 # %%real_aws
@@ -598,22 +589,57 @@ print(f"{before} → {address(cluster['Endpoint'])} after {took:.0f} s")
 lab.aws.remove_everything()
 
 # %% [markdown]
+# ## Summary
+#
+# - Send writes to the cluster endpoint. An instance endpoint doesn't follow a failover [3.3].
+# - The reader endpoint balances connections, not queries, and only when the DNS answer changes [3.9].
+# - Custom endpoints keep clients apart. Give each at least two instances, in case one is promoted [3.15].
+# - Without readers, the reader endpoint accepts writes [3.11].
+# - Renaming a cluster changes its cluster and reader endpoints [3.22].
+
+# %% [markdown]
+# ## Commands for work
+#
+# These commands assume a cluster `tickets` with the instances `tickets-1` to `tickets-3`, and a login in `PGUSER`,
+# `PGPASSWORD` and `PGDATABASE`.
+#
+# ```sh
+# # List the endpoints, and add two custom ones.
+# aws rds describe-db-cluster-endpoints --db-cluster-identifier tickets
+# aws rds create-db-cluster-endpoint --db-cluster-identifier tickets \
+#   --db-cluster-endpoint-identifier report --endpoint-type READER \
+#   --static-members tickets-2 tickets-3
+# aws rds create-db-cluster-endpoint --db-cluster-identifier tickets \
+#   --db-cluster-endpoint-identifier website --endpoint-type READER \
+#   --excluded-members tickets-2 tickets-3
+#
+# # Open a read-only session, and see which instance it reaches.
+# READER=$(aws rds describe-db-clusters --db-cluster-identifier tickets \
+#   --query 'DBClusters[0].ReaderEndpoint' --output text)
+# PGOPTIONS='-c default_transaction_read_only=on' \
+#   psql -h "$READER" -c 'select aurora_db_instance_identifier()'
+#
+# # Fail over to a specific reader.
+# aws rds failover-db-cluster --db-cluster-identifier tickets \
+#   --target-db-instance-identifier tickets-2
+# ```
+
+# %% [markdown]
 # ## What was real
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | which instance each name leads to, and what it refuses | DNS: the lab answers the queries, with the same answer for every client on this machine | resolvers along the way, with caches of their own |
+# | which instance each name points to, and what it rejects | DNS: every client on this computer gets the same answer | several DNS servers, each with its own cache |
 # <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers, test_reader_endpoint_resolves_to_writer_without_readers | test_connections_within_ttl_reach_same_instance -->
-# | an old DNS answer that's still in use after a change | its 5 seconds [3.16] pass faster | a failover that changes DNS in under 30 s [3.18] |
+# | cached DNS answers after a change | the TTL is shorter than 5 seconds [3.16] | a failover that changes DNS in under 30 s [3.18] |
 # <!-- held by test_answer_is_cached_until_ttl_expires | test_to_real_seconds_divides_by_scale -->
-# | custom endpoints, their types and lists | they're available immediately | more than 5 per cluster, if you ask for them [3.15] |
+# | custom endpoints, their types and lists | they're available immediately | more than 5 per cluster, on request [3.15] |
 # <!-- held by test_custom_endpoints_follow_member_lists_failover_and_deletion | test_custom_endpoints_follow_member_lists_failover_and_deletion -->
-# | TLS to each of these names | the certificate authority | AWS's own [3.23] |
+# | encrypted connections to each endpoint | the certificate authority | AWS's certificates [3.23] |
 # <!-- held by test_server_certificate_matches_every_endpoint_kind_but_no_other_domain | test_ca_name_constraints_permit_only_aws_and_loopback -->
 
 # %% [markdown]
 # ## One more question
 #
-# All these names lead to instances, and behind all the instances is one volume. In lesson 01, you saw its six storage
-# nodes. How many of them can fail before a sale has to wait? And before a read does? In lesson 04, you'll take them
-# away, one by one.
+# Behind all these instances is one volume, with six storage nodes. How many of them can fail before writes stop? And
+# before reads stop? In lesson 04, you'll shut them down one by one.

@@ -33,7 +33,7 @@ from .common import CLUSTER
         "b",
         "The function returns the instance's name. If a cluster has no readers, its reader endpoint points to the "
         "writer [3.11].",
-        tempting="**c**. Without a reader, the reader endpoint seems to have nothing to point to.",
+        tempting="**c**. That's the name you connected to, so it seems to be the server's name.",
         ask="Why is it useful that an application can use the reader endpoint before there is a reader?",
         question="The cluster `first` has one instance, the writer `first-1`. You connect to its reader endpoint, "
         "and call `aurora_db_instance_identifier()`. What does it return?",

@@ -22,7 +22,7 @@ def require_rds_instance(region: RegionView, name: str) -> Document:
             "no-instance",
             f"There is no DB instance `{name}` in the region.",
             f"A DB instance named `{name}`, with the engine postgres.",
-            "Read what your answer cell printed: was the call refused?",
+            "Read what your answer cell printed: did the call fail?",
         )
     return instance
 
@@ -35,7 +35,8 @@ def require_instance_available(instance: Document) -> Document:
             "not-available",
             f"`{name}` is {status}.",
             "It's available.",
-            f'Is its AZ still out? `lab.map()` shows you. If not, wait with `wait_for("{name}")`, then check again.',
+            "Is its AZ still down? `lab.map()` shows you. If not, "
+            f'wait with `lab.wait_until_available("{name}")`, then check again.',
         )
     return instance
 
@@ -57,7 +58,7 @@ def fetch_order_times(region: RegionView, instance: str, first: int, last: int) 
             "no-answer-from-it",
             f"`{instance}` doesn't answer.",
             "The instance answers queries.",
-            "Is its AZ out, or was the instance deleted? `lab.map()` shows you. If it's just starting up, check "
+            "Is its AZ down, or was the instance deleted? `lab.map()` shows you. If it's just starting up, check "
             "again in a moment.",
         ) from error
     return {int(order_id): from_epoch(at) for order_id, at in rows}

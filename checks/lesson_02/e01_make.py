@@ -6,77 +6,73 @@ from .common import LOGIN, PRIMARY, require_instance_available, require_rds_inst
 
 STORAGE_GIB, INSTANCE_CLASS = 20, "db.r6g.large"
 
-_READ_STANDBY_AZ = 'standby = instance("rds-shop")["SecondaryAvailabilityZone"]\n'
-_REMOVE_PRIMARY = 'remove("rds-shop")\n'
+_READ_STANDBY_AZ = 'standby = describe_instance("rds-shop")["SecondaryAvailabilityZone"]\n'
+_DELETE_PRIMARY = 'lab.delete_instances("rds-shop")\n'
 
 
 def _create_instance_code(arguments: str, instance_class: str = "db.r6g.large") -> str:
     return f"""
 rds.create_db_instance(
     DBInstanceIdentifier="rds-shop", Engine="postgres", DBInstanceClass="{instance_class}",
-    AllocatedStorage=20, **LOGIN, {arguments})
-wait_for("rds-shop")
+    AllocatedStorage=20, MasterUsername="baker", MasterUserPassword="fresh-bread-1", {arguments})
+lab.wait_until_available("rds-shop")
 """
 
 
 @exercise(
     "02.1",
-    "Create it",
+    "Create a Multi-AZ instance",
     hints=[
-        "It's one call. There's no cluster, so the login and the name of the database go into this call, too.",
-        "`rds.create_db_instance` takes `DBInstanceIdentifier`, `Engine`, `DBInstanceClass`, `AllocatedStorage`, "
-        '`DBName`, `MultiAZ`, and `**LOGIN`. Print `instance("rds-shop")`: two of its fields end in '
-        "`AvailabilityZone`.",
-        "Nearly all of it:\n"
-        'rds.create_db_instance(DBInstanceIdentifier="rds-shop", Engine="postgres",\n'
-        '    DBInstanceClass="db.r6g.large", AllocatedStorage=20, DBName="shop", MultiAZ=..., **LOGIN)\n'
-        'wait_for("rds-shop")\n'
-        'standby = instance("rds-shop")["Secondary..."]',
+        "The three blanks are the instance's name in quotes, a number of GiB, and `True` or `False`.",
+        'Print `describe_instance("rds-shop")`. Two of its fields end in `AvailabilityZone`.',
+        "Almost the whole answer: the code from the task with `MultiAZ=True`, and then\n"
+        'standby = describe_instance("rds-shop")["Secondary..."]',
     ],
     wrong={
         "single-az": Wrong(
-            _create_instance_code('DBName="shop"') + 'standby = instance("rds-shop")["AvailabilityZone"]\n',
-            "One machine, one disk, one AZ: RDS creates a standby only if you ask for one. To add it: "
+            _create_instance_code('DBName="shop"')
+            + 'standby = describe_instance("rds-shop")["AvailabilityZone"]\n',
+            "RDS creates a standby only if you ask for one. To add it: "
             '`rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=True, ApplyImmediately=True)`.',
-            _REMOVE_PRIMARY,
+            _DELETE_PRIMARY,
         ),
         "standby-pending": Wrong(
             _create_instance_code('DBName="shop"')
             + 'rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=True)\n'
-            + 'standby = instance("rds-shop").get("SecondaryAvailabilityZone")\n',
+            + 'standby = describe_instance("rds-shop").get("SecondaryAvailabilityZone")\n',
             "The change is waiting for the next maintenance window. Make the same call again, with "
             "`ApplyImmediately=True`.",
-            _REMOVE_PRIMARY,
+            _DELETE_PRIMARY,
         ),
         "no-database": Wrong(
             _create_instance_code("MultiAZ=True") + _READ_STANDBY_AZ,
             (
-                'The server is there, but the call needs both `DBName="shop"` and the login from above, `**LOGIN`. '
-                "Which one was missing? Remove rds-shop, and create it again."
+                "Compare your `DBName`, `MasterUsername` and `MasterUserPassword` with the task. Then run "
+                '`lab.delete_instances("rds-shop")`, and create the instance again.'
             ),
-            _REMOVE_PRIMARY,
+            _DELETE_PRIMARY,
         ),
         "other-class": Wrong(
             _create_instance_code('DBName="shop", MultiAZ=True', instance_class="db.t4g.medium")
             + _READ_STANDBY_AZ,
-            "Both shops should run on machines of the same size. To change it: `rds.modify_db_instance("
+            "Both shops should run on servers of the same size. To change it: `rds.modify_db_instance("
             'DBInstanceIdentifier="rds-shop", DBInstanceClass="db.r6g.large", ApplyImmediately=True)`.',
-            _REMOVE_PRIMARY,
+            _DELETE_PRIMARY,
         ),
         "other-az": Wrong(
             _create_instance_code('DBName="shop", MultiAZ=True')
-            + 'standby = instance("rds-shop")["AvailabilityZone"]\n',
+            + 'standby = describe_instance("rds-shop")["AvailabilityZone"]\n',
             "That's the primary's AZ. The standby's AZ is in the field `SecondaryAvailabilityZone`.",
-            _REMOVE_PRIMARY,
+            _DELETE_PRIMARY,
         ),
     },
     variables=("standby",),
     prediction=Prediction(
         "abc",
         "a",
-        "One endpoint. In a failover, it's switched to the other machine [4.2].",
-        tempting="**b**. Two machines, two names: that's how servers work elsewhere.",
-        ask="If you can't name the second machine, what can you use it for?",
+        "One endpoint. In a failover, RDS points it to the other server [4.2].",
+        tempting="**b**. Elsewhere, each server has its own host name.",
+        ask="If you can't connect to the second server, what is it for?",
     ),
 )
 def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
@@ -97,7 +93,7 @@ def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
             "other-size",
             f"`{PRIMARY}` has {instance['AllocatedStorage']} GiB of storage.",
             f"{STORAGE_GIB} GiB.",
-            "Storage can't shrink. Remove rds-shop, and create it again.",
+            "Storage can't shrink. Delete rds-shop, and create it again.",
         )
     if instance["DBInstanceClass"] != INSTANCE_CLASS:
         raise Mistake(
@@ -118,10 +114,10 @@ def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "other-az" if answer == instance["AvailabilityZone"] else "no-az",
             f"`standby` is {str(answer)[:60]}; the primary is in {instance['AvailabilityZone']}.",
-            "The AZ of the other machine.",
+            "The AZ of the other server.",
             "Store only the name of the AZ, as a string: the value of the field `SecondaryAvailabilityZone`.",
         )
     return Passed(
         f"{PRIMARY} has its primary in {instance['AvailabilityZone']}, its standby in {standby_zone}, and a "
-        f"single name: {instance['Endpoint']['Address']}."
+        f"single endpoint: {instance['Endpoint']['Address']}."
     )

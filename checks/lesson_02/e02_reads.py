@@ -7,72 +7,74 @@ from .common import CLUSTER, PRIMARY, REPLICA, require_instance_available, requi
 LATER_READER = "aurora-3"
 """The cell after this exercise adds this instance, so a count that leaves it out passes too."""
 COUNTING_ADVICE = (
-    "Every machine that answered at one of your host names counts, whether it writes or only reads."
+    "Count every server that you reached through an endpoint, whether it's writable or read-only."
 )
 
 _CREATE_REPLICA = """
 rds.create_db_instance_read_replica(
     DBInstanceIdentifier="rds-copy", SourceDBInstanceIdentifier="rds-shop",
     AvailabilityZone="{zone}")
-wait_for("rds-copy")
+lab.wait_until_available("rds-copy")
 """
 _CREATE_REPLICA_IN_2C = _CREATE_REPLICA.format(zone="us-west-2c")
-_REPLICA_HOST = 'instance("rds-copy")["Endpoint"]["Address"]'
-_QUERY_ALL_HOSTS = f"for host in (SHOP, {_REPLICA_HOST}, READERS):\n    print(answers(host))\n"
-_REMOVE_REPLICA = 'remove("rds-copy")\n'
+_REPLICA_HOST = 'describe_instance("rds-copy")["Endpoint"]["Address"]'
+_QUERY_ALL_HOSTS = (
+    f"for host in (rds_endpoint, {_REPLICA_HOST}, reader_endpoint):\n    print(count_roles(host))\n"
+)
+_DELETE_REPLICA = 'lab.delete_instances("rds-copy")\n'
 
 
 @exercise(
     "02.2",
-    "Measure it",
+    "Add a read replica",
     hints=[
-        "First the replica, then three calls to `answers`. Which RDS machine has no name to connect to?",
-        "To get an instance's host name, take `instance(name)`, then `Endpoint`, then `Address`. For Aurora, ask "
-        "`READERS`; the writer answers reads, too.",
-        "Nearly all of it:\n"
+        "Create the replica, wait with `lab.wait_until_available`, and then call `count_roles` for each endpoint.",
+        "Each server that you can reach through an endpoint serves reads. Which RDS server has no endpoint?",
+        "Almost the whole answer:\n"
         'rds.create_db_instance_read_replica(DBInstanceIdentifier="rds-copy",\n'
         '    SourceDBInstanceIdentifier=..., AvailabilityZone="us-west-2c")\n'
-        'wait_for("rds-copy")\n'
-        'for host in (SHOP, instance("rds-copy")["Endpoint"]["Address"], READERS):\n'
-        "    print(answers(host))\n"
-        "rds_machines, aurora_machines = ..., 2",
+        'lab.wait_until_available("rds-copy")\n'
+        'replica_endpoint = describe_instance("rds-copy")["Endpoint"]["Address"]\n'
+        "for host in (rds_endpoint, replica_endpoint, cluster_endpoint, reader_endpoint):\n"
+        "    print(count_roles(host))\n"
+        "rds_machines, aurora_machines = ..., ...",
     ],
     wrong={
         "no-replica": Wrong(
-            "print(answers(SHOP), answers(READERS))\nrds_machines, aurora_machines = 1, 2\n",
-            "The third machine is missing: create the read replica. If you already tried, read what your cell printed.",
+            "print(count_roles(rds_endpoint), count_roles(reader_endpoint))\nrds_machines, aurora_machines = 1, 2\n",
+            "The third server is missing: create the read replica. If you already tried, read what your cell printed.",
         ),
         "replica-in-other-az": Wrong(
             _CREATE_REPLICA.format(zone="us-west-2b")
             + _QUERY_ALL_HOSTS
             + "rds_machines, aurora_machines = 2, 2\n",
-            "rds-shop has a machine in that AZ, and part 4 needs the replica in another AZ. Remove rds-copy, and "
+            "Part 4 needs the replica in an AZ that rds-shop doesn't use. Delete rds-copy, and "
             "create it again.",
-            _REMOVE_REPLICA,
+            _DELETE_REPLICA,
         ),
-        "not-asked": Wrong(
+        "skipped-queries": Wrong(
             _CREATE_REPLICA_IN_2C + "rds_machines, aurora_machines = 2, 2\n",
-            "Measure before you count: call `answers` with each host name that you haven't connected to yet.",
-            _REMOVE_REPLICA,
+            "Measure before you count: call `count_roles` with each endpoint that you haven't connected to yet.",
+            _DELETE_REPLICA,
         ),
         "counted-the-standby": Wrong(
             _CREATE_REPLICA_IN_2C + _QUERY_ALL_HOSTS + "rds_machines, aurora_machines = 3, 2\n",
             (
-                "Yes, there are three machines. But no host name leads to the standby: one leads to the primary, and "
-                "the other to the read replica."
+                "There are three servers, but only the primary and the read replica have an endpoint. You can't "
+                "connect to the standby."
             ),
-            _REMOVE_REPLICA,
+            _DELETE_REPLICA,
         ),
     },
     variables=("rds_machines", "aurora_machines"),
     prediction=Prediction(
         "abc",
         "b",
-        "The primary and the read replica [4.5] answer. The standby serves no reads [4.1].",
-        tempting="**a**. You pay for three machines, so you expect three to answer.",
-        ask="Who has looked at a bill and asked why one of the machines was doing nothing?",
+        "The primary and the read replica serve reads [4.5], but the standby doesn't [4.1].",
+        tempting="**a**. You pay for three servers, so you expect all three to do work.",
+        ask="Who has looked at a bill and asked why one of the servers was doing nothing?",
         question="An RDS instance has a standby in another AZ, and you add a read replica. How many of these "
-        "three machines answer reads?",
+        "three servers serve reads?",
     ),
 )
 def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
@@ -86,7 +88,12 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("no-replica", f"There is no instance `{REPLICA}`.", f"A read replica of `{PRIMARY}`.")
     require_instance_available(replica)
     if replica.get("ReadReplicaSourceDBInstanceIdentifier") != PRIMARY:
-        raise Mistake("no-copy", f"`{REPLICA}` is a standalone database.", f"A read replica of `{PRIMARY}`.")
+        raise Mistake(
+            "no-copy",
+            f"`{REPLICA}` is a standalone database.",
+            f"A read replica of `{PRIMARY}`.",
+            "Delete it, and create it with `rds.create_db_instance_read_replica`.",
+        )
     if replica["AvailabilityZone"] != "us-west-2c":
         raise Mistake(
             "replica-in-other-az", f"`{REPLICA}` is in {replica['AvailabilityZone']}.", "It is in us-west-2c."
@@ -100,7 +107,7 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
     connection_counts = {name: count_connections(region, host, since).total() for name, host in hosts.items()}
     if unused := [name for name, count in connection_counts.items() if not count]:
         raise Mistake(
-            "not-asked",
+            "skipped-queries",
             f"Connections since `{REPLICA}` was created: "
             + ", ".join(f"{count} × {name}" for name, count in connection_counts.items())
             + ".",
@@ -111,7 +118,7 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "counted-the-standby" if rds_count == 3 else "other-count",
             f"`rds_machines` is {rds_count:g}.",
-            "How many of the three (primary, standby, replica) answer.",
+            "How many of the three (primary, standby, replica) serve reads.",
             COUNTING_ADVICE,
         )
     members = region.instances(CLUSTER).keys()
@@ -119,7 +126,7 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "aurora-miscounted",
             f"`aurora_machines` is {aurora_count:g}; the cluster has {len(members)} instances.",
-            "Every instance in the cluster that answers reads, including the writer.",
+            "Every instance in the cluster that serves reads, including the writer.",
             COUNTING_ADVICE,
         )
-    return Passed(f"RDS: 2 of 3 machines answer reads. Aurora: {aurora_count:g} of {aurora_count:g}.")
+    return Passed(f"RDS: 2 of 3 servers serve reads. Aurora: {aurora_count:g} of {aurora_count:g}.")

@@ -18,71 +18,75 @@ AURORA_FAILOVER_STARTED = "Started "
 ORDER_RANGE = (101, 200)
 
 _TAKE_ORDERS = """
-rds_gap = take_orders(SHOP, 101, 200, fail_rds)
-aurora_gap = take_orders(AURORA, 101, 200, fail_aurora)
+rds_gap = lab.take_orders(rds_endpoint, 101, 200, fail_rds)
+aurora_gap = lab.take_orders(cluster_endpoint, 101, 200, fail_aurora)
 """
 _FAIL_RDS = """
-fail_rds = partial(
-    rds.reboot_db_instance, DBInstanceIdentifier="rds-shop", ForceFailover={force})
+def fail_rds():
+    rds.reboot_db_instance(DBInstanceIdentifier="rds-shop", ForceFailover={force})
 """
-_FAIL_AURORA = 'fail_aurora = partial(rds.failover_db_cluster, DBClusterIdentifier="aurora-shop")\n'
+_FAIL_AURORA = """
+def fail_aurora():
+    rds.failover_db_cluster(DBClusterIdentifier="aurora-shop")
+"""
 _REBOOT_AURORA = """
-fail_aurora = partial(
-    rds.reboot_db_instance, DBInstanceIdentifier="aurora-1", ForceFailover=True)
+def fail_aurora():
+    rds.reboot_db_instance(DBInstanceIdentifier="aurora-1", ForceFailover=True)
 """
 _DELETE_ORDERS = """
-wait_for("rds-shop", "rds-copy", "aurora-1", "aurora-2", "aurora-3")
-take_orders(SHOP, 1, 1)
-take_orders(AURORA, 1, 1)
-ask(SHOP, "delete from orders")
-ask(AURORA, "delete from orders")
+lab.wait_until_available("rds-shop", "rds-copy", "aurora-1", "aurora-2", "aurora-3")
+lab.take_orders(rds_endpoint, 1, 1)
+lab.take_orders(cluster_endpoint, 1, 1)
+lab.query(rds_endpoint, "delete from orders")
+lab.query(cluster_endpoint, "delete from orders")
 """
 
 
 @exercise(
     "02.3",
-    "Find the mistakes",
+    "Fix the failover test",
     hints=[
-        "Read the two errors. One call looks for a cluster that doesn't exist; the other isn't for Aurora.",
-        "The two calls are swapped. The table shows which call goes with which shop, and what it takes.",
-        "Nearly all of it:\n"
-        'fail_rds = partial(rds.reboot_db_instance, DBInstanceIdentifier="rds-shop", ForceFailover=...)\n'
-        'fail_aurora = partial(rds.failover_db_cluster, DBClusterIdentifier="...")',
+        "Read the two errors. One call looks for a cluster that doesn't exist, and the other doesn't work on Aurora.",
+        "The two calls are swapped. The RDS instance is named `rds-shop`, and the Aurora cluster `aurora-shop`.",
+        "Almost the whole answer:\n"
+        "def fail_rds():\n"
+        '    rds.reboot_db_instance(DBInstanceIdentifier="rds-shop", ForceFailover=...)\n'
+        "def fail_aurora():\n"
+        '    rds.failover_db_cluster(DBClusterIdentifier="...")',
     ],
     wrong={
         "both-refused": Wrong(
-            'fail_rds = partial(rds.failover_db_cluster, DBClusterIdentifier="rds-shop")\n'
+            'def fail_rds():\n    rds.failover_db_cluster(DBClusterIdentifier="rds-shop")\n'
             + _REBOOT_AURORA
             + _TAKE_ORDERS,
-            "Read what your cell printed: were the calls refused? In her script, each was meant for the other shop. "
-            "A plain reboot isn't refused, but it isn't a failover either.",
+            "Read the errors that your cell printed, and compare both functions with the table in the task.",
             _DELETE_ORDERS,
         ),
         "only-rebooted": Wrong(
             _FAIL_RDS.format(force=False) + _FAIL_AURORA + _TAKE_ORDERS,
             (
-                "RDS's call is `reboot_db_instance` with `ForceFailover=True`: without that argument, the same "
-                "machine restarts. If you already use this call, read what your cell printed."
+                "For RDS, call `reboot_db_instance` with `ForceFailover=True`. Without that argument, the same "
+                "server restarts. If you already use this call, read what your cell printed."
             ),
             _DELETE_ORDERS,
         ),
         "only-rds": Wrong(
             _FAIL_RDS.format(force=True) + _REBOOT_AURORA + _TAKE_ORDERS,
-            "Aurora's call is `failover_db_cluster`. A reboot won't do: a plain one restarts the same instance, and "
-            "`ForceFailover` is refused [7.7]. If you already use this call, read what your cell printed.",
+            "For Aurora, call `failover_db_cluster`. A plain reboot restarts the same instance, and "
+            "`ForceFailover` is rejected [7.7]. If you already use this call, read what your cell printed.",
             _DELETE_ORDERS,
         ),
         "after-closing-time": Wrong(
             _FAIL_RDS.format(force=True)
             + _FAIL_AURORA
-            + "rds_gap = take_orders(SHOP, 101, 200)\naurora_gap = take_orders(AURORA, 101, 200)\n"
+            + "rds_gap = lab.take_orders(rds_endpoint, 101, 200)\n"
+            + "aurora_gap = lab.take_orders(cluster_endpoint, 101, 200)\n"
             "fail_rds()\nfail_aurora()\n"
             'rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")\n'
-            'wait_for("rds-shop")\n',
+            'lab.wait_until_available("rds-shop")\n',
             (
-                "The failover came after the last order, so no customer had to wait. Pass the functions to "
-                "`take_orders`, without parentheses: it calls them halfway through. Empty the tables first, as her "
-                "script does."
+                "Pass each function to `lab.take_orders` as `half_way`, without parentheses. Keep the lines that "
+                "delete the orders of earlier attempts."
             ),
             _DELETE_ORDERS,
         ),
@@ -91,12 +95,11 @@ ask(AURORA, "delete from orders")
     prediction=Prediction(
         "abc",
         "b",
-        "The standby has every commit [4.1]. A read replica is something else, and RDS doesn't fail over to it "
-        "[4.7].",
+        "The standby has every commit [4.1]. RDS never fails over to a read replica [4.7].",
         tempting="**a**. It's running, it has the data, and it answers. But RDS never promotes it automatically.",
         ask="What would you have to check before you let a replica take over?",
-        question="An RDS instance has a standby that serves nobody, and a read replica that serves reads. The "
-        "primary fails. Who takes over?",
+        question="An RDS instance has a standby that serves no queries, and a read replica that serves reads. The "
+        "primary fails. Which server takes over?",
     ),
 )
 def check_failover(region: RegionView, evidence: Evidence) -> Passed:
@@ -126,7 +129,7 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("after-closing-time", "A failover started after the last order.", expected)
     aurora_writer = require_available_writer(region, require_cluster(region, CLUSTER))
     return Passed(
-        f"{PRIMARY} failed over to its standby, and the register waited {read_number(evidence, 'rds_gap'):g} s. Aurora "
-        f"failed over to {aurora_writer}, and the register waited {read_number(evidence, 'aurora_gap'):g} s. "
+        f"{PRIMARY} failed over to its standby, with {read_number(evidence, 'rds_gap'):g} s of downtime. Aurora "
+        f"failed over to {aurora_writer}, with {read_number(evidence, 'aurora_gap'):g} s of downtime. "
         f"Both have all {ORDER_RANGE[1] - ORDER_RANGE[0] + 1} orders."
     )

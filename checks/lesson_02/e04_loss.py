@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_number, require_available_writer, require_cluster
+from ..common import count_connections, read_number, require_available_writer, require_cluster
 from .common import (
     AURORA_FAILOVER_COMPLETED,
     CLUSTER,
@@ -18,116 +18,67 @@ from .common import (
 
 REPLICA_ZONE = "us-west-2c"
 
-_FAIL_REPLICA_AZ = 'lab.fault("az", "us-west-2c")\n'
-_RESTORE_REPLICA_AZ = 'lab.fault("az", "us-west-2c", "undo")\n'
-_FAIL_WRITER_AZ = 'lab.fault("az", zone)\n'
-_TAKE_ORDERS = "take_orders(SHOP, 301, 400)\ntake_orders(AURORA, 301, 400)\n"
-_PROMOTE = 'rds.promote_read_replica(DBInstanceIdentifier="rds-copy")\nwait_for("rds-copy")\n'
-_COUNT_LOST = "rds_lost, aurora_lost = missing(COPY, 301, 400), missing(AURORA, 301, 400)\n"
-_RESET_TO_EVENING = """
-import time
-zone = evening()
-while missing(COPY, 201, 300) != missing(SHOP, 201, 300):
-    time.sleep(0.1)
+START_OVER_ADVICE = (
+    "To start over, run `zone = shops.set_up()` in a new cell. "
+    "Then run the cell with the outages, and then your answer again."
+)
+
+_OUTAGES = """
+lab.fault("az", "us-west-2c")
+for host in (rds_endpoint, cluster_endpoint):
+    lab.query(host, "insert into orders select generate_series(301, 400)")
+lab.fault("az", zone)
+lab.fault("az", "us-west-2c", "undo")
 """
+_PROMOTE = """
+rds.promote_read_replica(DBInstanceIdentifier="rds-copy")
+lab.wait_until_available("rds-copy")
+"""
+_WAIT_FOR_AURORA = "aurora_lost = count_missing(cluster_endpoint, 301, 400)\n"
+_SET_UP = "zone = shops.set_up()\n"
 
 
 @exercise(
     "02.4",
-    "The night",
-    leaves="""
-zone = evening()
-lab.fault("az", "us-west-2c")
-for host in (SHOP, AURORA):
-    ask(host, "insert into orders select generate_series(301, 400)")
-lab.fault("az", zone)
-lab.fault("az", "us-west-2c", "undo")
-rds.promote_read_replica(DBInstanceIdentifier="rds-copy")
-wait_for("rds-copy")
-""",
+    "Promote the replica",
+    leaves='rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=False, ApplyImmediately=True)\n'
+    + _SET_UP
+    + _OUTAGES
+    + _PROMOTE,
     hints=[
-        "Six steps, in this order. Each is a line or two, and the order of steps 3 and 4 decides what is lost.",
-        "For step 3, you have the variable `zone`. After step 5, wait with `wait_for`, then count with `missing`.",
-        "Nearly all of it:\n"
-        'lab.fault("az", "us-west-2c")\n'
-        "take_orders(SHOP, 301, 400)\n"
-        "take_orders(AURORA, 301, 400)\n"
-        'lab.fault("az", ...)\n'
-        'lab.fault("az", "us-west-2c", ...)\n'
+        "You need four lines: promote, wait, and one count for each shop.",
+        'Wait with `lab.wait_until_available("rds-copy")`. After the promotion, the RDS shop is at `replica_endpoint`.',
+        "Almost the whole answer:\n"
         'rds.promote_read_replica(DBInstanceIdentifier="rds-copy")\n'
-        'wait_for("rds-copy")\n'
-        "rds_lost, aurora_lost = missing(COPY, 301, 400), missing(...)",
+        'lab.wait_until_available("rds-copy")\n'
+        "rds_lost = count_missing(replica_endpoint, 301, 400)\n"
+        "aurora_lost = count_missing(...)",
     ],
     wrong={
         "not-promoted": Wrong(
-            _FAIL_REPLICA_AZ
-            + _TAKE_ORDERS
-            + _FAIL_WRITER_AZ
-            + _RESTORE_REPLICA_AZ
-            + "rds_lost, aurora_lost = 100, missing(AURORA, 301, 400)\n",
-            "Aurora already has a new writer. RDS is waiting for you: a read replica doesn't take over on its own. "
-            "Promote it.",
-            _RESET_TO_EVENING,
+            _WAIT_FOR_AURORA + "rds_lost = 100\n",
+            "A read replica doesn't take over automatically. Call `rds.promote_read_replica`, and wait for it.",
         ),
-        "copy-was-there": Wrong(
-            _TAKE_ORDERS + _FAIL_WRITER_AZ + _PROMOTE + _COUNT_LOST,
-            "The replica was up, and a moment behind at most. For a really bad night, its AZ has to fail before the "
-            "orders come in. Run `zone = evening()`, then start again at step 1.",
-            _RESET_TO_EVENING,
-        ),
-        "it-caught-up": Wrong(
-            _FAIL_REPLICA_AZ
-            + _TAKE_ORDERS
-            + _RESTORE_REPLICA_AZ
-            + """
-import time
-for _ in range(150):
-    if missing(COPY, 301, 400) == 0:
-        break
-    time.sleep(0.1)
-"""
-            + _FAIL_WRITER_AZ
-            + _PROMOTE
-            + _COUNT_LOST,
-            "The replica came back while its source was still up, and caught up. Step 3 comes before step 4. Run "
-            "`zone = evening()`, then start again at step 1.",
-            _RESET_TO_EVENING,
-        ),
-        "aurora-stayed": Wrong(
-            """
-import time
-other = "aurora-2" if zone == "us-west-2a" else "aurora-1"
-rds.failover_db_cluster(DBClusterIdentifier="aurora-shop", TargetDBInstanceIdentifier=other)
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")
-time.sleep(lab.dns_ttl())
-"""
-            + _FAIL_REPLICA_AZ
-            + _TAKE_ORDERS
-            + _FAIL_WRITER_AZ
-            + _RESTORE_REPLICA_AZ
-            + _PROMOTE
-            + _COUNT_LOST,
-            "Aurora's writer was in another AZ and never failed, so this night didn't test it. `zone = evening()` "
-            "puts both writers in the same AZ. Run it, then start again at step 1.",
-            _RESET_TO_EVENING,
+        "constant": Wrong(
+            _PROMOTE + _WAIT_FOR_AURORA + "rds_lost = 100\n",
+            "Get the numbers from the databases, with `count_missing`. The replica is already promoted, so put `#` "
+            "in front of that line.",
+            _SET_UP + _OUTAGES,
         ),
         "other-count": Wrong(
-            _FAIL_REPLICA_AZ
-            + _TAKE_ORDERS
-            + _FAIL_WRITER_AZ
-            + _RESTORE_REPLICA_AZ
-            + _PROMOTE
-            + "rds_lost, aurora_lost = 100 - missing(COPY, 301, 400), 100 - missing(AURORA, 301, 400)\n",
-            "Are the two swapped? Or did you count the orders that are there? `rds_lost` is what `missing` returns "
-            "for `COPY`, and `aurora_lost` what it returns for `AURORA`.",
-            _RESET_TO_EVENING,
+            _PROMOTE
+            + "aurora_lost = count_missing(replica_endpoint, 301, 400)\n"
+            + "rds_lost = count_missing(cluster_endpoint, 301, 400)\n",
+            "`rds_lost` is what `count_missing` returns for `replica_endpoint`, and `aurora_lost` is what it returns "
+            "for `cluster_endpoint`. Before you run the cell again, put `#` in front of the promotion.",
+            _SET_UP + _OUTAGES,
         ),
     },
     variables=("rds_lost", "aurora_lost"),
     prediction=Prediction(
         "abc",
         "b",
-        "A read replica is asynchronous [4.5]: nobody waited for it. In Aurora, each write reaches storage nodes "
+        "A read replica is asynchronous [4.5], so no commit waited for it. In Aurora, each write reaches storage nodes "
         "in several AZs first [1.3], and a reader takes over without losing anything [4.7].",
         tempting='**a**. "Confirmed" sounds like a promise that every copy keeps.',
         ask="Which server confirmed those 100 orders, and what did it know about the replica?",
@@ -158,21 +109,28 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
         if outage_times
         else []
     )
-    expected = f"{REPLICA_ZONE} is out while both shops take orders 301 to 400."
+    expected = f"{REPLICA_ZONE} is down while both shops take orders 301 to 400."
     if not outage_times or (recovery_times and recovery_times[0] < max(aurora_orders.values())):
-        raise Mistake("copy-was-there", f"{REPLICA_ZONE} was up while these orders were taken.", expected)
+        raise Mistake(
+            "copy-was-there",
+            f"{REPLICA_ZONE} was up while these orders were taken.",
+            expected,
+            START_OVER_ADVICE,
+        )
     if not event_times(region, CLUSTER, AURORA_FAILOVER_COMPLETED, min(aurora_orders.values()), "db-cluster"):
         raise Mistake(
             "aurora-stayed",
-            f"Aurora hasn't failed over since order {NIGHT_ORDERS[0]}: its writer, {writer}, was in another AZ.",
+            f"Aurora hasn't failed over since order {NIGHT_ORDERS[0]}. Its writer is still {writer}.",
             "The AZ that fails is the one with both writers.",
+            START_OVER_ADVICE,
         )
     replica_orders = fetch_order_times(region, REPLICA, *NIGHT_ORDERS)
     if replica_orders:
         raise Mistake(
             "it-caught-up",
-            f"`{REPLICA}` has {len(replica_orders)} of these orders: `{PRIMARY}` was up when {REPLICA_ZONE} came back.",
+            f"`{REPLICA}` has {len(replica_orders)} of these orders, so it had time to catch up.",
             f"The AZ of `{PRIMARY}` fails before {REPLICA_ZONE} is back.",
+            START_OVER_ADVICE,
         )
     order_count = NIGHT_ORDERS[1] - NIGHT_ORDERS[0] + 1
     rds_lost, aurora_lost = read_number(evidence, "rds_lost"), read_number(evidence, "aurora_lost")
@@ -186,7 +144,13 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
                 f"{len(replica_orders)}, and Aurora has {len(aurora_orders)}."
             ),
             f"How many of the {order_count} are missing in `{REPLICA}`, and how many in Aurora.",
-            "Did you ask `missing` about orders 301 to 400, and store its answers in this order?",
+            "Call `count_missing` for orders 301 to 400, once for each shop.",
+        )
+    if not count_connections(region, replica["Endpoint"]["Address"], max(aurora_orders.values())):
+        raise Mistake(
+            "constant",
+            f"No query has run on `{REPLICA}` since the outage.",
+            "A query that counts its orders.",
         )
     return Passed(
         f"Of {order_count} confirmed orders, {REPLICA} has {len(replica_orders)}, and Aurora has all "

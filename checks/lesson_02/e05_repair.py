@@ -15,55 +15,56 @@ MORNING_ORDERS = (401, 410)
 
 _RESTORE_PRIMARY_AZ = 'lab.fault("az", zone, "undo")\nwait_for("rds-shop")\n'
 _DELETE_COPIED_ORDERS = """
-ask(COPY, "delete from orders where id between 301 and 400")
-ask(SHOP, "delete from orders where id > 400")
+lab.query(replica_endpoint, "delete from orders where id between 301 and 400")
+lab.query(rds_endpoint, "delete from orders where id > 400")
 """
 
 
 @exercise(
     "02.5",
-    "Repair it",
+    "Recover the lost orders",
     hints=[
-        "Both databases are running, and you can connect to both. Read from one, write to the other.",
-        "`ask(SHOP, ...)` returns a list of rows, each with an id and a time. For each row, run one `insert` in "
-        "`COPY`, with two values.",
-        "Nearly all of it:\n"
+        "Once the outage has ended, you can connect to both databases. Read from one, and write to the other.",
+        "`lab.query(rds_endpoint, ...)` returns a list of rows, each with an id and a time. For each row, "
+        "run one `insert` in "
+        "`replica_endpoint`, with two values.",
+        "Almost the whole answer:\n"
         'lab.fault("az", zone, "undo")\n'
-        'wait_for("rds-shop")\n'
-        'for order, at in ask(SHOP, "select id, at from orders where id between ..."):\n'
-        '    ask(COPY, "insert into orders values (%s, %s)", ...)',
+        'lab.wait_until_available("rds-shop")\n'
+        'for order, at in lab.query(rds_endpoint, "select id, at from orders where id between ..."):\n'
+        '    lab.query(replica_endpoint, "insert into orders values (%s, %s)", ...)',
     ],
     wrong={
         "still-missing": Wrong(
             _RESTORE_PRIMARY_AZ
-            + 'print(missing(SHOP, 301, 410), missing(COPY, 301, 410), "and now I wait")\n',
-            "Nothing flows between the two by itself. Read the orders from rds-shop, and insert them "
+            + "print(count_missing(rds_endpoint, 301, 410), count_missing(replica_endpoint, 301, 410))\n",
+            "Replication ended with the promotion. Read the orders from rds-shop, and insert them "
             "into rds-copy.",
             _DELETE_COPIED_ORDERS,
         ),
         "partly-copied": Wrong(
             _RESTORE_PRIMARY_AZ
             + """
-for row in ask(SHOP, "select id, at from orders where id > 300 and id < 400"):
-    ask(COPY, "insert into orders values (%s, %s)", *row)
+for row in lab.query(rds_endpoint, "select id, at from orders where id > 300 and id < 400"):
+    lab.query(replica_endpoint, "insert into orders values (%s, %s)", *row)
 """,
             "Does your query include both 301 and 400? Did the cell run to the end? To copy the rest without "
             "conflicts with the rows already there, end your `insert` with `on conflict do nothing`.",
             _DELETE_COPIED_ORDERS,
         ),
         "sold-again": Wrong(
-            _RESTORE_PRIMARY_AZ + "take_orders(COPY, 301, 400)\n",
-            "The numbers are there, but the times aren't the ones in rds-shop. They should match to the microsecond. "
+            _RESTORE_PRIMARY_AZ + "lab.take_orders(replica_endpoint, 301, 400)\n",
+            "The times have to match those in rds-shop exactly. "
             "Delete these orders in rds-copy, and copy the rows with both columns, unchanged.",
             _DELETE_COPIED_ORDERS,
         ),
         "wrong-way": Wrong(
             _RESTORE_PRIMARY_AZ
             + """
-for row in ask(COPY, "select id, at from orders where id > 400"):
-    ask(SHOP, "insert into orders values (%s, %s)", *row)
+for row in lab.query(replica_endpoint, "select id, at from orders where id > 400"):
+    lab.query(rds_endpoint, "insert into orders values (%s, %s)", *row)
 """,
-            "The register sells on rds-copy now, so that's where the orders have to go. Delete orders 401 and up in "
+            "The shop uses rds-copy now, so that's where the orders have to go. Delete orders 401 and up in "
             "rds-shop, and copy the other way.",
             _DELETE_COPIED_ORDERS,
         ),
@@ -71,8 +72,8 @@ for row in ask(COPY, "select id, at from orders where id > 400"):
     prediction=Prediction(
         "abc",
         "c",
-        "Once it's promoted, a read replica is a standalone instance. Nothing flows between the two anymore.",
-        tempting="**b**. After a failover, the old machine usually joins again as the second one.",
+        "Once it's promoted, a read replica is a standalone instance. Replication doesn't resume in either direction.",
+        tempting="**b**. After a failover, the old server usually rejoins as a standby or a reader.",
         ask="Two databases, each with orders that the other one lacks. How would you merge yours?",
         question="`rds-shop` failed, and you promoted its read replica, `rds-copy`, which didn't have the last "
         "100 orders. What does `rds-shop` do when it's back?",
@@ -87,7 +88,7 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "wrong-way",
             f"`{PRIMARY}` has {len(misplaced)} of the morning's orders.",
-            f"`{PRIMARY}` the way it was.",
+            f"`{PRIMARY}` unchanged.",
         )
     replica_orders = fetch_order_times(region, REPLICA, NIGHT_ORDERS[0], MORNING_ORDERS[1])
     if missing_night := sorted(night_orders.keys() - replica_orders.keys()):
@@ -104,7 +105,7 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
             f"`{REPLICA}` has the night's orders, but lacks {len(missing_morning)} of the morning's, 401 to 410.",
             "None are missing.",
             "rds-shop never had those, so you can't copy them. Did a `delete` go too far? Take them again: "
-            "`take_orders(COPY, 401, 410)`.",
+            "`lab.take_orders(replica_endpoint, 401, 410)`.",
         )
     mismatched = [order for order, at in night_orders.items() if replica_orders[order] != at]
     if mismatched:

@@ -12,74 +12,72 @@ INSTANCE_COUNT = 2
 MIN_REPORTS = 10
 
 _FIND_WRITER = """
-writer = ask(AURORA, "select aurora_db_instance_identifier()")[0][0]
-zones = {name: instance(name)["AvailabilityZone"] for name in ("aurora-1", "aurora-2", "aurora-3")}
+writer = lab.query(cluster_endpoint, "select aurora_db_instance_identifier()")[0][0]
+zones = {name: describe_instance(name)["AvailabilityZone"] for name in ("aurora-1", "aurora-2", "aurora-3")}
 others = [name for name in zones if name != writer]
 """
-_REMOVE_READER = "remove(others[0])\n"
-_RUN_REPORTS = "reports = answers(READERS)\n"
-_FAIL_WRITER_AZ = 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[writer]))\n'
+_DELETE_READER = "lab.delete_instances(others[0])\n"
+_RUN_REPORTS = "reports = count_roles(reader_endpoint)\n"
+_FAIL_WRITER_AZ = 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[writer])\n'
 _RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
 _RESET_CLUSTER = """
 there = [item["DBInstanceIdentifier"] for item in rds.describe_db_instances()["DBInstances"]]
 for name in zones:
     if name not in there:
-        add(name, zones[name])
-wait_for(*zones)
+        aurora.add_instance(name, zones[name], size="db.r6g.large")
+lab.wait_until_available(*zones)
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")
-missing(AURORA, 601, 800)
-ask(AURORA, "delete from orders where id > 600")
+count_missing(cluster_endpoint, 601, 800)
+lab.query(cluster_endpoint, "delete from orders where id > 600")
 """
 
 
 @exercise(
     "02.6",
-    "Prove it",
+    "Test Aurora with one reader",
     hints=[
-        "First find out which instance is the writer: that one stays. Its AZ is also the one that has to fail.",
-        'An Aurora instance tells you its name: `ask(AURORA, "select aurora_db_instance_identifier()")`. Its AZ is '
-        'in `instance(name)["AvailabilityZone"]`. As in part 3, the last argument of `take_orders` is what to do '
-        "halfway through.",
-        "Nearly all of it, if aurora-1 is the writer and is in us-west-2a:\n"
-        'remove("aurora-2")\n'
-        "reports = answers(...)\n"
-        'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", ...))\n'
+        "Find the writer on the map. Keep that instance, and make its AZ fail.",
+        '`aurora.writer()` returns the writer\'s name, and `describe_instance(name)["AvailabilityZone"]` its AZ.',
+        "Almost the whole answer, if aurora-1 is the writer and is in us-west-2a:\n"
+        'lab.delete_instances("aurora-2")\n'
+        "reports = count_roles(reader_endpoint)\n"
+        'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az ...")\n'
         'lab.fault("az", "us-west-2a", "undo")',
     ],
     wrong={
         "one-too-many": Wrong(
             _FIND_WRITER + _RUN_REPORTS + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
-            "It works, but with three machines. She's paying for two. Remove a reader, and try again.",
+            "The owner wants to pay for only two servers. Delete a reader, and try again.",
             _RESET_CLUSTER,
         ),
-        "no-reports": Wrong(
-            _FIND_WRITER + _REMOVE_READER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
+        "skipped-reports": Wrong(
+            _FIND_WRITER + _DELETE_READER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             (
-                "The reader took over, but did it serve the reports, too? Call `answers(READERS)` before the orders, "
+                "The reader has to serve the reports too. Call `count_roles(reader_endpoint)` before the orders, "
                 "and try again."
             ),
             _RESET_CLUSTER,
         ),
         "the-writer-stayed": Wrong(
             _FIND_WRITER
-            + _REMOVE_READER
+            + _DELETE_READER
             + _RUN_REPORTS
-            + 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[others[1]]))\n'
+            + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[others[1]])\n'
             + 'lab.fault("az", zones[others[1]], "undo")\n',
-            "The shop keeps selling without its reader? That doesn't prove much. Make the writer's AZ fail.",
+            "That was the reader's AZ, so no failover was needed. Make the writer's AZ fail.",
             _RESET_CLUSTER,
         ),
         "nobodys-az": Wrong(
             _FIND_WRITER
-            + _REMOVE_READER
+            + _DELETE_READER
             + _RUN_REPORTS
-            + 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[others[0]]))\n'
+            + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[others[0]])\n'
             + 'lab.fault("az", zones[others[0]], "undo")\n',
             "None of your instances was in that AZ, so nothing had to take over. Make the writer's own AZ fail.",
             _RESET_CLUSTER,
         ),
         "still-out": Wrong(
-            _FIND_WRITER + _REMOVE_READER + _RUN_REPORTS + _FAIL_WRITER_AZ,
+            _FIND_WRITER + _DELETE_READER + _RUN_REPORTS + _FAIL_WRITER_AZ,
             'The shop runs on a single instance until you bring the AZ back: `lab.fault("az", ..., "undo")`.',
             _RESTORE_WRITER_AZ + _RESET_CLUSTER,
         ),
@@ -90,7 +88,7 @@ ask(AURORA, "delete from orders where id > 600")
         "c",
         "A standby serves no reads [4.1], and someone has to promote a replica. An Aurora reader does both jobs "
         "[4.7].",
-        tempting="**b**. A replica reads, and you can promote it. The catch is that someone has to do it.",
+        tempting="**b**. A replica serves reads, and you can promote it. The catch is that someone has to do it.",
         ask="Which of the three does your most important database have today?",
     ),
 )
@@ -107,8 +105,8 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             mistake_name,
             f"Instances to pay for: {format_names(instances)}.",
             "Two.",
-            'Did a second run of your cell remove one more? Add a reader outside the writer\'s AZ: `add("...", '
-            '"us-west-2...")`.',
+            "Add a reader outside the writer's AZ with `aurora.add_instance(name, az)`. Before you run your answer "
+            "again, put `#` in front of the line that deletes a reader.",
         )
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     order_times = require_order_times(region, writer, *ORDER_RANGE)
@@ -125,8 +123,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             "no-outage",
             "No AZ has failed since the first order.",
             "The writer's AZ fails halfway through.",
-            'Is the fault the fourth argument of `take_orders`: `partial(lab.fault, "az", ...)`? Then read what your '
-            "cell printed.",
+            'Pass `fault="az ..."` to `lab.take_orders`, with the writer\'s AZ, and read what your cell prints.',
         )
     if not failover_times:
         seen = f"{outages[-1][1]} failed, and {writer} kept writing."
@@ -142,11 +139,11 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             "after-closing-time",
             f"{zone} failed after the last order.",
             "The AZ fails halfway through.",
-            'Is the fault the fourth argument of `take_orders`: `partial(lab.fault, "az", ...)`? If so, are these the '
-            "orders of an earlier try? Then delete orders 601 and up in Aurora first.",
+            "Use the `fault` argument of `lab.take_orders`. Keep the cell's first line, which deletes the orders of "
+            "earlier attempts.",
         )
     if not event_times(region, CLUSTER, f"AZ {zone} is back", failed_at, "db-cluster"):
-        raise Mistake("still-out", f"{zone} is still out.", f"{zone} is back.")
+        raise Mistake("still-out", f"{zone} is still down.", f"{zone} is back.")
     reports = [
         item.instance
         for item in region.connections(cluster["ReaderEndpoint"])
@@ -155,15 +152,15 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
     need(evidence, "reports")
     if len(reports) < MIN_REPORTS:
         raise Mistake(
-            "no-reports",
-            f"After you got down to two instances, {len(reports)} reports came through the reader endpoint "
+            "skipped-reports",
+            f"With two instances left, {len(reports)} reports came through the reader endpoint "
             f"before {zone} failed.",
             f"At least {MIN_REPORTS}.",
         )
     return Passed(
         f"{format_names(instances)}: {len(reports)} reports on {format_names(set(reports))}. Then {zone} "
         f"failed, {writer} took over, and none of the {len(order_times)} orders is missing. "
-        f"One customer waited {read_number(evidence, 'gap'):g} s."
+        f"The downtime was {read_number(evidence, 'gap'):g} s."
     )
 
 

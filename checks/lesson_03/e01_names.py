@@ -5,20 +5,18 @@ from ..common import count_connections, format_names, parse_string, read_dict, r
 from .common import CLUSTER, instance_endpoint
 
 _WRITER_HOST, _READER_HOST, _INSTANCE_HOST = (
-    "tickets.cluster-{label}",
-    "tickets.cluster-ro-{label}",
-    "tickets-2.{label}",
+    "tickets.cluster-{suffix}",
+    "tickets.cluster-ro-{suffix}",
+    "tickets-2.{suffix}",
 )
 
 
 def _connect_to_hosts_code(writer: str, reader: str, instance: str) -> str:
     return f"""
-label = own_name("tickets-1").partition(".")[2]
 hosts = {{"writer": f"{writer}", "reader": f"{reader}", "tickets-2": f"{instance}"}}
 for host in hosts.values():
     try:
-        with psycopg.connect(host=host) as session:
-            print(*session.execute("select aurora_db_instance_identifier()").fetchone())
+        print(lab.query(host, WHICH_INSTANCE, retry=False))
     except psycopg.Error as error:
         print(error)
 """
@@ -26,39 +24,40 @@ for host in hosts.values():
 
 @exercise(
     "03.1",
-    "Three names, three mistakes",
+    "Fix three host names",
     hints=[
-        "Compare the part between the first dot and the `ID`: it says what kind of endpoint you have.",
-        "`cluster-` and `cluster-ro-` go right before the `ID`, after the cluster's own name. An instance's name has "
-        "neither.",
-        "Nearly all of it:\n"
-        '"writer": f"tickets.cluster-{label}",\n'
+        "Compare the part between the first dot and the suffix. It tells you the kind of endpoint.",
+        "`cluster-` and `cluster-ro-` go right before the suffix. An instance endpoint has neither.",
+        "Almost the whole answer:\n"
+        '"writer": f"tickets.cluster-{suffix}",\n'
         '"reader": f"tickets.cluster-...",\n'
         '"tickets-2": f"tickets-2...."',
     ],
     wrong={
         "writer-name": Wrong(
-            _connect_to_hosts_code("tickets.{label}", _READER_HOST, _INSTANCE_HOST),
-            "`tickets.ID` would be an instance named tickets. The writer endpoint has `cluster-` right before the ID.",
+            _connect_to_hosts_code("tickets.{suffix}", _READER_HOST, _INSTANCE_HOST),
+            "`tickets.SUFFIX` would be an instance named tickets. "
+            "The cluster endpoint has `cluster-` right before the suffix.",
         ),
         "reader-name": Wrong(
-            _connect_to_hosts_code(_WRITER_HOST, "tickets-ro.cluster-{label}", _INSTANCE_HOST),
-            "The reader endpoint has `cluster-ro-` right before the ID. With just `cluster-`, it's a writer "
-            "endpoint: `tickets-ro.cluster-ID` would belong to a cluster named tickets-ro.",
+            _connect_to_hosts_code(_WRITER_HOST, "tickets-ro.cluster-{suffix}", _INSTANCE_HOST),
+            "The reader endpoint has `cluster-ro-` right before the suffix. With just `cluster-`, it's a cluster "
+            "endpoint: `tickets-ro.cluster-SUFFIX` would belong to a cluster named tickets-ro.",
         ),
         "ro-twice": Wrong(
-            _connect_to_hosts_code(_WRITER_HOST, "tickets-ro.cluster-ro-{label}", _INSTANCE_HOST),
+            _connect_to_hosts_code(_WRITER_HOST, "tickets-ro.cluster-ro-{suffix}", _INSTANCE_HOST),
             "`cluster-ro-` is in the right place. But the part before the first dot is the cluster's name, and no "
             "cluster is named tickets-ro.",
         ),
         "not-the-role": Wrong(
-            _connect_to_hosts_code("tickets-1.{label}", _READER_HOST, _INSTANCE_HOST),
-            "That's an instance endpoint: it leads to the same instance, whatever its role. A name that "
-            "always leads to the writer, or to a reader, begins with the cluster's name: see the table at the top.",
+            _connect_to_hosts_code("tickets-1.{suffix}", _READER_HOST, _INSTANCE_HOST),
+            "That's an instance endpoint: it points to the same instance, whatever its role. A name that "
+            "always points to the writer, or to a reader, begins with the cluster's name: see the table at the top.",
         ),
         "instance-name": Wrong(
-            _connect_to_hosts_code(_WRITER_HOST, _READER_HOST, "tickets-2.cluster-{label}"),
-            "An instance endpoint has no `cluster-` in it. `tickets-2.cluster-ID` would be the writer endpoint of a "
+            _connect_to_hosts_code(_WRITER_HOST, _READER_HOST, "tickets-2.cluster-{suffix}"),
+            "An instance endpoint has no `cluster-` in it. "
+            "`tickets-2.cluster-SUFFIX` would be the cluster endpoint of a "
             "cluster named tickets-2.",
         ),
     },
@@ -66,10 +65,10 @@ for host in hosts.values():
     prediction=Prediction(
         "abc",
         "c",
-        "The writer endpoint [3.1], the reader endpoint [3.2], and one instance endpoint for each of the three "
+        "The cluster endpoint [3.1], the reader endpoint [3.2], and one instance endpoint for each of the three "
         "instances [3.3].",
-        tempting="**b**. The two cluster endpoints are in every tutorial; the instances' own names aren't.",
-        ask="Which of the five names is in the settings of your own program?",
+        tempting="**b**. Every tutorial shows the cluster and reader endpoints, but few mention instance endpoints.",
+        ask="Which of the five names is in your application's configuration?",
         question="A cluster has a writer and two readers, and nobody has created a custom endpoint. How many "
         "host names can you connect to?",
     ),
@@ -103,7 +102,8 @@ def check_endpoint_names(region: RegionView, evidence: Evidence) -> Passed:
             raise Mistake(
                 mistake_name,
                 f'`hosts["{key}"]` is {answer or "empty"}.',
-                f"The name of the {kind} endpoint{' of tickets-2' if kind == 'instance' else ''}.",
+                f"The {'cluster' if kind == 'writer' else kind} "
+                f"endpoint{' of tickets-2' if kind == 'instance' else ''}.",
                 "Compare it with the table at the top, part by part.",
             )
     unused_hosts = [host for host in expected_hosts.values() if not count_connections(region, host)]
@@ -115,7 +115,7 @@ def check_endpoint_names(region: RegionView, evidence: Evidence) -> Passed:
             "The lower half of the cell does that. Run the whole cell.",
         )
     seen = [
-        f"{key} leads to {format_names(count_connections(region, host))}"
+        f"{key} points to {format_names(count_connections(region, host))}"
         for key, host in expected_hosts.items()
     ]
     return Passed(f"{', '.join(seen)}.")

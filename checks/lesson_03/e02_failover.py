@@ -9,8 +9,14 @@ for number in (1, 2, 3):
     rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"tickets-{number}")
 time.sleep(2 * lab.dns_ttl())
 """
-_DELETE_SALES = '!psql -q -h "$WRITER" -c "delete from sold where id > 1"\n'
-_SELL_THROUGH_WRITER = 'sell(3, os.environ["WRITER"])\n'
+_DELETE_SALES = 'lab.query(cluster_endpoint, "delete from sold where id > 1")\n'
+_SELL_THROUGH_WRITER = "sell(3, cluster_endpoint)\n"
+
+
+_SELL_AGAIN_ADVICE = (
+    'Run `lab.query(cluster_endpoint, "delete from sold where id = 3")`, and sell ticket 3 again through the cluster '
+    "endpoint."
+)
 
 
 def _failover_code(target: str) -> str:
@@ -25,23 +31,22 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
 
 @exercise(
     "03.2",
-    "Break it, and repair it",
+    "Fail over, and fix the setting",
     hints=[
-        "Which of the four kinds of names always leads to the writer?",
-        'It\'s in `$WRITER`: `os.environ["WRITER"]`. If ticket 3 is refused, wait `lab.dns_ttl()` seconds and sell '
-        "it again.",
-        "Nearly all of it:\n"
+        "Which of the four kinds of endpoints always points to the writer?",
+        "It's in the variable `cluster_endpoint`. If you run the cell again after the failover, put `#` in front of "
+        "the lines of step 1.",
+        "Almost the whole answer:\n"
         'rds.failover_db_cluster(DBClusterIdentifier="tickets", TargetDBInstanceIdentifier=...)\n'
-        'rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")\n'
-        'rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=...)\n'
+        "tickets.wait_until_available()\n"
         "sell(2, host)\n"
-        "host = os.environ[...]\n"
+        "host = ...\n"
         "sell(3, host)",
     ],
     wrong={
-        "no-failover": Wrong(
+        "skipped-failover": Wrong(
             _SELL_THROUGH_WRITER,
-            "That may be a good name, but only a failover can prove it. Fail over to tickets-2 first.",
+            "Only a failover shows whether an endpoint keeps working. Fail over to tickets-2 first.",
             _DELETE_SALES,
         ),
         "other-target": Wrong(
@@ -52,30 +57,23 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
         ),
         "sold-before": Wrong(
             _SELL_THROUGH_WRITER + _failover_code("tickets-2") + _WAIT_FOR_INSTANCES + "sell(2, host)\n",
-            "Ticket 3 was sold before the failover, so it doesn't prove anything about the name. Delete it and sell "
-            "it again.",
+            f"Ticket 3 was sold before the failover. {_SELL_AGAIN_ADVICE}",
             _FAIL_BACK,
         ),
         "another-instance-name": Wrong(
-            # `settle` opens a connection of its own to the writer endpoint. The check must not count it as the
+            # The wait opens a connection of its own to the cluster endpoint. The check must not count it as the
             # learner's.
             _failover_code("tickets-2")
-            + 'tickets.settle()\nsell(2, host)\nhost = own_name("tickets-2")\nsell(3, host)\n',
-            "The name of tickets-2 is right until the next failover, and then it breaks the same way. Run "
-            "`!psql -h \"$WRITER\" -c 'delete from sold where id = 3'`, and sell it again, through the name that "
-            "follows the writer.",
-            'host = own_name("tickets-1")\n' + _FAIL_BACK,
+            + 'tickets.wait_until_available()\nsell(2, host)\nhost = instance_endpoint("tickets-2")\nsell(3, host)\n',
+            f"An instance endpoint works only until the next failover. {_SELL_AGAIN_ADVICE}",
+            'host = instance_endpoint("tickets-1")\n' + _FAIL_BACK,
         ),
         "connected-only": Wrong(
             _failover_code("tickets-2")
             + _WAIT_FOR_INSTANCES
-            + 'sell(2, host)\nsell(3, own_name("tickets-2"))\n'
+            + 'sell(2, host)\nsell(3, instance_endpoint("tickets-2"))\n'
             + _SELL_THROUGH_WRITER,
-            (
-                "Ticket 3 was already sold when you connected to the writer endpoint, so no sale has gone through "
-                "that name yet. Run `!psql -h \"$WRITER\" -c 'delete from sold where id = 3'`, and sell it again, "
-                "through `$WRITER`."
-            ),
+            f"Ticket 3 was already sold when you connected to the cluster endpoint. {_SELL_AGAIN_ADVICE}",
             _FAIL_BACK,
         ),
     },
@@ -83,14 +81,14 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
         "abc",
         "b",
         "An instance endpoint keeps its name and its instance, even when the instance changes roles [3.3].",
-        tempting='**a**. "The database\'s address" should lead to the database, whichever instance that is today.',
-        ask="Who would notice first that the name leads to a reader?",
+        tempting='**a**. "The database\'s address" should point to the database, whichever instance that is today.',
+        ask="Who would notice first that the name points to a reader?",
         question="A program's settings contain the instance endpoint of `tickets-1`, which is the writer. After a "
-        "failover, `tickets-2` is the writer. Where does the name in the settings lead now?",
+        "failover, `tickets-2` is the writer. Where does the name in the settings point now?",
     ),
 )
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that ticket 3 was sold through the writer endpoint after a failover to tickets-2.
+    """Check that ticket 3 was sold through the cluster endpoint after a failover to tickets-2.
 
     The old host name must have been tried too.
     """
@@ -98,7 +96,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     writer = require_writer(cluster)
     since = last_failover_time(region, "tickets-2")
     if writer == "tickets-1":
-        raise Mistake("no-failover", "The writer is still tickets-1.", "A failover to tickets-2.")
+        raise Mistake("skipped-failover", "The writer is still tickets-1.", "A failover to tickets-2.")
     if writer != "tickets-2" or since is None:
         raise Mistake("other-target", f"The writer is {writer}.", "The writer is tickets-2.")
     sale = find_sale(region, cluster, writer, 3)
@@ -107,7 +105,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "not-sold",
             "Ticket 3 hasn't been sold.",
             "Ticket 3, sold after the failover.",
-            "Was it refused with 25006? Then an old DNS answer still led to the old writer. Sell it again.",
+            "Run `sell(3, ...)` with an endpoint that points to the writer, and read what it prints.",
         )
     if sale.sold_by != writer:
         raise Mistake(
@@ -116,23 +114,24 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     if not count_connections(region, cluster["Endpoint"], since):
         raise Mistake(
             "another-instance-name",
-            f"Ticket 3 was sold by {writer}, but nobody has used the writer endpoint since the failover.",
-            "A name that will still be right after the next failover.",
+            f"Ticket 3 was sold by {writer}, but nobody has used the cluster endpoint since the failover.",
+            "An endpoint that will still work after the next failover.",
         )
     if sale.host not in (None, cluster["Endpoint"]):
         later_connections = count_connections(region, cluster["Endpoint"], sale.sold_at)
         raise Mistake(
             "connected-only" if later_connections else "another-instance-name",
             f"Ticket 3 was sold through {sale.host}.",
-            "Ticket 3, sold through a name that will still be right after the next failover.",
+            "Ticket 3, sold through an endpoint that will still work after the next failover.",
         )
     if not count_connections(region, instance_endpoint(region, "tickets-1"), since):
         raise Mistake(
             "not-tried",
-            "Since the failover, nobody has connected with the old setting, the name of tickets-1.",
+            "Since the failover, nobody has connected to the instance endpoint of tickets-1.",
             "Ticket 2, tried with the old setting.",
-            "Run `sell(2, own_name('tickets-1'))`, and read what it says.",
+            "Run `sell(2, instance_endpoint('tickets-1'))`, and read the error.",
         )
     return Passed(
-        f"The name of tickets-1 now leads to a reader. The writer endpoint led to {sale.sold_by}, which sold ticket 3."
+        "The instance endpoint of tickets-1 now points to a reader. "
+        f"The cluster endpoint pointed to {sale.sold_by}, which sold ticket 3."
     )

@@ -22,7 +22,7 @@ MIN_PAUSE_FRACTION = 0.9
 _FILL_WITHOUT_PAUSE = """
 pause, pool = 0, []
 for _ in range(20):
-    pool.append(psycopg.connect(host=os.environ["READER"]))
+    pool.append(psycopg.connect(host=reader_endpoint))
     time.sleep(pause)
 """
 
@@ -30,7 +30,7 @@ for _ in range(20):
 def _query_pool_code(fill_code: str) -> str:
     return f"""
 {fill_code}
-answers = [session.execute(WHO).fetchone()[0] for session in pool for _ in range(5)]
+answers = [session.execute(WHICH_INSTANCE).fetchone()[0] for session in pool for _ in range(5)]
 for connection in pool:
     connection.close()
 """
@@ -38,12 +38,12 @@ for connection in pool:
 
 @exercise(
     "03.3",
-    "One pool, both readers",
+    "Spread the pool",
     cell_seconds=120,  # a learner who pauses for AWS's DNS TTL of 5 s needs 100 s
     hints=[
         "When does a DNS lookup return a different answer?",
-        "Once the old answer has expired. The text above says which function tells you how long that takes here.",
-        "Nearly all of it: `pause = lab....`",
+        "Once the old answer has expired. The start of part 3 names the function that returns the lab's TTL.",
+        "Almost the whole answer: `pause = lab....`",
     ],
     wrong={
         "no-pause": Wrong(
@@ -56,23 +56,23 @@ for connection in pool:
         ),
         "no-pool": Wrong(
             _query_pool_code("pool = []"),
-            "An empty pool can't ask anyone. Append connections to it: `pool.append(psycopg.connect(host=...))`.",
+            "The loop has to add each connection to the pool: `pool.append(connect(reader_endpoint))`.",
         ),
         "small-pool": Wrong(
-            _query_pool_code('pool = [psycopg.connect(host=os.environ["READER"]) for _ in range(4)]'),
+            _query_pool_code("pool = [psycopg.connect(host=reader_endpoint) for _ in range(4)]"),
             "With so few connections, it's a matter of luck whether both readers get one. Open 20.",
         ),
         "not-readers": Wrong(
-            _query_pool_code('pool = [psycopg.connect(host=os.environ["WRITER"]) for _ in range(20)]'),
-            "These connections went through the writer endpoint. Reads belong on readers: use `$READER`.",
+            _query_pool_code("pool = [psycopg.connect(host=cluster_endpoint) for _ in range(20)]"),
+            "These connections went through the cluster endpoint. Reads belong on readers: use `reader_endpoint`.",
         ),
         "by-instance-names": Wrong(
             _query_pool_code(
-                'pool = [psycopg.connect(host=own_name(name)) for name in ("tickets-1", "tickets-3") for _ in '
+                'pool = [psycopg.connect(host=instance_endpoint(name)) for name in ("tickets-1", "tickets-3") for _ in '
                 "range(10)]"
             ),
-            "Evenly spread, for today. But a new reader would get no connections, and if one of these two goes away, "
-            "half of your connections go with it. Use the reader endpoint, and pause after each connection.",
+            "That spreads them evenly today. But a new reader would get none, and if a reader is deleted, "
+            "half of the pool can't reconnect. Use the reader endpoint, and pause after each connection.",
         ),
     },
     variables=("answers", "pause"),
@@ -98,7 +98,7 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
     if not answers:
         raise Mistake(
             "no-pool",
-            "`pool` is empty, so nobody was asked.",
+            "`answers` is empty, so no query has run.",
             f"{POOL_SIZE} connections in `pool`.",
             "Fill it first.",
         )
@@ -151,7 +151,7 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
     if pause is not None and read_number(evidence, "pause", SECONDS_UNIT) < MIN_PAUSE_FRACTION * ttl:
         raise Mistake(
             "no-pause",
-            f"`pause` is {pause} s, and a DNS answer is good for {ttl:g} s.",
+            f"`pause` is {pause} s, and a DNS answer is cached for {ttl:g} s.",
             "A pause after which the old answer has expired.",
         )
     if len(answers) < len(readers) or min(answers.values()) < MIN_READER_SHARE * answers.total():
@@ -159,7 +159,8 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
             "one-reader-works",
             f"The answers: {format_counts(answers)}.",
             f"At least {MIN_READER_SHARE:.0%} for each reader.",
-            "Too many connections used the same DNS answer. Wait `lab.dns_ttl()` seconds between connections.",
+            "DNS picks readers at random, so this can happen by chance. Pause for `lab.dns_ttl()` seconds, "
+            "and run the cell again.",
         )
     return Passed(
         f"{POOL_SIZE} connections: {format_counts(connection_counts)}. {answers.total()} queries: "

@@ -7,9 +7,9 @@ from aurora_lab.course.region_view import RegionView
 from ..common import format_counts, format_names, require_cluster
 from .common import CLUSTER, NEW_READER, REPORT_READER, require_custom_endpoint
 
-CONNECTIONS_PER_VISIT = 12
-_ADD_READER = 'add("tickets-4", "us-west-2a")\n'
-_VISIT_BOTH = 'visit(host_of("report"), 2)\nvisit(host_of("website"))\n'
+CONNECTIONS_PER_SAMPLE = 12
+_ADD_READER = 'tickets.add_instance("tickets-4", "us-west-2a")\n'
+_SAMPLE_BOTH = 'sample_endpoint("report", 2)\nsample_endpoint("website")\n'
 _DELETE_ENDPOINTS = """
 for name in ("report", "website"):
     rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)
@@ -34,44 +34,44 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
 
 @exercise(
     "03.4",
-    "Report and website",
+    "Separate the report from the website",
     hints=[
-        "Two calls to `create_db_cluster_endpoint`, with different names and lists, and one to `add`.",
+        "Two calls to `create_db_cluster_endpoint`, with different names and lists, and one to `tickets.add_instance`.",
         "The report takes `StaticMembers`, the website `ExcludedMembers`. Both lists contain tickets-3.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "rds.create_db_cluster_endpoint(\n"
         '    DBClusterIdentifier="tickets", DBClusterEndpointIdentifier="report",\n'
         '    EndpointType="READER", StaticMembers=[...])\n'
         "... the same for website, with ExcludedMembers\n"
-        'add("tickets-4", "us-west-2a")',
+        'tickets.add_instance("tickets-4", "us-west-2a")',
     ],
     wrong={
-        "no-new-reader": Wrong(
+        "skipped-reader": Wrong(
             _CREATE_REPORT + _CREATE_WEBSITE,
-            "The endpoints are right. To find out whether they'll still be right next year, add a new reader: "
-            "tickets-4.",
+            "The endpoints are correct. Put `#` in front of the calls that create them, add tickets-4, and run the "
+            "cell again.",
             _DELETE_ENDPOINTS,
         ),
         "websites-list": Wrong(
             _CREATE_REPORT + _create_endpoint_code("website", 'StaticMembers=["tickets-1"]') + _ADD_READER,
-            "A list of members never changes on its own, so next year's readers would sit idle. Give this endpoint "
-            "the other kind of list: `rds.modify_db_cluster_endpoint(..., ExcludedMembers=...)`.",
+            "The website needs an exclusion list, so that it gets new readers. Exclude only "
+            "tickets-3: `rds.modify_db_cluster_endpoint(..., ExcludedMembers=...)`.",
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "reports-list": Wrong(
             _create_endpoint_code("report", 'ExcludedMembers=["tickets-1"]') + _CREATE_WEBSITE + _ADD_READER,
-            "A list of exceptions lets in every reader you add, so the report would end up next to the website. "
-            "Give this endpoint the other kind of list: `rds.modify_db_cluster_endpoint(..., StaticMembers=...)`.",
+            "The report needs a static list, so that it doesn't get new readers. "
+            "Make tickets-3 its only member: `rds.modify_db_cluster_endpoint(..., StaticMembers=...)`.",
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "shared": Wrong(
             _CREATE_REPORT
             + _create_endpoint_code("website", 'ExcludedMembers=["tickets-1"]')
             + _ADD_READER
-            + _VISIT_BOTH
+            + _SAMPLE_BOTH
             + 'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ExcludedMembers=["tickets-3"])\n',
-            "The lists are right now, but they were different when you visited. Visit both again: "
-            "`visit(host_of(...))`.",
+            "The lists are right now, but they were different during the last test. Run `sample_endpoint` "
+            "again for both endpoints.",
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "other-type": Wrong(
@@ -86,13 +86,13 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
     prediction=Prediction(
         "abc",
         "b",
-        "A list of exceptions lets in readers that are added later; a list of members doesn't [3.15].",
+        "An exclusion list includes readers that are added later; a static list doesn't [3.15].",
         tempting="**a**. A new reader is a reader, so it should be in every endpoint.",
         ask="Which of the two lists would you rather maintain for three years?",
     ),
 )
 def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that both custom endpoints have the right type and members, and that both were visited.
+    """Check that both custom endpoints have the right type and members, and that both were sampled.
 
     The new reader must exist, and the website must have reached it.
     """
@@ -110,24 +110,28 @@ def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
             if report["StaticMembers"]
             else f"all readers except {format_names(report['ExcludedMembers'])}"
         )
-        raise Mistake("reports-list", f"`report` leads to {seen}.", f"The list of members [{REPORT_READER}].")
+        raise Mistake("reports-list", f"`report` points to {seen}.", f"The static list [{REPORT_READER}].")
     if website["ExcludedMembers"] != [REPORT_READER]:
-        seen = format_names(website["StaticMembers"]) if website["StaticMembers"] else "every reader"
+        seen = (
+            format_names(website["StaticMembers"])
+            if website["StaticMembers"]
+            else f"all readers (excluded: {format_names(website['ExcludedMembers'])})"
+        )
         raise Mistake(
-            "websites-list", f"`website` leads to {seen}.", f"The list of exceptions [{REPORT_READER}]."
+            "websites-list", f"`website` points to {seen}.", f"The exclusion list [{REPORT_READER}]."
         )
     if NEW_READER not in region.instances(CLUSTER):
-        raise Mistake("no-new-reader", f"There's no instance `{NEW_READER}`.", f"The reader `{NEW_READER}`.")
+        raise Mistake("skipped-reader", f"There's no instance `{NEW_READER}`.", f"The reader `{NEW_READER}`.")
     report_counts, website_counts = (
         _count_recent_connections(region, item["Endpoint"], since) for item in (report, website)
     )
     seen = f"The report reached {format_counts(report_counts)}; the website reached {format_counts(website_counts)}."
     if not report_counts or not website_counts[NEW_READER]:
         raise Mistake(
-            "not-visited",
+            "not-sampled",
             seen,
-            f"Visits to both, and {NEW_READER} among the instances that answer.",
-            "To visit, run `visit(host_of('report'))` and `visit(host_of('website'))`, once the new reader is "
+            f"Connections to both, including one that reaches {NEW_READER}.",
+            "Run `sample_endpoint('report')` and `sample_endpoint('website')` once the new reader is "
             "available.",
         )
     if set(report_counts) & set(website_counts):
@@ -136,6 +140,6 @@ def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
 
 
 def _count_recent_connections(region: RegionView, host: str, since: datetime) -> Counter[str]:
-    """Count the connections of the latest visit to `host` by instance, ignoring those before `since`."""
+    """Count the connections of the latest sample of `host` by instance, ignoring those before `since`."""
     instances = [connection.instance for connection in region.connections(host) if connection.at >= since]
-    return Counter(instances[-CONNECTIONS_PER_VISIT:])
+    return Counter(instances[-CONNECTIONS_PER_SAMPLE:])

@@ -6,7 +6,7 @@ from aurora_lab.course.region_view import Document, RegionView
 from ..common import count_connections, format_names, require_cluster, require_writer
 from .common import CLUSTER, REPORT_READER, last_failover_time, require_custom_endpoint
 
-_RUN_REPORT = '!psql -h "$REPORT" -c "select count(*) from sold"\n'
+_RUN_REPORT = 'lab.query(report_endpoint, "select count(*) from sold")\n'
 
 
 def _modify_endpoint_code(name: str, arguments: str) -> str:
@@ -22,9 +22,9 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
     "03.5",
     "Repair the report",
     hints=[
-        "tickets-2 is now a reader. Two members of a group are never promoted at the same time.",
-        "Give the report a second member, and put the same two on the website's list of exceptions.",
-        "Nearly all of it:\n"
+        "Only one instance can be the writer, so a group of two always has a reader. tickets-2 is a reader now.",
+        "Give the report a second member, and put the same two on the website's exclusion list.",
+        "Almost the whole answer:\n"
         "rds.modify_db_cluster_endpoint(\n"
         '    DBClusterEndpointIdentifier="report", StaticMembers=["tickets-2", ...])\n'
         'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ...)',
@@ -34,7 +34,7 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             _modify_endpoint_code("report", 'EndpointType="ANY"')
             + "time.sleep(lab.dns_ttl())\n"
             + _RUN_REPORT,
-            "It runs, but on the writer, where all the tickets are sold. That's exactly where it shouldn't be. "
+            "On the writer, the report would slow down ticket sales. "
             "Change the type back to READER, and give it a reader.",
             _RESET_ENDPOINTS,
         ),
@@ -42,30 +42,31 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             _modify_endpoint_code("report", 'StaticMembers=["tickets-2"]')
             + _modify_endpoint_code("website", 'ExcludedMembers=["tickets-2", "tickets-3"]')
             + _RUN_REPORT,
-            "That works until that member is promoted. Then the report is stuck again, just like tonight. Give its "
+            "That works until that member is promoted. Then the report fails again. Give its "
             "group a second member.",
             _RESET_ENDPOINTS,
         ),
         "shared-with-the-website": Wrong(
             _modify_endpoint_code("report", 'StaticMembers=["tickets-2", "tickets-3"]') + _RUN_REPORT,
             "The report has its two instances, but the website uses one of them as well. Put both on the website's "
-            "list of exceptions.",
+            "exclusion list.",
             _RESET_ENDPOINTS,
         ),
         "report-gets-more": Wrong(
             _modify_endpoint_code("report", 'ExcludedMembers=["tickets-1", "tickets-4"]')
             + _modify_endpoint_code("website", 'ExcludedMembers=["tickets-2", "tickets-3"]')
             + _RUN_REPORT,
-            "The groups are separate today. But both lists let in every reader you add, so next year they'd share "
-            "one. Give the report a list of members.",
+            "The groups are separate today. But both exclusion lists include every new reader, "
+            "so they would share the next "
+            "one. Give the report a static list.",
             _RESET_ENDPOINTS,
         ),
         "website-gets-no-more": Wrong(
             _modify_endpoint_code("report", 'StaticMembers=["tickets-2", "tickets-3"]')
             + _modify_endpoint_code("website", 'StaticMembers=["tickets-1", "tickets-4"]')
             + _RUN_REPORT,
-            "The groups are separate. But the website has lost its list of exceptions, and with it every reader you "
-            "add from now on. Put the report's members on that list.",
+            "The groups are separate. But with a static list, the website won't get new readers. Give it an "
+            "exclusion list of the report's members.",
             _RESET_ENDPOINTS,
         ),
     },
@@ -73,7 +74,7 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
         "abc",
         "b",
         "An endpoint with the type READER drops a member that becomes the writer [3.15].",
-        tempting="**a**. The name of the machine hasn't changed, so why should the endpoint?",
+        tempting="**a**. The instance is still on the list, so people expect the endpoint to use it.",
         ask="What's worse on a busy evening: a report that fails, or a report that slows down every sale?",
     ),
 )
@@ -97,11 +98,16 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
     if writer in report_targets or report["CustomEndpointType"] != "READER":
         raise Mistake(
             "on-the-writer",
-            f"`report` has the type {report['CustomEndpointType']}, and leads to {format_names(report_targets)}.",
-            "It leads only to readers.",
+            f"`report` has the type {report['CustomEndpointType']}, and points to {format_names(report_targets)}.",
+            "It points only to readers.",
         )
     if not report_targets:
-        raise Mistake("nobody-there", "There's no reader behind `report`.", "A reader behind `report`.")
+        raise Mistake(
+            "nobody-there",
+            "There's no reader behind `report`.",
+            "A reader behind `report`.",
+            "Add a reader to its `StaticMembers`.",
+        )
     report_members = set(report["StaticMembers"]) & instances or instances - set(report["ExcludedMembers"])
     if len(report_members) < 2:
         raise Mistake(
@@ -121,29 +127,29 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
         raise Mistake(
             "report-gets-more",
             f"The report gets every reader except {format_names(report['ExcludedMembers'])}.",
-            "A list of members for `report`.",
+            "A static list for `report`.",
         )
     if website["StaticMembers"]:
         raise Mistake(
             "website-gets-no-more",
             f"The website has the members {format_names(website['StaticMembers'])}.",
-            "A list of exceptions for `website`.",
+            "An exclusion list for `website`.",
         )
     if not website_targets:
         raise Mistake(
             "no-website",
             "There's no reader behind `website`.",
             "A reader for the website, too.",
-            "The report has taken all the readers. Leave some for the website.",
+            "The report has all the readers. Leave some for the website.",
         )
     report_connections = count_connections(region, report["Endpoint"], since)
     if not report_connections:
         raise Mistake(
             "did-not-run",
-            f"`report` leads to {format_names(report_targets)}, but nobody has connected since {REPORT_READER} "
+            f"`report` points to {format_names(report_targets)}, but nobody has connected since {REPORT_READER} "
             "was promoted.",
             "A report that runs again.",
-            "Run the line below your answer: it queries through `$REPORT`.",
+            "Run the cell's last line, which queries `report_endpoint`.",
         )
     return Passed(
         f"The report ran on {format_names(report_connections)}; its group is {format_names(report_members)}. "

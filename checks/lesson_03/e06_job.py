@@ -6,87 +6,75 @@ from .common import CLUSTER, DATABASE, NEW_READER
 
 DELETED_READERS = ("tickets-1", "tickets-2", NEW_READER)
 
-_RESTORE_ROWS = '!psql -q -h "$WRITER" -c "$KEEP"\n'
-_READ_ONLY_PSQL = 'PGOPTIONS="-c default_transaction_read_only=on" psql'
+_READ_ONLY = 'options="-c default_transaction_read_only=on"'
 _READ_ONLY_DEFAULT_QUERY = """select 1 from pg_db_role_setting
   where 'default_transaction_read_only=on' = any(setconfig)"""
+_RESTORE_ROWS = "lab.query(cluster_endpoint, FILL_ARCHIVE)\n"
+
+
+def _job_code(params: str = "", host: str = "reader_endpoint", sql: str = "delete from kept") -> str:
+    return f"""
+try:
+    with psycopg.connect(host={host}, {params}) as session:
+        job = session.execute("{sql}").statusmessage
+except psycopg.Error as error:
+    job = str(error)
+"""
 
 
 @exercise(
     "03.6",
-    "Make the job harmless",
+    "Make the job read-only",
     hints=[
-        (
-            "An endpoint can't refuse a write, but a read-only session can. Give the session a setting when it "
-            "starts."
-        ),
-        'In a shell, `NAME="value" command` sets a variable for one command.',
-        'Nearly all of it:\njob = !PGOPTIONS="-c default_transaction_read_only=..." psql -h "$READER" -c "$JOB"',
+        "An endpoint can't reject a write, but a read-only session can. You only need to change `options`.",
+        "`options` starts with `-c` and a space. Then comes the setting's name, `=`, and its value, without spaces.",
+        'Almost the whole answer: `options = "-c default_transaction_read_only=..."`',
     ],
     wrong={
         "deleted": Wrong(
-            _RESTORE_ROWS + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
-            (
-                "The job deleted the rows, because the reader endpoint led to the writer. The session has to be "
-                'read-only from the start: put `PGOPTIONS="-c default_transaction_read_only=on"` in front of '
-                "`psql`."
-            ),
+            _RESTORE_ROWS + _job_code(),
+            "The job reached the writer, and its session was allowed to write. Turn on "
+            "`default_transaction_read_only` in `options`.",
         ),
         "not-by-the-reader-endpoint": Wrong(
-            _RESTORE_ROWS + f'job = !{_READ_ONLY_PSQL} -h "$WRITER" -c "$JOB" 2>&1\n',
-            "It was refused, as it should be. But every night, the job comes through the reader endpoint. Use "
-            "`$READER`.",
+            _RESTORE_ROWS + _job_code(_READ_ONLY, host="cluster_endpoint"),
+            "The nightly job connects to the reader endpoint, so test it there: `host=reader_endpoint`.",
         ),
         "not-a-setting": Wrong(
-            _RESTORE_ROWS
-            + 'job = !PGOPTIONS=default_transaction_read_only=on psql -h "$READER" -c "$JOB" 2>&1\n',
-            "PostgreSQL didn't even let the job in, because it couldn't read `PGOPTIONS`. The setting needs `-c` and "
-            'a space in front of it, and quotes around both: `PGOPTIONS="-c name=value"`.',
+            _RESTORE_ROWS + _job_code('options="default_transaction_read_only=on"'),
+            'PostgreSQL couldn\'t parse `options`. Use the form `"-c name=value"`, with no spaces around the `=`.',
         ),
         "other-setting": Wrong(
-            _RESTORE_ROWS
-            + 'job = !PGOPTIONS="-c default_transaction_readonly=on" psql -h "$READER" -c "$JOB" 2>&1\n',
-            "PostgreSQL has no setting with that name, so it didn't let the job in at all. It's called "
-            "`default_transaction_read_only`.",
+            _RESTORE_ROWS + _job_code('options="-c default_transaction_readonly=on"'),
+            "PostgreSQL has no setting with that name. It's called `default_transaction_read_only`.",
         ),
         "for-everybody": Wrong(
             _RESTORE_ROWS
-            + '!psql -q -h "$WRITER" -c "alter role clerk set default_transaction_read_only = on"\n'
-            + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
-            "The job is harmless now, but the box office can't sell anything: it signs in as the same user. Take that "
-            'back with `!PGOPTIONS="-c default_transaction_read_only=off" psql -h "$WRITER" -c "alter role clerk reset '
-            'default_transaction_read_only"`, and give the setting to this one command.',
-            '!PGOPTIONS="-c default_transaction_read_only=off" psql -q -h "$WRITER" '
-            '-c "alter role clerk reset default_transaction_read_only"\n',
-        ),
-        "for-the-notebook": Wrong(
-            _RESTORE_ROWS
-            + 'os.environ["PGOPTIONS"] = for_others = "-c default_transaction_read_only=on"\n'
-            + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
-            "The job is harmless now, but so is every other command from this notebook: nobody can sell a ticket. Run "
-            '`del os.environ["PGOPTIONS"]`, and put the setting in front of this one `psql`.',
-            'del os.environ["PGOPTIONS"]\nfor_others = ""\n',
+            + 'lab.query(cluster_endpoint, "alter role clerk set default_transaction_read_only = on")\n'
+            + _job_code(),
+            "The box office logs in as the same user, so it can't sell tickets now. Undo that with "
+            '`lab.query(cluster_endpoint, "set transaction read write; alter role clerk reset all")`, and put the '
+            "setting in `options`.",
+            'lab.query(cluster_endpoint, "set transaction read write; alter role clerk reset all")\n',
         ),
         "turned-away": Wrong(
-            _RESTORE_ROWS + 'job = !PGTARGETSESSIONATTRS=read-only psql -h "$READER" -c "$JOB" 2>&1\n',
-            (
-                "psql disconnected, because the endpoint led to the writer. That saves the rows, but now the job "
-                "can't even read. Let it connect with a read-only session: that's a setting in `PGOPTIONS`."
-            ),
+            _RESTORE_ROWS + _job_code('target_session_attrs="read-only"'),
+            "`target_session_attrs` refuses to connect to the writer, so the job can't even read. Remove it, and make "
+            "the session read-only with `options`.",
         ),
         "not-refused": Wrong(
-            _RESTORE_ROWS + 'job = !psql -h "$READER" -c "begin; $JOB; rollback" 2>&1\n',
-            "The rows are still there, but not because the session was read-only. Did you change the job, or roll it "
-            "back? A forgotten job won't do that: run `$JOB` as is, and let PostgreSQL refuse it.",
+            _RESTORE_ROWS + _job_code(sql="delete from kept where false"),
+            "The rows are still there, but not because the session was read-only. Leave the job's SQL as it was, and "
+            "change only `options`.",
         ),
     },
     variables=("job", "for_others"),
     prediction=Prediction(
         "abc",
         "c",
-        "Without a reader, the reader endpoint leads to the writer, and the writer writes [3.11].",
-        tempting="**b**. It has been refused all year, and nobody told the job that something changed.",
-        ask="Which of your jobs rely on being refused?",
+        "Without a reader, the reader endpoint points to the writer, which accepts writes [3.11].",
+        tempting="**b**. The `-ro` in the name looks like a guarantee.",
+        ask="Which of your applications are read-only only because of their endpoint?",
         question="A cluster has lost its last reader. A job deletes all rows of a table, and it connects "
         "through the reader endpoint. What happens?",
     ),
@@ -104,7 +92,7 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
             "readers-left",
             f"Readers still there: {format_names(readers)}.",
             "Only the writer.",
-            "Run the cell that removes the readers, and wait for it.",
+            "Run the cell that deletes the readers, and wait for it.",
         )
     output = " ".join(need_lines(evidence, "job"))
     rows = region.sql(
@@ -112,21 +100,23 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
     )
     row_count, since = int(rows[0][0]), rows[0][1]
     if not row_count:
-        raise Mistake("deleted", f"`kept` is empty. psql printed: {output[:80]}", "All the rows in `kept`.")
+        raise Mistake(
+            "deleted", f"`kept` is empty. The job's result: {output[:80]}", "All the rows in `kept`."
+        )
     if not output:
-        raise Mistake("no-job", "`job` is empty.", "What psql printed.", "Run the job, and store its output.")
+        raise Mistake("no-job", "`job` is empty.", "The job's result.", "Run the job, and store its output.")
     if "invalid command-line argument" in output:
-        raise Mistake("not-a-setting", f"psql printed: {output[:160]}", "A session that is read-only.")
+        raise Mistake("not-a-setting", f"The job's result: {output[:160]}", "A session that is read-only.")
     if "unrecognized configuration parameter" in output:
-        raise Mistake("other-setting", f"psql printed: {output[:160]}", "A session that is read-only.")
+        raise Mistake("other-setting", f"The job's result: {output[:160]}", "A session that is read-only.")
     if "session is not read-only" in output or "not in hot standby mode" in output:
-        raise Mistake("turned-away", f"psql printed: … {output[-120:]}", "A session that is read-only.")
-    if output.startswith("psql: error"):
+        raise Mistake("turned-away", f"The job's result: … {output[-120:]}", "A session that is read-only.")
+    if output.startswith(("psql: error", "connection ", "failed to resolve")):
         raise Mistake(
             "not-connected",
-            f"psql printed: {output[:240]}",
-            "The job connects, and PostgreSQL refuses to write.",
-            "psql didn't get as far as the job. What does its error say?",
+            f"The job's result: {output[:240]}",
+            "The job connects, and PostgreSQL rejects the write.",
+            "The connection failed before the job could run. Read the error.",
         )
     if region.sql(writer, _READ_ONLY_DEFAULT_QUERY, database=DATABASE):
         raise Mistake(
@@ -134,9 +124,12 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
             "The setting is on a user or a database, so it applies to everybody who connects.",
             "Only the job is read-only.",
         )
-    if "read_only" in str(evidence.get("for_others")):  # notebooks of earlier releases don't set it
+    if "read_only" in str(evidence.get("for_others")):  # only some notebooks of earlier releases set it
         raise Mistake(
-            "for-the-notebook", "`PGOPTIONS` is still set after the job.", "Only the job is read-only."
+            "for-the-notebook",
+            "`PGOPTIONS` is still set after the job.",
+            "Only the job is read-only.",
+            'Run `del os.environ["PGOPTIONS"]`, and apply the setting to the job alone.',
         )
     connections = [
         connection
@@ -147,11 +140,12 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
     if not connections:
         raise Mistake(
             "not-by-the-reader-endpoint",
-            "Nobody has connected to the reader endpoint since the rows were brought back.",
-            "The job, run through `$READER`.",
+            "Nobody has connected to the reader endpoint since the rows were restored.",
+            "The job, run through `reader_endpoint`.",
         )
     if "read-only transaction" not in output:
-        raise Mistake("not-refused", f"psql printed: {output[:160]}", "PostgreSQL refuses to write.")
+        raise Mistake("not-refused", f"The job's result: {output[:160]}", "PostgreSQL rejects the write.")
     return Passed(
-        f"The reader endpoint led the job to {writer}, and it was refused: all {row_count} rows are still there."
+        f"The job reached {writer} through the reader endpoint, and PostgreSQL rejected its `delete`. "
+        f"All {row_count} rows are still there."
     )

@@ -11,15 +11,13 @@ rds.modify_db_cluster(
     DBClusterIdentifier="tickets", NewDBClusterIdentifier="boxoffice", ApplyImmediately=True
 )
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="boxoffice")
-time.sleep(lab.dns_ttl())  # until the old name leads nowhere
+time.sleep(lab.dns_ttl())  # until the old DNS answer has expired
 """
 _DELETE_SALE = """
-!psql -q -h "$WRITER" -c "delete from sold where id = 100"
+lab.query(cluster_endpoint, "delete from sold where id = 100")
 """
 _UNDO_RENAME = """
-sold = own_name("tickets-3")
-with psycopg.connect(host=sold) as box_office:
-    box_office.execute("delete from sold where id = 100")
+lab.query(instance_endpoint("tickets-3"), "delete from sold where id = 100")
 rds.modify_db_cluster(
     DBClusterIdentifier="boxoffice", NewDBClusterIdentifier="tickets", ApplyImmediately=True
 )
@@ -29,34 +27,32 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
 
 @exercise(
     "03.7",
-    "Rename it",
+    "Rename the cluster",
     hints=[
-        "The old name in `$WRITER` doesn't update itself: someone has to ask the API again.",
-        '`describe_db_clusters(DBClusterIdentifier="boxoffice")` returns the cluster, and its `Endpoint` is the new '
-        "name.",
-        "Nearly all of it:\n"
+        "The variable `cluster_endpoint` keeps the old name. After the rename, you have to ask the API again.",
+        '`lab.cluster("boxoffice").describe()` returns a dictionary. The new name is under the key `"Endpoint"`.',
+        "Almost the whole answer:\n"
         'rds.modify_db_cluster(DBClusterIdentifier="tickets", NewDBClusterIdentifier=..., ApplyImmediately=True)\n'
-        'cluster = rds.describe_db_clusters(DBClusterIdentifier="boxoffice")["DBClusters"][0]\n'
-        'os.environ["WRITER"] = cluster[...]\n'
-        'sell(100, os.environ["WRITER"])',
+        'lab.cluster("boxoffice").wait_until_available()\n'
+        'new_endpoint = lab.cluster("boxoffice").describe()[...]\n'
+        "sell(100, new_endpoint)",
     ],
     wrong={
         "no-new-name": Wrong(
-            'sell(100, os.environ["WRITER"])\n',
+            "sell(100, cluster_endpoint)\n",
             "Rename it with `rds.modify_db_cluster`. Without `ApplyImmediately=True`, the new name waits for the "
             "maintenance window. (Have you already sold ticket 100? Delete it, and sell it under the new name.)",
             _DELETE_SALE,
         ),
         "not-sold": Wrong(
-            _RENAME_CLUSTER + 'sell(100, os.environ["WRITER"])\n',
-            "The cluster has its new name, but `$WRITER` still holds the old one, which leads nowhere. Ask the API "
-            "for the new `Endpoint`. (Was the sale refused with 25006? Then `PGOPTIONS` from 03.6 is still set: `del "
-            "os.environ['PGOPTIONS']`.)",
+            _RENAME_CLUSTER + "sell(100, cluster_endpoint)\n",
+            "The cluster is renamed, so put `#` in front of that call. Get its new `Endpoint` from the API, and sell "
+            "ticket 100 through it.",
             _UNDO_RENAME,
         ),
         "by-another-name": Wrong(
-            _RENAME_CLUSTER + 'sell(100, own_name("tickets-3"))\n',
-            "The instance's own name hasn't changed, so it still works, but only until the next failover. "
+            _RENAME_CLUSTER + 'sell(100, instance_endpoint("tickets-3"))\n',
+            "The instance endpoint hasn't changed, so it still works, but only until the next failover. "
             "Delete ticket 100, and sell it through the cluster's new endpoint.",
             _UNDO_RENAME,
         ),
@@ -65,12 +61,12 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
         "abc",
         "b",
         "A cluster's endpoints contain its name. Rename the cluster, and they change [3.22].",
-        tempting="**c**. The strange part in the middle of the name looks like the real identity.",
+        tempting="**c**. The random part of the host name looks like the cluster's permanent id.",
         ask="In how many places is your database's address written down?",
     ),
 )
 def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that the cluster was renamed, and that ticket 100 was sold through its new writer endpoint."""
+    """Check that the cluster was renamed, and that ticket 100 was sold through its new cluster endpoint."""
     cluster = region.cluster(NEW_NAME)
     if cluster is None and (
         current_name := region.find_renamed_cluster(CLUSTER) or region.find_renamed_cluster(NEW_NAME)
@@ -92,6 +88,7 @@ def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
             "another-cluster",
             f"There are two clusters, `{CLUSTER}` and `{NEW_NAME}`.",
             "One cluster, renamed.",
+            f'Delete the new one with `lab.cluster("{NEW_NAME}").delete()`, and rename the old one.',
         )
     writer = require_writer(cluster)
     sale = find_sale(region, cluster, writer, 100)
@@ -101,8 +98,8 @@ def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "by-another-name",
             f"Ticket 100 has been sold, but not through {cluster['Endpoint']}.",
-            "A sale through the new writer endpoint.",
+            "A sale through the new cluster endpoint.",
         )
     return Passed(
-        f"{cluster['Endpoint']} led to {sale.sold_by}, which sold ticket 100. The instance kept its name."
+        f"{cluster['Endpoint']} pointed to {sale.sold_by}, which sold ticket 100. The instance kept its name."
     )

@@ -65,8 +65,13 @@ def test_machine_count_passes_only_if_plausible_and_reader_was_queried(
     ("exercise", "view", "expected", "unexpected"),
     [
         ("02.2", fake_region(replica=False), "create the read replica", "is right"),
-        ("02.5", fake_region(copied=[*range(301, 400), *range(401, 411)]), "order 400", "Nothing flows"),
-        ("02.5", fake_region(copied=NIGHT), "take_orders(COPY, 401, 410)", "Read the orders from rds-shop"),
+        ("02.5", fake_region(copied=[*range(301, 400), *range(401, 411)]), "order 400", "Replication ended"),
+        (
+            "02.5",
+            fake_region(copied=NIGHT),
+            "take_orders(replica_endpoint, 401, 410)",
+            "Read the orders from rds-shop",
+        ),
     ],
 )
 def test_failure_card_names_actual_cause_and_omits_misleading_advice(

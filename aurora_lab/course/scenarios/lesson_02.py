@@ -1,0 +1,61 @@
+"""Lesson 02's scenario: one shop that runs on an RDS instance and on an Aurora cluster."""
+
+from __future__ import annotations
+
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.global_database import Document
+from aurora_lab.course.scenarios.helpers import QUERY_RETRY_SECONDS, ZONES, wait_until_available
+from aurora_lab.course.waiting import query_with_retry
+
+PRIMARY, REPLICA, REPLICA_ZONE = "rds-shop", "rds-copy", "us-west-2c"
+
+
+class TwoShopsScenario(Scenario):
+    """The Aurora cluster, together with the RDS instance `rds-shop` and its read replica `rds-copy`."""
+
+    def set_up(self) -> str:
+        """Prepare both shops for an outage of their writers' AZ, and return that AZ.
+
+        End all outages, move Aurora's writer to the AZ of the RDS primary, delete the orders above 300, and recreate
+        the read replica if it has been promoted.
+        """
+        for zone in ZONES:
+            self.cluster.inject_fault("az", zone, "undo")
+        instances = self.cluster.instances()
+        for name in (PRIMARY, *instances):
+            self._query(
+                name, "select 1"
+            )  # after an outage, the status alone doesn't show that a server is back
+            wait_until_available(self.cluster.rds, name)
+        zone = str(self._describe(PRIMARY)["AvailabilityZone"])
+        neighbors = [name for name, instance in instances.items() if instance["AvailabilityZone"] == zone]
+        if not neighbors:
+            raise LookupError(f"{self.cluster.name} has no instance in {zone}. Add one, and run this again.")
+        self.cluster.fail_over(neighbors[0])
+        for name in (PRIMARY, neighbors[0]):
+            self._query(name, "delete from orders where id > 300")
+        if "ReadReplicaSourceDBInstanceIdentifier" not in self._describe(REPLICA):
+            self._recreate_replica()
+        wait_until_available(self.cluster.rds, REPLICA)
+        print_line(f"Both writers are in {zone}.")
+        return zone
+
+    def _recreate_replica(self) -> None:
+        rds = self.cluster.rds
+        wait_until_available(rds, REPLICA)
+        rds.delete_db_instance(DBInstanceIdentifier=REPLICA, SkipFinalSnapshot=True)
+        rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=REPLICA)
+        rds.create_db_instance_read_replica(
+            DBInstanceIdentifier=REPLICA, SourceDBInstanceIdentifier=PRIMARY, AvailabilityZone=REPLICA_ZONE
+        )
+
+    def _describe(self, name: str) -> Document:
+        instance: Document = self.cluster.rds.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][
+            0
+        ]
+        return instance
+
+    def _query(self, instance: str, sql: str) -> None:
+        host = self._describe(instance)["Endpoint"]["Address"]
+        query_with_retry(lambda: {"host": host}, sql, (), QUERY_RETRY_SECONDS)
