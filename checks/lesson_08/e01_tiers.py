@@ -8,7 +8,7 @@ from .common import CLUSTER, completed_failovers
 
 SMALL_READER, LARGE_READER = "toll-3", "toll-2"
 
-_FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")\nsettle()\n'
+_FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")\ntoll.wait_until_available()\n'
 
 
 def _set_tier_code(name: str, tier: int) -> str:

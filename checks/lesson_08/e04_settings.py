@@ -10,7 +10,7 @@ from .common import CLUSTER, completed_failovers, fetch_gate_payments, require_f
 SLACK_SECONDS = 4.0
 """How much longer than Aurora's failover a client's downtime may be, even on a busy machine."""
 
-_DELETE_PAYMENTS = "toll.wait_until_available()\nask(\"delete from payment where gate = 'after'\")\n"
+_DELETE_PAYMENTS = "toll.wait_until_available()\ntoll.query(\"delete from payment where gate = 'after'\")\n"
 
 
 _RIGHT_SETTINGS = {

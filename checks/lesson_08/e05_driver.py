@@ -6,7 +6,7 @@ from .common import query_writer
 
 CARS = range(501, 561)
 
-_DELETE_INSERT_CARAGES = 'toll.wait_until_available()\nask("delete from passage")\n'
+_DELETE_INSERT_CARAGES = 'toll.wait_until_available()\ntoll.query("delete from passage")\n'
 
 
 def _record_cars_code(on_error: str) -> str:

@@ -18,7 +18,7 @@ _KEYED_COLUMNS = "key uuid primary key, customer text, cents integer"
 _RETRY_WITH_SAME_KEY = (
     "key = uuid.uuid4()\n    while not attempt(INSERT, [key, customer, cents]):\n        time.sleep(0.05)"
 )
-_DROP_TABLES = 'toll.wait_until_available()\nask("drop table if exists ledger, opened")\n'
+_DROP_TABLES = 'toll.wait_until_available()\ntoll.query("drop table if exists ledger, opened")\n'
 
 
 def _run_day_code(columns: str, take_body: str) -> str:

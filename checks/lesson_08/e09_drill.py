@@ -57,7 +57,7 @@ for number in itertools.count(1):
     leaves="",
     hints=[
         "Connecting also fails while there's no writer, so one retry isn't enough. That's why `pay` needs a loop.",
-        "The loop is the first half. The second half is two changes at the top: one in `TABLE`, and one in `INSERT`.",
+        "The loop is the first half. The second half is two changes: one in `TABLE`, and one in `INSERT`.",
         "Fill in the rest:\n"
         'TABLE = "create table if not exists payment (number int primary key, cents int)"\n'
         'INSERT = "insert into payment values (%s, 250) on conflict ..."\n'
