@@ -23,6 +23,8 @@ from aurora_lab.course.kernel_runner import KernelRunner
 from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.course.scenarios.global_database import leave_global_database
+from aurora_lab.course.waiting import StillWaitingError
 
 Reporter = Callable[[str], None]
 
@@ -77,16 +79,60 @@ def _delete_dsql_cluster(dsql: Any, identifier: str) -> None:
 
 
 def delete_clusters(rds: Any, report: Reporter) -> None:
-    """Delete every cluster with its instances and endpoints, and wait until they are gone. Raises CourseError."""
+    """Delete every cluster with its instances and endpoints, and wait until they are gone. Raises CourseError.
+
+    A cluster's global database is deleted with it, including its clusters in other Regions.
+    """
     for name in list_cluster_ids(rds):
         report(f"Removing the cluster {name} ...")
         try:
+            for region, peer in _dissolve_global_database(rds, name):
+                report(f"Removing the cluster {peer} of the same global database, in {region} ...")
+                _delete_cluster(boto3.client("rds", region_name=region), peer)
             _delete_cluster(rds, name)
-        except (BotoCoreError, ClientError) as error:
+        except (BotoCoreError, ClientError, StillWaitingError) as error:
             raise CourseError(
                 f"The cluster {name} could not be removed ({error}). Check `aurora-lab status` and run the "
                 "command again, or start over with an empty region: `aurora-lab reset`."
             ) from error
+
+
+def list_clusters_to_delete(rds: Any, dsql: Any) -> list[str]:
+    """Return the names that a learner has to confirm. Raises CourseError."""
+    return [*list_cluster_ids(rds), *_list_global_peers(rds), *list_dsql_cluster_ids(dsql)]
+
+
+def _list_global_peers(rds: Any) -> list[str]:
+    """Return the clusters in other Regions that `delete_clusters` deletes, as `name (Region)`. Raises CourseError."""
+    try:
+        groups = [_member_locations(item) for item in rds.describe_global_clusters()["GlobalClusters"]]
+    except (BotoCoreError, ClientError) as error:
+        raise CourseError(f"The global databases could not be listed ({error}).") from error
+    here = rds.meta.region_name
+    return [
+        f"{name} ({region})"
+        for members in groups
+        if here in dict(members)
+        for region, name in members
+        if region != here
+    ]
+
+
+def _member_locations(global_cluster: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return each member's Region and name."""
+    arns = (member["DBClusterArn"].split(":") for member in global_cluster["GlobalClusterMembers"])
+    return [(arn[3], arn[-1]) for arn in arns]
+
+
+def _dissolve_global_database(rds: Any, name: str) -> list[tuple[str, str]]:
+    """Delete the cluster's global database, if it has one. Return the Region and name of its other members."""
+    location = (rds.meta.region_name, name)
+    for global_cluster in rds.describe_global_clusters()["GlobalClusters"]:
+        if location in (members := _member_locations(global_cluster)):
+            primary = max(global_cluster["GlobalClusterMembers"], key=lambda member: member["IsWriter"])
+            leave_global_database(rds, primary)
+            return [member for member in members if member != location]
+    return []
 
 
 def _delete_cluster(rds: Any, name: str) -> None:

@@ -81,7 +81,7 @@ def set_up_exercise(
     notebook = Path(find_notebook_name(namespace))
     steps = plan_setup(paths, exercise, notebook)
     rds, dsql = checkpoint.create_clients()
-    clusters = checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql)
+    clusters = checkpoint.list_clusters_to_delete(rds, dsql)
     if clusters and not delete_clusters:
         rows = (
             ("Deletes", f"{', '.join(f'`{name}`' for name in clusters)}, with all data."),

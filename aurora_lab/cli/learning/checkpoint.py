@@ -53,7 +53,7 @@ def checkpoint_command(
     home = context.get_home()
     context.activate_region_environment(home, context.start_region(home, runtime, scale))
     rds, dsql = checkpoint.create_clients()
-    if clusters := checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql):
+    if clusters := checkpoint.list_clusters_to_delete(rds, dsql):
         description = f"the cluster{'s' if len(clusters) > 1 else ''} {', '.join(clusters)}, with all data,"
         context.confirm(
             f"Remove {description} from the region?", f"This would remove {description} from the region.", yes

@@ -41,7 +41,7 @@ def write_exercise_notebook(
 def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: bool) -> None:
     """Remove the clusters after confirmation, and run the lesson's setup. Raise CommandError on failure."""
     rds, dsql = checkpoint.create_clients()
-    if clusters := checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql):
+    if clusters := checkpoint.list_clusters_to_delete(rds, dsql):
         description = f"the cluster{'s' if len(clusters) > 1 else ''} {', '.join(clusters)}, with all data,"
         context.confirm(
             f"Remove {description} from the region?", f"This would remove {description} from the region.", yes

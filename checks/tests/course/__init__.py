@@ -5,7 +5,7 @@ this folder, and any other path is relative to `checks/tests/`.
 
 cell_matching.py  test_answers.py grader/test_shift.py grader/submissions/test_discovery.py
 checkpoint.py     test_standalone_exercise.py emulator/controlplane/dsql/test_multi_region_live.py
-                  lessons/test_new_lesson.py
+                  test_checkpoint_live.py lessons/test_new_lesson.py
 file_watcher.py   test_watch_loop.py cli/learning/test_watch_whole_lesson.py
 home_page.py      test_learning_paths.py test_review.py cli/learning/test_shift.py
                   lessons/test_first_steps_in_browser.py
