@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 from datetime import datetime
 
-from aurora_lab.course.exercises import Mistake
+from aurora_lab.course.exercises import Evidence, Mistake
 from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 
-from ..common import count_connections, from_epoch
+from ..common import count_connections, from_epoch, read_number
 
 CLUSTER = "bakery"
 LOGIN = Login("baker", "fresh-bread-1", "bakery")
@@ -98,6 +98,18 @@ def has_connected_since(region: RegionView, cluster: Document, since: datetime) 
     hosts = [cluster["Endpoint"], cluster["ReaderEndpoint"]]
     hosts += [instance["Endpoint"]["Address"] for instance in instances if "Endpoint" in instance]
     return any(count_connections(region, host, since) for host in hosts)
+
+
+def read_downtime(evidence: Evidence, name: str) -> float:
+    """Read the longest wait of orders that a crash interrupted. Raise Mistake if it isn't above zero."""
+    if (seconds := read_number(evidence, name)) <= 0:
+        raise Mistake(
+            "no-downtime",
+            f"`{name}` is {seconds:g}, but the crash interrupted the orders.",
+            "The longest wait, in seconds.",
+            f"Store what `lab.take_orders` returns in `{name}`.",
+        )
+    return seconds
 
 
 def query_code(statement: str, variable: str = "") -> str:

@@ -13,6 +13,7 @@ from .common import (
     fetch_orders,
     has_connected_since,
     query_code,
+    read_downtime,
     require_all_orders,
     time_range,
 )
@@ -131,7 +132,7 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
     orders_after = sum(order.taken_at > recovered_at for order in orders.values())
     return Passed(
         f"{len(orders) - orders_after} orders were taken before the crash and {orders_after} after it, and "
-        f"none of the {LAST_ORDER} is missing. The downtime was {read_number(evidence, 'wait'):g} s."
+        f"none of the {LAST_ORDER} is missing. The downtime was {read_downtime(evidence, 'wait'):g} s."
     )
 
 

@@ -13,6 +13,7 @@ from .common import (
     fetch_orders,
     has_connected_since,
     query_code,
+    read_downtime,
     require_all_orders,
     time_range,
 )
@@ -138,7 +139,7 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
     return Passed(
         f"Orders taken: {_format_orders_per_instance(orders)}. {new_writer} took over, and no order is missing. "
         "The downtime was "
-        f"{read_number(evidence, 'gap'):g} s."
+        f"{read_downtime(evidence, 'gap'):g} s."
     )
 
 

@@ -178,9 +178,9 @@ def test_copy_of_given_cell_in_answer_is_run_again() -> None:
 
 @pytest.mark.parametrize("cells", [["version = 1", 'lab.check("00.1")'], ["version = 1\nlab.check('00.1')"]])
 def test_later_cell_followed_by_check_call_is_retried_for_that_exercise(cells: list[str]) -> None:
-    blocks = blocks_by_exercise(*lesson_with_added_cells("00", {"## 4 · Write something": cells}))
+    blocks = blocks_by_exercise(*lesson_with_added_cells("00", {"## 6 · Clean up": cells}))
     assert sources(blocks["00.1"].retry_cells) == cells[:1]
-    assert cells[0] in sources(blocks["00.4"].before_answer)
+    assert cells[0] in sources(blocks["00.6"].before_answer)
 
 
 def test_code_added_to_check_cell_is_used_as_retry() -> None:

@@ -174,7 +174,7 @@ def test_passed_check_quotes_question_and_options(
     notebook.lab.predict("01.5", "a")
     notebook.variables["x"] = 3
     rows = dict(notebook.lab.check("01.5").rows)
-    assert rows["Question"].endswith("how many with three?")
+    assert rows["Question"].endswith("before and after?")
     assert rows["Prediction"] == "You predicted a: “1, then 3”; the answer is b: “6, then 6”."
 
 

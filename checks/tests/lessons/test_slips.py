@@ -44,7 +44,7 @@ SECOND_RUN_MISTAKES = {
     "08.6": {"other-answer"},
 }
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
-OPTIONAL_VARIABLES: set[str] = set()
+OPTIONAL_VARIABLES = {"01.8", "02.3", "02.6"}
 """Exercises that are decided by the region's state. Their variables only make the card more specific."""
 
 SlipVerdicts = Callable[[str], list[dict[str, Any]]]
