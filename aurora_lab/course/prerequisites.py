@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from aurora_lab.course.resume import DEFINING_NODES, READ_ONLY_CALLS, assigned_names
 
 MUTATING_CALLS = re.compile(
-    r"(create|modify|restore|delete|put|register|deregister|failover|switchover|promote|reboot|start|stop|enable)_\w+"
+    r"(authorize|create|modify|restore|delete|put|register|deregister|failover|switchover|promote|reboot|start|stop|enable)_\w+"
     r"|(open|allow)_(?!window)\w+|add|remove|create|delete|fail_over|fault|clock|mend|deploy|deployment|incident|proxy"
     r"|mysql|wait|wait_for|settle|becomes"
     r"|add_instance|inject_fault|set_up|ensure_mysql|describe_deployment|wait_for_deployment|wait_for_proxy|wait_until_available|wait_for_status"

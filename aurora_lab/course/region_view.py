@@ -246,6 +246,24 @@ class RegionView:
         """Return all deployments from DescribeBlueGreenDeployments."""
         return self._describe_all("describe_blue_green_deployments", "BlueGreenDeployments")
 
+    def subnet_group(self, name: str) -> Document | None:
+        """Return the DB subnet group from DescribeDBSubnetGroups, or None."""
+        groups = self._describe_all("describe_db_subnet_groups", "DBSubnetGroups")
+        return next((item for item in groups if item["DBSubnetGroupName"] == name), None)
+
+    def security_groups(self, name: str) -> list[Document]:
+        """Return the security groups with this name from DescribeSecurityGroups. Each VPC can have one."""
+        ec2 = self._create_client("ec2", LAZY_SERVICE_TIMEOUT_SECONDS)
+        filters = [{"Name": "group-name", "Values": [name]}]
+        return self._paginate(ec2, "describe_security_groups", "SecurityGroups", Filters=filters)
+
+    def alarm(self, name: str) -> Document | None:
+        """Return the metric alarm from CloudWatch's DescribeAlarms, or None."""
+        cloudwatch = self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS)
+        return next(
+            iter(self._paginate(cloudwatch, "describe_alarms", "MetricAlarms", AlarmNames=[name])), None
+        )
+
     def key_state(self, key: str) -> str | None:
         """Return the state of a KMS key, such as `Enabled` or `Disabled`, or None for an unknown key."""
         try:

@@ -164,7 +164,9 @@ def test_wrong_answer_fails_with_its_own_mistake(
 ) -> None:
     result = grade_solved(lesson)[f"{exercise} wrong: {wrong}"]
     assert (result.passed, result.name, result.points) == (False, wrong, 0)
-    assert result.explanation == LESSONS[lesson][exercise].wrong[wrong].explanation
+    # While a security group blocks a database, each card also says which rule is missing.
+    explanation = result.explanation.partition(" No inbound rule of security group ")[0]
+    assert explanation == LESSONS[lesson][exercise].wrong[wrong].explanation
 
 
 @pytest.mark.parametrize(("lesson", "exercise"), UNSOLVED)

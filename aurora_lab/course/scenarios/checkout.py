@@ -1,0 +1,75 @@
+"""The client of lesson 20's shop: it stores numbered orders in the background, and can be moved to another host."""
+
+from __future__ import annotations
+
+from threading import Event, Thread
+from time import monotonic
+
+from aurora_lab.course.scenarios.attempts import summarize_error
+
+INSERT_SQL = """insert into orders (id, product_id, customer, price)
+    select %(id)s, id, 'web', price from products where id = 1 + %(id)s %% 5 on conflict do nothing"""
+"""An order whose outcome is unknown is sent again, so storing it twice must do nothing."""
+NORMAL_PAUSE_SECONDS, MEASURING_PAUSE_SECONDS = 0.2, 0.04
+CONNECT_TIMEOUT_SECONDS = 3
+
+
+class Checkout:
+    """Sends each order until it is confirmed. So every number below `next_order` has been confirmed."""
+
+    def __init__(self) -> None:
+        self.host = ""
+        self.login: dict[str, str] = {}
+        """The user and password, if they aren't `$PGUSER` and `$PGPASSWORD`."""
+        self.next_order = 0
+        self.last_error = ""
+        """The error of the latest attempt, or "" if it succeeded."""
+        self.confirmed_at: list[float] | None = None
+        """While a measurement runs, the monotonic time of each confirmation."""
+        self._stopping = Event()
+        self._thread: Thread | None = None
+
+    @property
+    def is_running(self) -> bool:
+        return self._thread is not None
+
+    def start(self, host: str) -> None:
+        self.stop()
+        self.host, self.last_error = host, ""
+        self._stopping.clear()
+        self._thread = Thread(target=self._sell, name="checkout", daemon=True)
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Finish the current attempt, and close the connection."""
+        if self._thread is not None:
+            self._stopping.set()
+            self._thread.join()
+            self._thread = None
+
+    def _sell(self) -> None:
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        conninfo = psycopg.conninfo.make_conninfo(
+            host=self.host, connect_timeout=CONNECT_TIMEOUT_SECONDS, application_name="shop", **self.login
+        )
+        session = None
+        while not self._stopping.is_set():
+            try:
+                session = session or psycopg.connect(conninfo, autocommit=True)
+                session.execute(INSERT_SQL, {"id": self.next_order})
+            except psycopg.Error as error:
+                self.last_error = summarize_error(error)
+                if session is not None:
+                    session.close()
+                session = None
+            else:
+                self.last_error = ""
+                self.next_order += 1
+                if (times := self.confirmed_at) is not None:
+                    times.append(monotonic())
+            self._stopping.wait(
+                NORMAL_PAUSE_SECONDS if self.confirmed_at is None else MEASURING_PAUSE_SECONDS
+            )
+        if session is not None:
+            session.close()

@@ -1,0 +1,387 @@
+"""Lesson 20's scenario: a shop on RDS for PostgreSQL that keeps selling while it moves to Aurora."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import cycle, pairwise
+from pathlib import Path
+from time import monotonic, sleep
+from typing import TYPE_CHECKING, Any
+
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.checkout import Checkout
+from aurora_lab.course.scenarios.cluster import LabCluster
+from aurora_lab.course.scenarios.helpers import ZONES, wait_until_available
+from aurora_lab.course.views import plot_style
+from aurora_lab.course.waiting import poll_while_pending, query_with_retry
+
+if TYPE_CHECKING:
+    from psycopg import Connection
+
+OLD_INSTANCE, TRIAL_CLUSTER, NEW_GROUPS, ALARM = "shop-old", "shop-trial", "shop-aurora", "shop-old-in-use"
+VPC_NAME, VPC_RANGE = "shop", "10.20.0.0/16"
+PAST_ORDERS = 400_000
+"""Enough for a dump and restore to take clearly longer than a promotion."""
+FIRST_PHONE_ORDER = 9_000_001
+"""The forgotten client has its own range of numbers."""
+QUERY_SECONDS, FIRST_ORDER_SECONDS = 30.0, 15.0
+STEADY_SECONDS = 1.0
+"""How long a measurement watches the shop before and after the move."""
+ALARM_WAIT_MINUTES = 3
+SCHEMA_SQL = f"""
+    create role agency;
+    grant agency to current_user;
+    grant create on schema public to agency;
+    set local role agency;
+    create table products (id int primary key, name text not null, price numeric(6, 2) not null);
+    insert into products values
+        (1, 'tea', 4.5), (2, 'mug', 12), (3, 'teapot', 34), (4, 'kettle', 49), (5, 'tray', 19);
+    create table orders (
+        id int not null, product_id int not null, customer text not null, price numeric(6, 2) not null
+    );
+    insert into orders select n, p.id, left(md5((n / 3)::text), 12), p.price
+        from generate_series(1, {PAST_ORDERS}) as n join products as p on p.id = 1 + mod(n, 5);
+    alter table orders add primary key (id), add foreign key (product_id) references products;
+    create index on orders (customer);
+"""
+PHONE_ORDER_SQL = f"""
+    insert into orders select greatest(max(id) + 1, {FIRST_PHONE_ORDER}), 3, 'phone', 34 from orders returning id
+"""
+
+_checkout = Checkout()
+"""One for the kernel. If a cell that runs twice started a second one, nothing could pause the first."""
+
+
+@dataclass(frozen=True, slots=True)
+class Move:
+    """The times at which orders were confirmed around one move, in seconds."""
+
+    confirmed_at: tuple[float, ...]
+
+    @property
+    def downtime_span(self) -> tuple[float, float]:
+        return max(pairwise(self.confirmed_at), key=lambda span: span[1] - span[0])
+
+    @property
+    def downtime(self) -> float:
+        start, end = self.downtime_span
+        return end - start
+
+
+class ShopMoveScenario(Scenario):
+    """The shop, its VPC and its RDS instance `shop-old`. `cluster` is the one that it moves to."""
+
+    def __init__(self, cluster: LabCluster) -> None:
+        super().__init__(cluster)
+        self.moves: dict[str, Move] = {}
+        """The results of `measure`, by label."""
+        self._forgotten_client: Connection[Any] | None = None
+
+    def set_up(self) -> None:
+        """Create the VPC, `shop-old` and its tables, unless they exist. Then start selling."""
+        _checkout.stop()
+        rds = _silent_client("rds")
+        if self._find_old_instance() is None:
+            print_line(f"Creating the shop's VPC and {OLD_INSTANCE} ...")
+            self._create_old_instance(rds)
+        wait_until_available(rds, OLD_INSTANCE)
+        if _query(self.old_host, "select to_regclass('orders')") == [(None,)]:
+            print_line(f"Loading {PAST_ORDERS:,} past orders ...")
+            _query(self.old_host, SCHEMA_SQL)
+            _query(self.old_host, "vacuum analyze orders")
+        _checkout.login, _checkout.next_order = {}, 0
+        self.resume(self._current_host())
+
+    def describe_old_instance(self) -> dict[str, Any]:
+        """Return the entry of `shop-old` in DescribeDBInstances."""
+        response = self.cluster.rds.describe_db_instances(DBInstanceIdentifier=OLD_INSTANCE)
+        instance: dict[str, Any] = response["DBInstances"][0]
+        return instance
+
+    @property
+    def old_host(self) -> str:
+        """The endpoint of `shop-old`."""
+        return str(self.describe_old_instance()["Endpoint"]["Address"])
+
+    def pause(self) -> None:
+        """Stop taking orders, and close the shop's connection."""
+        _checkout.stop()
+        print_line("The shop is paused.")
+
+    def resume(self, host: str) -> None:
+        """Take orders again, and store them at `host`. Wait for the first one."""
+        if not isinstance(host, str) or ".rds." not in host:
+            raise ValueError(f"resume needs an endpoint, such as old_host or new_host, but got {host!r}.")
+        _checkout.stop()
+        first_order = self._next_order()
+        _checkout.start(host)
+        name = host.partition(".")[0]
+
+        def pending_reason() -> str:
+            if _checkout.next_order > first_order or self._is_unpromoted_replica(name):
+                return ""
+            return f"{name} hasn't confirmed an order yet. {_checkout.last_error}"
+
+        poll_while_pending(pending_reason, FIRST_ORDER_SECONDS)
+        if _checkout.next_order > first_order:
+            print_line(f"The shop is selling on {name}.")
+        else:
+            print_line(f"The shop can't sell on {name}: {_checkout.last_error}")
+
+    def log_in_as(self, user: str, password: str) -> None:
+        """Make the shop connect as another user."""
+        _checkout.login = {"user": user, "password": password}
+        self.resume(_checkout.host or self._current_host())
+
+    def confirmed_orders(self) -> set[int]:
+        """Return the numbers of the orders that the shop has confirmed to customers in this lesson."""
+        return set(range(PAST_ORDERS + 1, self._next_order()))
+
+    @contextmanager
+    def measure(self, label: str) -> Iterator[None]:
+        """Measure the downtime that the block causes: the longest time without a confirmed order."""
+        if not _checkout.is_running:
+            self.resume(_checkout.host or self._current_host())
+        times = _checkout.confirmed_at = [monotonic()]
+        try:
+            sleep(STEADY_SECONDS)
+            yield
+            sleep(STEADY_SECONDS)
+        finally:
+            _checkout.confirmed_at = None
+        if not _checkout.is_running or _checkout.last_error:
+            print_line("The shop isn't selling, so its downtime hasn't ended.")
+            return
+        self.moves[label] = move = Move((*times, monotonic()))
+        print_line(f"Downtime with {label}: {move.downtime:.1f} s")
+
+    def restore_dump(self, host: str) -> None:
+        """Dump the shop's database, and restore it at `host`, replacing its tables. Print both commands."""
+        with tempfile.TemporaryDirectory() as folder:
+            restore_options = ["--no-owner", "--clean", "--if-exists", "--single-transaction", "shop.dump"]
+            for program, target, options in (
+                ("pg_dump", self.old_host, ["--format=custom", "--file=shop.dump"]),
+                ("pg_restore", host, [f"--dbname={os.environ['PGDATABASE']}", *restore_options]),
+            ):
+                print_line(f"→ {program} --host={target.partition('.')[0]}... {shlex.join(options)}")
+                command = [program, f"--host={target}", *options]
+                result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+                if result.returncode:
+                    raise RuntimeError(result.stderr.strip())
+
+    def plot_downtime(self) -> None:
+        """Plot the confirmed orders around each measured move."""
+        if not self.moves:
+            print_line("There is nothing to plot yet. Run the cells with `shop.measure` first.")
+            return
+        figure, _ = plot_style.subplots(
+            len(self.moves), height=1.0 + 1.6 * len(self.moves), sharex=True, sharey=True
+        )
+        styles = cycle([(plot_style.BAD, "--"), (plot_style.GOOD, "-")])
+        for axes, (label, move), (color, line) in zip(figure.axes, self.moves.items(), styles, strict=False):
+            start, _ = move.downtime_span
+            seconds = [at - start for at in move.confirmed_at]
+            axes.step(seconds, range(len(seconds)), where="post", color=color, linestyle=line, label=label)
+            plot_style.mark_span(axes, 0.0, move.downtime, f"downtime: {move.downtime:.1f} s")
+            axes.set_ylabel("orders confirmed")
+        figure.axes[0].set_title("How long the shop couldn't sell")
+        figure.axes[-1].set_xlabel("seconds since the shop was paused")
+        plot_style.show(figure)
+
+    def restore_replica(self) -> None:
+        """Undo a cutover: replace the cluster with a new replica, and sell on `shop-old` again.
+
+        Orders that only the cluster has are discarded.
+        """
+        _checkout.stop()
+        self.cluster.delete()
+        (group_id,) = self._security_group_ids(NEW_GROUPS)
+        self.cluster.rds.create_db_cluster(
+            DBClusterIdentifier=self.cluster.name,
+            Engine="aurora-postgresql",
+            ReplicationSourceIdentifier=self.describe_old_instance()["DBInstanceArn"],
+            DBSubnetGroupName=NEW_GROUPS,
+            VpcSecurityGroupIds=[group_id],
+        )
+        self.cluster.add_instance()
+        _checkout.next_order = 0
+        self.resume(self.old_host)
+
+    def start_forgotten_client(self) -> int:
+        """Store a phone order on `shop-old`, and stay connected. Return the order's number."""
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        self._close_forgotten_client()
+        self._forgotten_client = psycopg.connect(
+            host=self.old_host, autocommit=True, application_name="phone orders"
+        )
+        ((number,),) = self._forgotten_client.execute(PHONE_ORDER_SQL.encode()).fetchall()
+        print_line(f"Phone order {number} is confirmed.")
+        return int(number)
+
+    def wait_for_alarm(self, name: str) -> None:
+        """Wait up to three lab minutes for an alarm to go off. Print its state and the reason."""
+        cloudwatch = self.cluster.cloudwatch
+        alarms: list[dict[str, Any]] = []
+
+        def pending_reason() -> str:
+            alarms[:] = cloudwatch.describe_alarms(AlarmNames=[name])["MetricAlarms"]
+            return (
+                f"{name} is {alarms[0]['StateValue']}."
+                if alarms and alarms[0]["StateValue"] != "ALARM"
+                else ""
+            )
+
+        poll_while_pending(pending_reason, ALARM_WAIT_MINUTES * max(1.0, self.cluster.lab_minute_seconds))
+        for alarm in alarms:
+            print_line(f"{name} is {alarm['StateValue']}. {alarm['StateReason']}")
+        if not alarms:
+            print_line(f"There is no alarm named {name}.")
+
+    def delete_everything(self) -> None:
+        """Stop the shop, and delete the lesson's databases, alarm and network, without final snapshots."""
+        _checkout.stop()
+        _checkout.host, _checkout.next_order = "", 0
+        self._close_forgotten_client()
+        rds = self.cluster.rds
+        self.cluster.cloudwatch.delete_alarms(AlarmNames=[ALARM])
+        for name in (TRIAL_CLUSTER, self.cluster.name):
+            LabCluster(name, self.cluster.region, self.cluster.dns_ttl).delete()
+        if self._find_old_instance() is not None:
+            rds.delete_db_instance(DBInstanceIdentifier=OLD_INSTANCE, SkipFinalSnapshot=True)
+            rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=OLD_INSTANCE)
+        self._delete_network()
+        Path("shop.dump").unlink(missing_ok=True)
+        print_line("The databases, the alarm, the VPC and shop.dump are deleted.")
+
+    @cached_property
+    def _ec2(self) -> Any:
+        return _silent_client("ec2")
+
+    def _find_old_instance(self) -> dict[str, Any] | None:
+        with suppress(self.cluster.rds.exceptions.DBInstanceNotFoundFault):
+            return self.describe_old_instance()
+        return None
+
+    def _find_new_cluster(self) -> dict[str, Any] | None:
+        clusters = self.cluster.rds.describe_db_clusters(Filters=self.cluster.filters)["DBClusters"]
+        return next(iter(clusters), None)
+
+    def _is_unpromoted_replica(self, name: str) -> bool:
+        """Return whether the shop has failed on a replica whose promotion nobody has requested."""
+        cluster = self._find_new_cluster() if _checkout.last_error and name == self.cluster.name else None
+        return (
+            cluster is not None
+            and "ReplicationSourceIdentifier" in cluster
+            and cluster["Status"] == "available"
+        )
+
+    def _current_host(self) -> str:
+        """Return where the shop belongs after a restart of the kernel: on the cluster, once that is promoted."""
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        cluster = self._find_new_cluster()
+        if cluster and any(member["IsClusterWriter"] for member in cluster["DBClusterMembers"]):
+            # It may be blocked by its security group, or lack the shop's database.
+            with suppress(psycopg.OperationalError):
+                if _query(cluster["Endpoint"], "select to_regclass('orders')", 0.0) != [(None,)]:
+                    return str(cluster["Endpoint"])
+        return self.old_host
+
+    def _next_order(self) -> int:
+        """Return the number of the next order. A new kernel continues after the highest one stored."""
+        if not _checkout.next_order:
+            sql = f"select max(id) from orders where id < {FIRST_PHONE_ORDER}"
+            _checkout.next_order = 1 + max(
+                _query(host, sql)[0][0] for host in {self.old_host, self._current_host()}
+            )
+        return _checkout.next_order
+
+    def _close_forgotten_client(self) -> None:
+        if self._forgotten_client is not None:
+            self._forgotten_client.close()
+
+    def _vpc_ids(self) -> list[str]:
+        filters = [{"Name": "tag:Name", "Values": [VPC_NAME]}, {"Name": "tag:lesson", "Values": ["20"]}]
+        return [vpc["VpcId"] for vpc in self._ec2.describe_vpcs(Filters=filters)["Vpcs"]]
+
+    def _security_group_ids(self, name: str) -> list[str]:
+        filters = [{"Name": "group-name", "Values": [name]}, {"Name": "vpc-id", "Values": self._vpc_ids()}]
+        return [
+            group["GroupId"]
+            for group in self._ec2.describe_security_groups(Filters=filters)["SecurityGroups"]
+        ]
+
+    def _create_old_instance(self, rds: Any) -> None:
+        ec2 = self._ec2
+        if not self._vpc_ids():
+            tags = [{"Key": "Name", "Value": VPC_NAME}, {"Key": "lesson", "Value": "20"}]
+            response = ec2.create_vpc(
+                CidrBlock=VPC_RANGE, TagSpecifications=[{"ResourceType": "vpc", "Tags": tags}]
+            )
+            vpc_id = response["Vpc"]["VpcId"]
+            subnets = [
+                ec2.create_subnet(VpcId=vpc_id, AvailabilityZone=zone, CidrBlock=f"10.20.{number}.0/24")[
+                    "Subnet"
+                ]
+                for number, zone in enumerate(ZONES[:2], start=1)
+            ]
+            rds.create_db_subnet_group(
+                DBSubnetGroupName=OLD_INSTANCE,
+                DBSubnetGroupDescription="The shop's RDS instance",
+                SubnetIds=[subnet["SubnetId"] for subnet in subnets],
+            )
+            ec2.create_security_group(
+                GroupName=OLD_INSTANCE, Description="The shop's RDS instance", VpcId=vpc_id
+            )
+        (group_id,) = self._security_group_ids(OLD_INSTANCE)
+        instance = rds.create_db_instance(
+            DBInstanceIdentifier=OLD_INSTANCE,
+            Engine="postgres",
+            DBInstanceClass="db.t4g.medium",
+            AllocatedStorage=20,
+            MasterUsername=os.environ["PGUSER"],
+            MasterUserPassword=os.environ["PGPASSWORD"],
+            DBName=os.environ["PGDATABASE"],
+            DBSubnetGroupName=OLD_INSTANCE,
+            VpcSecurityGroupIds=[group_id],
+        )["DBInstance"]
+        wait_until_available(rds, instance["DBInstanceIdentifier"])
+        if not ec2.describe_security_groups(GroupIds=[group_id])["SecurityGroups"][0]["IpPermissions"]:
+            port = self.describe_old_instance()["Endpoint"]["Port"]
+            ec2.authorize_security_group_ingress(
+                GroupId=group_id, IpProtocol="tcp", FromPort=port, ToPort=port, CidrIp=VPC_RANGE
+            )
+
+    def _delete_network(self) -> None:
+        ec2, rds = self._ec2, _silent_client("rds")
+        for name in (NEW_GROUPS, OLD_INSTANCE):
+            with suppress(rds.exceptions.DBSubnetGroupNotFoundFault):
+                rds.delete_db_subnet_group(DBSubnetGroupName=name)
+        for vpc_id in self._vpc_ids():
+            in_vpc = [{"Name": "vpc-id", "Values": [vpc_id]}]
+            for group in ec2.describe_security_groups(Filters=in_vpc)["SecurityGroups"]:
+                if group["GroupName"] != "default":
+                    ec2.delete_security_group(GroupId=group["GroupId"])
+            for subnet in ec2.describe_subnets(Filters=in_vpc)["Subnets"]:
+                ec2.delete_subnet(SubnetId=subnet["SubnetId"])
+            ec2.delete_vpc(VpcId=vpc_id)
+
+
+def _silent_client(service: str) -> Any:
+    """Return a client that doesn't print its calls, because these would give exercises away."""
+    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+    return boto3.client(service)
+
+
+def _query(host: str, sql: str, retry_seconds: float = QUERY_SECONDS) -> list[tuple[Any, ...]]:
+    return list(query_with_retry(lambda: {"host": host, "connect_timeout": 3}, sql, (), retry_seconds))

@@ -1,0 +1,64 @@
+"""Shared by the checks of lesson 20: names, lookups, and the shop's orders."""
+
+from aurora_lab.course.exercises import Mistake
+from aurora_lab.course.region_view import Document, RegionView
+from aurora_lab.course.scenarios.lesson_20 import (
+    FIRST_PHONE_ORDER,
+    NEW_GROUPS,
+    OLD_INSTANCE,
+    PAST_ORDERS,
+    TRIAL_CLUSTER,
+)
+
+from ..common import query_instance, require_available_writer, require_cluster
+
+NEW_CLUSTER, DATABASE = "shop-new", "shop"
+CELL_SECONDS = 120
+"""The first cell creates an instance and loads its orders, and others copy them."""
+PROMOTED_EVENT = "Promoted Read Replica cluster to a stand-alone database cluster."
+
+
+def require_old_instance(region: RegionView) -> Document:
+    instance = region.instance(OLD_INSTANCE)
+    if instance is None:
+        raise Mistake(
+            "no-shop",
+            f"There is no DB instance `{OLD_INSTANCE}`.",
+            "The shop's RDS instance.",
+            "The lesson's first cell creates it, and its last cell deletes it.",
+        )
+    return instance
+
+
+def require_trial_writer(region: RegionView) -> str:
+    return require_available_writer(region, require_cluster(region, TRIAL_CLUSTER))
+
+
+def require_new_cluster(region: RegionView) -> Document:
+    return require_cluster(region, NEW_CLUSTER, "You create it in 20.5.")
+
+
+def find_security_group(region: RegionView) -> Document | None:
+    """Return the learner's security group in the shop's VPC."""
+    vpc_id = require_old_instance(region)["DBSubnetGroup"]["VpcId"]
+    return next((group for group in region.security_groups(NEW_GROUPS) if group["VpcId"] == vpc_id), None)
+
+
+def is_blocked(region: RegionView, cluster: Document) -> bool:
+    """Return whether the cluster's security groups keep the learner's programs out."""
+    problems = " ".join(region.security_group_problems())
+    return all(f"({group['VpcSecurityGroupId']})" in problems for group in cluster["VpcSecurityGroups"])
+
+
+def was_promoted(region: RegionView, cluster: Document) -> bool:
+    """Return whether this cluster has been promoted. The event log also covers earlier clusters of the same name."""
+    return any(
+        event["Message"] == PROMOTED_EVENT and event["Date"] >= cluster["ClusterCreateTime"]
+        for event in region.events(NEW_CLUSTER)
+    )
+
+
+def read_orders(region: RegionView, instance: str) -> set[int]:
+    """Return the numbers of the orders that the shop has stored on an instance during the lesson."""
+    query = f"select id from orders where id > {PAST_ORDERS} and id < {FIRST_PHONE_ORDER}"
+    return {number for (number,) in query_instance(region, instance, DATABASE, query)}

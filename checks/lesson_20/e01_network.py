@@ -1,0 +1,65 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.lesson_20 import NEW_GROUPS
+
+from .common import find_security_group, require_old_instance
+
+_CREATE_SUBNET_GROUP = """
+rds.create_db_subnet_group(
+    DBSubnetGroupName="shop-aurora", DBSubnetGroupDescription="Aurora", SubnetIds=subnet_ids
+)
+"""
+_DELETE_SUBNET_GROUP = 'rds.delete_db_subnet_group(DBSubnetGroupName="shop-aurora")\n'
+
+
+@exercise(
+    "20.1",
+    "Create the cluster's network",
+    hints=[
+        "You need two calls: one to `rds`, and one to `ec2`. Copy them from the task.",
+        "Names and descriptions are strings in quotes. `subnet_ids` and `vpc_id` are variables, without quotes.",
+        'The second call is `ec2.create_security_group(GroupName="shop-aurora", Description="Aurora", VpcId=vpc_id)`.',
+    ],
+    wrong={
+        "no-subnet-group": Wrong(
+            _CREATE_SUBNET_GROUP.replace("=subnet_ids", "=subnet_ids[:1]"),
+            "Create it with all of `subnet_ids`. A DB subnet group needs subnets in at least two AZs [19.6].",
+        ),
+        "no-security-group": Wrong(
+            _CREATE_SUBNET_GROUP,
+            "The DB subnet group is done, so remove that call from the cell. Now call `ec2.create_security_group`.",
+            _DELETE_SUBNET_GROUP,
+        ),
+        "other-vpc": Wrong(
+            f'{_CREATE_SUBNET_GROUP}group = ec2.create_security_group(GroupName="shop-aurora", Description="Aurora")\n',
+            "Without `VpcId`, a group goes into the default VPC, and a cluster in another VPC can't use it [3.31]. "
+            "Run only the second call again, with `VpcId=vpc_id`.",
+            f'{_DELETE_SUBNET_GROUP}ec2.delete_security_group(GroupId=group["GroupId"])\n',
+        ),
+    },
+)
+def check_network(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that both groups exist in the shop's VPC."""
+    vpc_id = require_old_instance(region)["DBSubnetGroup"]["VpcId"]
+    subnet_group = region.subnet_group(NEW_GROUPS)
+    expected = f"A DB subnet group `{NEW_GROUPS}` in the shop's VPC, {vpc_id}."
+    if subnet_group is None:
+        raise Mistake("no-subnet-group", f"There is no DB subnet group `{NEW_GROUPS}`.", expected)
+    if subnet_group["VpcId"] != vpc_id:
+        raise Mistake(
+            "other-subnets",
+            f"The DB subnet group's subnets are in {subnet_group['VpcId']}.",
+            expected,
+            f'Delete it with `rds.delete_db_subnet_group(DBSubnetGroupName="{NEW_GROUPS}")`, and create it with '
+            "`SubnetIds=subnet_ids`.",
+        )
+    group = find_security_group(region)
+    if group is None:
+        expected = f"A security group `{NEW_GROUPS}` in the shop's VPC, {vpc_id}."
+        if others := region.security_groups(NEW_GROUPS):
+            raise Mistake("other-vpc", f"The security group is in {others[0]['VpcId']}.", expected)
+        raise Mistake("no-security-group", f"There is no security group `{NEW_GROUPS}`.", expected)
+    zones = sorted({subnet["SubnetAvailabilityZone"]["Name"] for subnet in subnet_group["Subnets"]})
+    return Passed(
+        f"The DB subnet group covers {' and '.join(zones)}. The security group is {group['GroupId']}."
+    )

@@ -1,0 +1,89 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.region_view import Document, RegionView
+from aurora_lab.course.scenarios.lesson_20 import NEW_GROUPS, TRIAL_CLUSTER, VPC_RANGE
+
+from ..common import require_available_writer, require_cluster
+from .common import find_security_group, is_blocked
+
+EVERYWHERE = "0.0.0.0/0"
+
+
+def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE) -> Wrong:
+    arguments = f'GroupId=group_id, IpProtocol="tcp", FromPort={port}, ToPort={port}, CidrIp="{source}"'
+    return Wrong(
+        f"ec2.authorize_security_group_ingress({arguments})",
+        explanation,
+        f"ec2.revoke_security_group_ingress({arguments})",
+    )
+
+
+@exercise(
+    "20.2",
+    "Let the shop in",
+    hints=[
+        "A rule says which protocol, which ports and which clients are allowed. Copy the call from the task.",
+        "For a single port, `FromPort` and `ToPort` are the same. The first cell stored it in `port`.",
+        'The VPC\'s addresses are `CidrIp="10.20.0.0/16"`.',
+    ],
+    wrong={
+        "other-port": _rule(
+            "Both ends of the range must be the port that the database listens on. It is in the variable `port`.",
+            port="3306",
+        ),
+        "other-source": _rule(
+            "`CidrIp` names the addresses that clients connect from. The shop is in the VPC, so use that range.",
+            source="192.168.0.0/16",
+        ),
+        "open-to-all": _rule(
+            "That allows every address that can reach the cluster. Remove the rule: call "
+            "`ec2.revoke_security_group_ingress` with the same arguments. Then allow only the VPC's range.",
+            source=EVERYWHERE,
+        ),
+    },
+    prediction=Prediction(
+        "abc",
+        "c",
+        "A new security group allows no inbound connection, not even from its own VPC [19.4]. It drops the packets, "
+        "so the client gets no answer.",
+        tempting="**a**. People think of the VPC as a trusted network.",
+        ask="Which error would prove that the network is fine?",
+        question="A client connects to a cluster whose security group is new. What happens?",
+    ),
+)
+def check_rule(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the learner's group lets the shop in, but not everybody."""
+    cluster = require_cluster(region, TRIAL_CLUSTER)
+    require_available_writer(region, cluster)
+    port, rules = cluster["Port"], (find_security_group(region) or {}).get("IpPermissions", [])
+    expected = f"A rule of `{NEW_GROUPS}` for TCP port {port}, from {VPC_RANGE}."
+    if not rules:
+        raise Mistake(
+            "no-rule", f"`{NEW_GROUPS}` has no inbound rule.", expected, "Add one, as the task describes."
+        )
+    seen = f"`{NEW_GROUPS}` allows {'; '.join(map(_describe, rules))}."
+    on_port = [rule for rule in rules if _covers(rule, port)]
+    if not on_port:
+        raise Mistake("other-port", seen, expected)
+    if any(EVERYWHERE in _sources(rule) for rule in on_port):
+        raise Mistake("open-to-all", seen, expected)
+    if is_blocked(region, cluster):
+        raise Mistake("other-source", seen, expected)
+    return Passed(f"{seen} The shop can reach `{TRIAL_CLUSTER}`.")
+
+
+def _covers(rule: Document, port: int) -> bool:
+    protocol = rule["IpProtocol"]
+    return bool(protocol == "-1" or (protocol == "tcp" and rule["FromPort"] <= port <= rule["ToPort"]))
+
+
+def _sources(rule: Document) -> list[str]:
+    return [
+        *(item["CidrIp"] for item in rule["IpRanges"]),
+        *(item["GroupId"] for item in rule["UserIdGroupPairs"]),
+    ]
+
+
+def _describe(rule: Document) -> str:
+    ports = "-".join(dict.fromkeys(str(rule.get(end)) for end in ("FromPort", "ToPort")))
+    traffic = "all traffic" if rule["IpProtocol"] == "-1" else f"{rule['IpProtocol'].upper()} port {ports}"
+    return f"{traffic} from {', '.join(_sources(rule)) or 'no IPv4 address'}"

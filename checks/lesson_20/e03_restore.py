@@ -1,0 +1,67 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.lesson_20 import PAST_ORDERS, TRIAL_CLUSTER
+
+from .common import DATABASE, require_trial_writer
+
+_RESTORE = '%%bash\npg_restore --host="$TRIAL" --single-transaction {} shop.dump\n'
+_DROP_TABLES = '%%bash\npsql --host="$TRIAL" --dbname={} --command="drop table orders, products"\n'
+_OWNER_QUERY = "select tableowner from pg_tables where schemaname = 'public' and tablename = 'orders'"
+_INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' and tablename = 'orders'"
+
+
+@exercise(
+    "20.3",
+    "Restore the dump",
+    hints=[
+        "The statement that failed was `ALTER TABLE ... OWNER TO agency`. You can leave those statements out.",
+        "To find the option, run `pg_restore --help | grep owner` in the answer cell.",
+        "Add `--no-owner`. The tables then belong to the user who restores them.",
+    ],
+    wrong={
+        "not-restored": Wrong(
+            _RESTORE.format("--dbname=shop --no-privileges"),
+            "Read the first error that `pg_restore` printed. If it is about the role `agency`, you still need the "
+            "option that skips ownership.",
+        ),
+        "other-database": Wrong(
+            _RESTORE.format("--dbname=postgres --no-owner"),
+            "A cluster has several databases, and the shop connects to `shop`. Restore with `--dbname=shop`.",
+            _DROP_TABLES.format("postgres"),
+        ),
+        "no-rows": Wrong(
+            _RESTORE.format("--dbname=shop --no-owner --schema-only"),
+            "The tables exist, but their rows don't. Restore the whole dump, with `--clean --if-exists` to replace "
+            "the tables.",
+            _DROP_TABLES.format("shop"),
+        ),
+    },
+    prediction=Prediction(
+        "abc",
+        "b",
+        "Only a superuser can give a table to any role, and the master user isn't one [19.5].",
+        tempting="**a**. On a server of your own, `postgres` is a superuser.",
+        ask="Why doesn't AWS give you a superuser?",
+        question="The master user restores a dump whose tables belong to another, existing role. What happens?",
+    ),
+)
+def check_restore(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the trial cluster has the past orders and their indexes, whoever owns them."""
+    writer = require_trial_writer(region)
+    expected = f"The table `orders` in the database `{DATABASE}`, with at least {PAST_ORDERS:,} rows."
+    owners = region.sql(writer, _OWNER_QUERY, database=DATABASE)
+    if not owners:
+        if region.sql(writer, _OWNER_QUERY):
+            raise Mistake("other-database", "The table `orders` is in the database `postgres`.", expected)
+        raise Mistake("not-restored", f"`{TRIAL_CLUSTER}` has no table `orders`.", expected)
+    ((count,),) = region.sql(writer, "select count(*) from orders", database=DATABASE)
+    if count < PAST_ORDERS:
+        raise Mistake("no-rows", f"`orders` has {count:,} rows.", expected)
+    if region.sql(writer, _INDEXES_QUERY, database=DATABASE) == [(0,)]:
+        raise Mistake(
+            "no-indexes",
+            "`orders` has no primary key and no index.",
+            "The tables with their keys and indexes.",
+            "`pg_restore` creates them last. Run it on the whole dump, and let it finish.",
+        )
+    return Passed(f"`{TRIAL_CLUSTER}` has {count:,} orders. The table belongs to `{owners[0][0]}`.")

@@ -1,0 +1,78 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.lesson_20 import OLD_INSTANCE
+
+from ..common import format_names, query_instance
+from .common import DATABASE, require_old_instance, require_trial_writer
+
+NEEDED = {"select on products", "select on orders", "insert on orders"}
+_PRIVILEGES_QUERY = """select privilege || ' on ' || name
+  from unnest(array['products', 'orders']) as name,
+       unnest(array['select', 'insert', 'update', 'delete', 'truncate', 'references', 'trigger']) as privilege
+  where has_table_privilege('shop_app', name, privilege)"""
+_MEMBERSHIPS_QUERY = "select roleid::regrole::text from pg_auth_members where member = 'shop_app'::regrole"
+
+
+def _grant(grants: str, explanation: str) -> Wrong:
+    return Wrong(
+        f"""
+for host in (trial_host, old_host):
+    lab.query(host, "create role shop_app login password 'only-selling-20'; {grants}")
+""",
+        explanation,
+        """
+for host in (trial_host, old_host):
+    lab.query(host, "revoke all on products, orders from shop_app; drop role shop_app")
+""",
+    )
+
+
+@exercise(
+    "20.4",
+    "Give the shop its own role",
+    hints=[
+        "A statement has the form `grant PRIVILEGES on TABLE to shop_app`. You need one for each table.",
+        "The privilege to read is `select`. Separate several privileges with commas.",
+        "The first statement is `grant select on products to shop_app`. `orders` needs one more privilege.",
+    ],
+    wrong={
+        "too-few": _grant(
+            "grant insert on orders to shop_app",
+            "The shop would fail with `permission denied`. It reads both tables, and inserts into one of them.",
+        ),
+        "too-many": _grant(
+            "grant all on products, orders to shop_app",
+            "With these privileges, a bug in the shop could damage its data. Grant only what it needs, and run the "
+            "cell again.",
+        ),
+        "member": _grant(
+            "grant pg_read_all_data, pg_write_all_data to shop_app",
+            "A member gets all privileges of that role, also on future tables. Remove it on both hosts, with "
+            "`revoke ROLE from shop_app`, and grant privileges on the two tables instead.",
+        ),
+    },
+)
+def check_role(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that `shop_app` has exactly the needed privileges on both databases."""
+    require_old_instance(region)
+    expected = f"Exactly these privileges: {format_names(NEEDED)}."
+    for instance in (require_trial_writer(region), OLD_INSTANCE):
+        if not region.sql(instance, "select 1 from pg_roles where rolname = 'shop_app' and rolcanlogin"):
+            raise Mistake(
+                "no-role",
+                f"`{instance}` has no role `shop_app` that can log in.",
+                "The role on both databases.",
+                "The answer cell creates it. If the cell stopped with an error, correct `grants`, and run it again.",
+            )
+        if roles := [name for (name,) in region.sql(instance, _MEMBERSHIPS_QUERY)]:
+            raise Mistake(
+                "member", f"On `{instance}`, `shop_app` is a member of {format_names(roles)}.", expected
+            )
+        granted = {name for (name,) in query_instance(region, instance, DATABASE, _PRIVILEGES_QUERY)}
+        if lacking := NEEDED - granted:
+            raise Mistake("too-few", f"On `{instance}`, `shop_app` lacks: {format_names(lacking)}.", expected)
+        if extra := granted - NEEDED:
+            raise Mistake(
+                "too-many", f"On `{instance}`, `shop_app` also has: {format_names(extra)}.", expected
+            )
+    return Passed(f"On both databases, `shop_app` has only: {format_names(NEEDED)}.")

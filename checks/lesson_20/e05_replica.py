@@ -1,0 +1,75 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.lesson_20 import NEW_GROUPS, OLD_INSTANCE
+
+from ..common import require_available, require_cluster
+from .common import NEW_CLUSTER, find_security_group, read_orders, require_old_instance, was_promoted
+
+_CREATE = """
+rds.create_db_cluster(DBClusterIdentifier="shop-new", Engine="aurora-postgresql", {})
+rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")
+"""
+_SOURCE = 'ReplicationSourceIdentifier=old["DBInstanceArn"]'
+_NETWORK = 'DBSubnetGroupName="shop-aurora", VpcSecurityGroupIds=[group_id]'
+
+
+@exercise(
+    "20.5",
+    "Create the replica",
+    hints=[
+        "The call has five parameters: `DBClusterIdentifier`, `Engine`, and the three in the table.",
+        "The cell that created `shop-trial` has both network parameters. `VpcSecurityGroupIds` is a list.",
+        'Pass `ReplicationSourceIdentifier=old["DBInstanceArn"]`. On the next line, call `new.add_instance()`.',
+    ],
+    wrong={
+        "not-a-replica": Wrong(
+            _CREATE.format(f'MasterUsername="postgres", MasterUserPassword="moving-day-20", {_NETWORK}'),
+            "A cluster can't become a replica later. Delete it with `new.delete()`, and create it with "
+            "`ReplicationSourceIdentifier` instead of a user and a password.",
+            "new.delete()",
+        ),
+        "other-network": Wrong(
+            _CREATE.format(_SOURCE),
+            "A replica doesn't inherit the network of its source. Delete it with `new.delete()`, and create it with "
+            "your DB subnet group and your security group.",
+            "new.delete()",
+        ),
+        "no-instance": Wrong(
+            _CREATE.format(f"{_SOURCE}, {_NETWORK}"),
+            "The cluster has the data, but only an instance can answer queries. Replace your call with "
+            "`new.add_instance()`, and run the cell again.",
+            "new.delete()",
+        ),
+    },
+)
+def check_replica(region: RegionView, _evidence: Evidence) -> Passed:
+    """Check that the cluster replicates from the shop, or did until its promotion, and is in the learner's network."""
+    source_arn = require_old_instance(region)["DBInstanceArn"]
+    cluster = require_cluster(region, NEW_CLUSTER, "If your call ended with an error, read its last line.")
+    if cluster.get("ReplicationSourceIdentifier") != source_arn and not was_promoted(region, cluster):
+        raise Mistake(
+            "not-a-replica",
+            f"`{NEW_CLUSTER}` doesn't replicate from `{OLD_INSTANCE}`.",
+            f"An Aurora read replica of `{OLD_INSTANCE}`.",
+        )
+    groups = [group["VpcSecurityGroupId"] for group in cluster["VpcSecurityGroups"]]
+    group_id = (find_security_group(region) or {}).get("GroupId")
+    if group_id not in groups:
+        raise Mistake(
+            "other-network",
+            f"It has the DB subnet group `{cluster.get('DBSubnetGroup')}` and the security group {', '.join(groups)}.",
+            f"The DB subnet group `{NEW_GROUPS}` and the security group {group_id}.",
+        )
+    instances = region.instances(NEW_CLUSTER)
+    if not instances:
+        raise Mistake("no-instance", f"`{NEW_CLUSTER}` has no DB instance.", "A replica with one instance.")
+    require_available(cluster)
+    name, instance = next(iter(instances.items()))
+    if (status := instance["DBInstanceStatus"]) != "available":
+        raise Mistake(
+            "not-available",
+            f"`{name}` is {status}.",
+            "The instance is available.",
+            "Wait a moment, then check again.",
+        )
+    return Passed(f"`{name}` has the past orders, and {len(read_orders(region, name)):,} from this lesson.")

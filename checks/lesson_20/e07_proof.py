@@ -1,0 +1,74 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.lesson_20 import OLD_INSTANCE, TRIAL_CLUSTER
+
+from ..common import read_number_dict, require_available_writer
+from .common import NEW_CLUSTER, read_orders, require_new_cluster, require_old_instance, require_trial_writer
+
+
+def _answer(expression: str, explanation: str) -> Wrong:
+    source = f"""
+shop.pause()
+confirmed = shop.confirmed_orders()
+
+def count_missing(host):
+    stored = {{row[0] for row in lab.query(host, "select id from orders")}}
+    return {expression}
+
+missing = {{"trial": count_missing(trial_host), "new": count_missing(new_host)}}
+"""
+    return Wrong(source, explanation)
+
+
+@exercise(
+    "20.7",
+    "Count the lost orders",
+    variables=["missing"],
+    hints=[
+        "`confirmed` and `stored` are both sets of order numbers. Add a `return` line to the function.",
+        "For two sets, `a - b` has the elements of `a` that aren't in `b`.",
+        "Subtract `stored` from `confirmed`, and return the `len` of the result.",
+    ],
+    wrong={
+        "constant": _answer(
+            "0",
+            "A test that can't fail proves nothing. `shop-trial` has no order from after its dump: find those.",
+        ),
+        "negative": _answer(
+            "len(confirmed) - len(stored)",
+            "The table also has the orders from before this lesson, so its size says little. Compare the order "
+            "numbers themselves.",
+        ),
+        "other-count": _answer(
+            "len(stored - confirmed)",
+            "Count the numbers that are in `confirmed`, but not in `stored`. Keep the shop paused until you have "
+            "checked.",
+        ),
+    },
+)
+def check_proof(region: RegionView, evidence: Evidence) -> Passed:
+    """Compare the counts with the databases. Each confirmed order is on the old instance or on the new cluster."""
+    missing = read_number_dict(evidence, "missing", "trial", "new")
+    require_old_instance(region)
+    trial = read_orders(region, require_trial_writer(region))
+    new = read_orders(region, require_available_writer(region, require_new_cluster(region)))
+    confirmed = read_orders(region, OLD_INSTANCE) | new
+    seen = f"You count {missing['trial']:,.0f} on `{TRIAL_CLUSTER}`, and {missing['new']:,.0f} on `{NEW_CLUSTER}`."
+    expected = "For each cluster, the number of confirmed orders that it lacks."
+    if min(missing["trial"], missing["new"]) < 0:
+        raise Mistake("negative", seen, expected)
+    if missing["trial"] == 0 and confirmed - trial:
+        raise Mistake("constant", seen, expected)
+    if (missing["trial"], missing["new"]) != (len(confirmed - trial), len(confirmed - new)):
+        raise Mistake("other-count", seen, expected)
+    if missing["new"]:
+        raise Mistake(
+            "orders-lost",
+            seen,
+            f"No order is missing on `{NEW_CLUSTER}`.",
+            "Your function is right, and has found lost orders. Run `shop.restore_replica()`, and repeat 20.6.",
+        )
+    return Passed(
+        f"`{NEW_CLUSTER}` has all {len(confirmed):,} confirmed orders. `{TRIAL_CLUSTER}` lacks the "
+        f"{len(confirmed - trial):,} from after its dump."
+    )

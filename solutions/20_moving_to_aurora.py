@@ -1,0 +1,502 @@
+# ---
+# jupyter:
+#   jupytext:
+#     formats: ipynb,py:percent
+#   aurora_lab:
+#     lesson: "20"
+#     title: Moving to Aurora
+#     minutes: 60
+#     objectives:
+#       - set up a cluster's network, and find out why a connection times out
+#       - restore a dump without a superuser, and give an application its own role
+#       - move with an Aurora read replica, and prove that no order is lost
+#     when_late: Skip 20.8, and go on to "Clean up".
+#   kernelspec:
+#     display_name: Python 3 (ipykernel)
+#     language: python
+#     name: python3
+# ---
+
+# %% [markdown] picture="20_two_ways.png"
+# ## Two ways to move
+#
+# ![The shop writes to shop-old. A dump copies its data to shop-trial. Replication copies every change to
+# shop-new](attachment:20_two_ways.png)
+#
+# An online shop runs on RDS for PostgreSQL, and you are moving it to Aurora. You'll rehearse with a dump, and then move
+# with a replica. The shop keeps selling in the background, and must not lose an order.
+#
+# The next cell sets the login that all database clients read, and starts the shop on the instance `shop-old`.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 20.1 | 20.2 | 20.3 | 20.4 | 20.5 | 20.6 | 20.7 | 20.8 |
+# |---|---|---|---|---|---|---|---|---|
+# | minutes | 8 | 8 | 8 | 6 | 8 | 9 | 5 | 7 |
+#
+# A promotion can't be undone, so ask pairs to compare their order of steps before they run 20.6. If a cutover goes
+# wrong, `shop.restore_replica()` goes back to the end of 20.5. After a kernel restart, `shop.set_up()` starts the shop
+# again.
+
+# %%
+import os
+import time
+
+import boto3
+import psycopg
+
+from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_20 import ShopMoveScenario
+
+os.environ.update(PGUSER="postgres", PGPASSWORD="moving-day-20", PGDATABASE="shop")
+rds, ec2, cloudwatch = boto3.client("rds"), boto3.client("ec2"), boto3.client("cloudwatch")
+trial, new = lab.cluster("shop-trial"), lab.cluster("shop-new")
+shop = ShopMoveScenario(new)
+shop.set_up()
+
+old = shop.describe_old_instance()
+old_host, port = old["Endpoint"]["Address"], old["Endpoint"]["Port"]
+vpc_id = old["DBSubnetGroup"]["VpcId"]
+subnet_ids = [subnet["SubnetIdentifier"] for subnet in old["DBSubnetGroup"]["Subnets"]]
+print(f"port {port}, {vpc_id} (10.20.0.0/16), subnets {subnet_ids}")
+
+# %% [markdown]
+# ## 1 · The network
+#
+# The shop runs in a **VPC**, a private network with the addresses `10.20.0.0/16`. Each of its **subnets** lies in one
+# Availability Zone (AZ). A cluster needs two things there:
+#
+# - A **DB subnet group** lists the subnets for its instances, in at least two AZs [19.6].
+# - A **security group** is its firewall. It must belong to the same VPC [3.31].
+#
+# ### 20.1 Create the cluster's network
+#
+# Create both, and name each `shop-aurora`. Use `subnet_ids` and `vpc_id` from the first cell, and any description.
+#
+# - `rds.create_db_subnet_group(DBSubnetGroupName=..., DBSubnetGroupDescription=..., SubnetIds=...)`
+# - `ec2.create_security_group(GroupName=..., Description=..., VpcId=...)`
+
+# %% exercise="20.1"
+### BEGIN SOLUTION
+rds.create_db_subnet_group(
+    DBSubnetGroupName="shop-aurora", DBSubnetGroupDescription="Aurora", SubnetIds=subnet_ids
+)
+group = ec2.create_security_group(
+    GroupName="shop-aurora", Description="Aurora", VpcId=vpc_id
+)
+### END SOLUTION
+
+# %% check="20.1"
+lab.check("20.1")
+
+# %% [markdown]
+# **Predict.** The next cell creates the cluster `shop-trial` in your network, and connects with the right password.
+# What happens?
+#
+# - **a** It connects, because the client is in the same VPC.
+# - **b** The server refuses at once, and says why.
+# - **c** Nothing answers, and the client times out.
+
+# %% predict="20.2"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("20.2", choice)
+
+# %%
+filters = [
+    {"Name": "group-name", "Values": ["shop-aurora"]},
+    {"Name": "vpc-id", "Values": [vpc_id]},
+]
+group_id = ec2.describe_security_groups(Filters=filters)["SecurityGroups"][0]["GroupId"]
+
+trial.create(DBSubnetGroupName="shop-aurora", VpcSecurityGroupIds=[group_id])
+if not trial.instances():
+    trial.add_instance()
+trial_host = trial.describe()["Endpoint"]
+
+try:
+    psycopg.connect(host=trial_host, connect_timeout=3).close()
+except psycopg.Error as error:
+    print("ERROR:", error)
+lab.reveal("20.2")
+
+# %% [markdown]
+# A security group drops every packet that no **inbound rule** allows, and a new group has no such rules [19.4]. The
+# server never sees the attempt, so its log is empty. On AWS, you have to read the rules yourself. Here, the map tells
+# you what is missing.
+
+# %%
+lab.map("shop-trial")
+
+# %% [markdown]
+# ### 20.2 Let the shop in
+#
+# Add a rule to `group_id` that allows `"tcp"` on the database's `port`, from the VPC's addresses only.
+#
+# `ec2.authorize_security_group_ingress(GroupId=..., IpProtocol=..., FromPort=..., ToPort=..., CidrIp=...)`
+#
+# `FromPort` and `ToPort` are the two ends of a range of ports. `CidrIp` is a range of addresses.
+
+# %% exercise="20.2"
+### BEGIN SOLUTION
+rule = ec2.authorize_security_group_ingress(
+    GroupId=group_id, IpProtocol="tcp", FromPort=port, ToPort=port, CidrIp="10.20.0.0/16"
+)
+### END SOLUTION
+
+# %% check="20.2"
+lab.check("20.2")
+
+# %% [markdown] tags=["instructor"]
+# **20.2.** A timeout points to the network. A message from the server, such as a wrong password, proves that the network
+# works. At work, a rule usually names the application's security group instead of a range of addresses.
+
+# %% [markdown]
+# ## 2 · Dump and restore
+#
+# `pg_dump` writes a database to a file, and `pg_restore` loads that file. You run them in a shell, so their cells begin
+# with `%%bash`, and get the hosts from `$OLD` and `$TRIAL`.
+#
+# The shop's tables belong to `agency`, the role of the company that built the shop. A dump has no roles, so the cell
+# creates that one first.
+#
+# **Predict.** You restore as the master user. What happens?
+#
+# - **a** It works: the master user can do anything.
+# - **b** It fails when it gives a table to `agency`.
+# - **c** It fails, because Aurora can't read a dump from RDS.
+
+# %% predict="20.3"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("20.3", choice)
+
+# %%
+os.environ.update(OLD=old_host, TRIAL=trial_host)
+
+# %% language="bash"
+# psql --host="$TRIAL" --command="create role agency"
+# pg_dump --host="$OLD" --format=custom --file=shop.dump
+# pg_restore --host="$TRIAL" --dbname=shop --clean --if-exists --single-transaction \
+#   shop.dump || echo "Nothing was restored."
+
+# %%
+lab.reveal("20.3")
+
+# %% [markdown]
+# On Aurora, as on RDS, the master user is **not a superuser** [19.5]. It can't give a table to a role unless it may act
+# as that role. `--single-transaction` rolled everything back. (`--clean --if-exists` replaces existing tables, so you
+# can run the command again.)
+#
+# ### 20.3 Restore the dump
+#
+# Restore `shop.dump` on `$TRIAL`. Copy the `pg_restore` command, and add the option that skips the changes of
+# ownership. `pg_restore --help` lists the options.
+
+# %% exercise="20.3" language="bash"
+# ### BEGIN SOLUTION
+# pg_restore --host="$TRIAL" --dbname=shop --clean --if-exists --single-transaction \
+#   --no-owner shop.dump
+# ### END SOLUTION
+
+# %% check="20.3"
+lab.check("20.3")
+
+# %% [markdown]
+# ### 20.4 Give the shop its own role
+#
+# The shop logs in as the master user, so one bug could drop a table. AWS advises a role with only the privileges that
+# the application needs [19.5].
+#
+# The shop **reads** `products`, and **reads and inserts** `orders`. Write the `grant` statements for the role
+# `shop_app`, separated by semicolons. The cell creates the role and applies them on both databases. A replica will copy
+# the role from `shop-old`.
+
+# %% exercise="20.4"
+grants = "grant ... on ... to shop_app"
+### BEGIN SOLUTION
+grants = "grant select on products to shop_app; grant select, insert on orders to shop_app"
+### END SOLUTION
+
+for host in (trial_host, old_host):
+    if not lab.query(host, "select 1 from pg_roles where rolname = 'shop_app'"):
+        lab.query(host, "create role shop_app login password 'only-selling-20'")
+    lab.query(host, "revoke all on products, orders from shop_app; " + grants)
+
+# %% check="20.4"
+lab.check("20.4")
+
+# %% [markdown]
+# A dump has only the orders that existed when it began. So for a real move, the shop has to pause until the restore has
+# finished. The next cell rehearses that, and measures the **downtime**. Afterwards, the shop returns to `shop-old`.
+
+# %%
+shop.log_in_as("shop_app", "only-selling-20")
+
+with shop.measure("dump and restore"):
+    shop.pause()
+    shop.restore_dump(trial_host)
+    shop.resume(old_host)
+
+# %% [markdown]
+# ## 3 · Replicate and promote
+#
+# That downtime grows with the data. An **Aurora read replica** copies the data while the shop is selling, and then
+# applies each change from the write-ahead log (WAL) of `shop-old` [19.1].
+#
+# ### 20.5 Create the replica
+#
+# Call `rds.create_db_cluster` for `shop-new`, with the engine `aurora-postgresql` and these parameters. It needs no
+# user or password: they come from the source. Then add its instance with `new.add_instance()`.
+#
+# | parameter | value |
+# |---|---|
+# | `ReplicationSourceIdentifier` | the source's ARN (its full name in AWS): `old["DBInstanceArn"]` |
+# | `DBSubnetGroupName`, `VpcSecurityGroupIds` | as for `shop-trial` |
+
+# %% exercise="20.5"
+### BEGIN SOLUTION
+rds.create_db_cluster(
+    DBClusterIdentifier="shop-new",
+    Engine="aurora-postgresql",
+    ReplicationSourceIdentifier=old["DBInstanceArn"],
+    DBSubnetGroupName="shop-aurora",
+    VpcSecurityGroupIds=[group_id],
+)
+new.add_instance()
+### END SOLUTION
+
+# %% check="20.5"
+lab.check("20.5")
+
+# %% [markdown]
+# **Predict.** The replica has the shop's data. Can the shop already store its orders there?
+#
+# - **a** No: the replica is read-only.
+# - **b** Yes, and the replica passes them on to `shop-old`.
+# - **c** Yes, but they stay on the replica.
+
+# %% predict="20.6"
+choice = "?"
+### BEGIN SOLUTION
+choice = "a"
+### END SOLUTION
+lab.predict("20.6", choice)
+
+# %%
+new_host = new.describe()["Endpoint"]
+for host in (trial_host, old_host, new_host):
+    print(host.split(".")[0], "has", lab.query(host, "select count(*) from orders")[0][0])
+print("lag in seconds:", new.wait_for_metric("RDSToAuroraPostgreSQLReplicaLag"))
+
+try:
+    lab.query(new_host, "insert into orders values (0, 1, 'test', 4.5)", retry=False)
+except psycopg.Error as error:
+    print("ERROR:", error)
+lab.reveal("20.6")
+
+# %% [markdown]
+# **Promotion** ends replication, and makes the replica writable [19.3]. First, the replica must have every commit. To be
+# sure of that, AWS compares positions in the WAL, called LSNs [19.2]:
+
+# %%
+def wait_for_replica():
+    lsn = lab.query(old_host, "select pg_current_wal_lsn()")[0][0]
+    while lab.query(new_host, "select pg_last_wal_replay_lsn() < %s", lsn)[0][0]:
+        time.sleep(0.1)
+    print("The replica has reached", lsn)
+
+
+# %% [markdown]
+# ### 20.6 Cut over
+#
+# The **cutover** moves the shop to the new cluster. Put these five steps into the `with` block, in a sequence that loses
+# no order. Think first: you can't undo a promotion.
+#
+# - `rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")`
+# - `rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")`
+# - `shop.pause()`
+# - `shop.resume(new_host)`
+# - `wait_for_replica()`
+
+# %% exercise="20.6"
+with shop.measure("replica and promotion"):
+    ...
+    ### BEGIN SOLUTION
+    shop.pause()
+    wait_for_replica()
+    rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")
+    rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")
+    shop.resume(new_host)
+    ### END SOLUTION
+
+# %% check="20.6"
+lab.check("20.6")
+
+# %%
+shop.plot_downtime()
+
+# %% [markdown]
+# The line is flat while the shop can't sell. With a dump, all data is copied during that time. With a replica, it was
+# copied beforehand, which can take several hours per terabyte [19.1]. On AWS, the promotion itself can take a few
+# minutes [19.3], so a dump may be quicker for a small database. Rehearse both.
+#
+# ## 4 · Prove it, and watch it
+#
+# ### 20.7 Count the lost orders
+#
+# Don't ask the database what it has lost. Compare it with what the shop told its customers: `confirmed` is the set of
+# all confirmed order numbers.
+#
+# Make `count_missing` return how many of them are **not** stored at `host`. `shop-trial` tests your function: it must
+# find missing orders there.
+
+# %% exercise="20.7"
+shop.pause()
+confirmed = shop.confirmed_orders()
+
+
+def count_missing(host):
+    stored = {row[0] for row in lab.query(host, "select id from orders")}
+    ### BEGIN SOLUTION
+    return len(confirmed - stored)
+    ### END SOLUTION
+
+
+missing = {"trial": count_missing(trial_host), "new": count_missing(new_host)}
+missing
+
+# %% check="20.7"
+lab.check("20.7")
+
+# %% [markdown]
+# **Predict.** Nobody told you about the program for phone orders. It still connects to `shop-old`. What happens to its
+# next order?
+#
+# - **a** It fails, because `shop-old` is now read-only.
+# - **b** It is confirmed, and replicated to Aurora.
+# - **c** It is confirmed, and never reaches Aurora.
+
+# %% predict="20.8"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("20.8", choice)
+
+# %%
+number = shop.start_forgotten_client()
+rows = lab.query(new_host, "select id from orders where id = %s", number)
+print("shop-new has it." if rows else "shop-new doesn't have it.")
+lab.reveal("20.8")
+
+# %% [markdown]
+# ### 20.8 Set an alarm that would have told you
+#
+# After a cutover, nobody should be connected to the old instance. CloudWatch, AWS's monitoring service, records
+# `DatabaseConnections` and `CPUUtilization` for each instance. An **alarm** watches one such metric [19.7].
+#
+# Fill in the three values, so that even one connection to the old instance sets the alarm off.
+
+# %% exercise="20.8"
+metric, instance, threshold = ..., ..., ...
+### BEGIN SOLUTION
+metric, instance, threshold = "DatabaseConnections", "shop-old", 0
+### END SOLUTION
+
+cloudwatch.put_metric_alarm(
+    AlarmName="shop-old-in-use",
+    Namespace="AWS/RDS",
+    MetricName=metric,
+    Dimensions=[{"Name": "DBInstanceIdentifier", "Value": instance}],
+    Statistic="Maximum",
+    Period=60,
+    EvaluationPeriods=1,
+    ComparisonOperator="GreaterThanThreshold",
+    Threshold=threshold,
+)
+shop.wait_for_alarm("shop-old-in-use")
+
+# %% check="20.8"
+lab.check("20.8")
+
+# %% [markdown] tags=["instructor"]
+# **20.8.** The metric is sampled, so it can miss a short connection. Ask how to make a forgotten client fail instead:
+# remove the inbound rule of `shop-old`, or run `alter role ... nologin` there after the promotion. Both affect only new
+# connections.
+
+# %% [markdown]
+# At work, add `AlarmActions` to notify somebody. Better still, remove the old instance's inbound rule at the cutover, so
+# that a forgotten client can't connect.
+#
+# ## Clean up
+#
+# This cell deletes everything without a final snapshot. In production, always take one, and keep the old instance
+# until its alarm has been quiet for a while.
+
+# %%
+shop.delete_everything()
+
+# %% [markdown]
+# ## Summary
+#
+# - If a connection times out, check the inbound rules of the security group first.
+# - The master user isn't a superuser. Restore with `--no-owner`, and give each application its own role.
+# - With a dump, the downtime grows with the data. With a replica, it is little more than the promotion.
+# - To cut over: stop writes, wait for the replica, promote it, and switch the clients.
+# - The old instance still accepts writes. Watch it for clients that you forgot.
+
+# %% [markdown]
+# ## Commands for work
+#
+# ```sh
+# # Set OLD (the RDS instance), SUBNET_GROUP, VPC and APP_GROUP (your application's security group) first.
+# GROUP=$(aws ec2 create-security-group --group-name shop-aurora --description Aurora \
+#   --vpc-id "$VPC" --query GroupId --output text)
+# aws ec2 authorize-security-group-ingress --group-id "$GROUP" \
+#   --protocol tcp --port 5432 --source-group "$APP_GROUP"
+# SOURCE=$(aws rds describe-db-instances --db-instance-identifier "$OLD" \
+#   --query "DBInstances[0].DBInstanceArn" --output text)
+# VERSION=$(aws rds describe-db-instances --db-instance-identifier "$OLD" \
+#   --query "DBInstances[0].EngineVersion" --output text)
+# ```
+
+# %% [markdown]
+# If the source is encrypted, add `--storage-encrypted` to the first command [19.1].
+#
+# ```sh
+# aws rds create-db-cluster --db-cluster-identifier shop-new --engine aurora-postgresql \
+#   --engine-version "$VERSION" --replication-source-identifier "$SOURCE" \
+#   --db-subnet-group-name "$SUBNET_GROUP" --vpc-security-group-ids "$GROUP"
+# aws rds create-db-instance --db-instance-identifier shop-new-1 --engine aurora-postgresql \
+#   --db-cluster-identifier shop-new --db-instance-class db.r6g.large
+# aws rds wait db-instance-available --db-instance-identifier shop-new-1
+#
+# # Stop all writes, and compare the LSNs. Then:
+# aws rds promote-read-replica-db-cluster --db-cluster-identifier shop-new
+# aws rds wait db-cluster-available --db-cluster-identifier shop-new
+# ```
+
+# %% [markdown]
+# ## What was real
+#
+# | real here | simulated here | only on AWS |
+# |---|---|---|
+# | the client's timeout | the VPC: the lab applies inbound rules, and counts your notebook as inside | routes, gateways, and a private cluster that your laptop can't reach [1.38] |
+# <!-- held by test_proxy_with_empty_security_group_times_clients_out | test_rule_for_vpc_subnet_or_default_vpc_allows_programs -->
+# | `pg_dump`, `pg_restore`, roles and privileges | | a dump that takes hours |
+# <!-- held by test_dump_restores_only_without_owners_and_lacks_later_orders | -->
+# | streaming replication and its lag | a promotion takes seconds, and waits for the source's earlier commits | a promotion that takes minutes [19.3] |
+# <!-- held by test_lag_metric_rises_while_a_query_blocks_replay | test_replica_is_read_only_survives_a_crash_and_has_every_row_after_promotion -->
+# | the count of connections | an alarm's minute takes seconds | an email or a page |
+# <!-- held by test_forgotten_client_sets_off_an_alarm_on_connections | test_forgotten_client_sets_off_an_alarm_on_connections -->
+
+# %% [markdown]
+# ## One more question
+#
+# You built this cluster call by call. Your team would rather describe it in a file, and let a tool make the calls. What
+# if a small edit to that file makes the tool replace the cluster, with all its orders? In lesson 21, you'll learn to
+# see that coming in Terraform's plan.
