@@ -313,8 +313,8 @@ def wait_for_replica():
 # %% [markdown]
 # ### 20.6 Cut over
 #
-# The **cutover** moves the shop to the new cluster. Put these five steps into the `with` block, in a sequence that loses
-# no order. Think first: you can't undo a promotion.
+# The **cutover** moves the shop to the new cluster. Replace the `...` with these five steps, each indented. Arrange
+# them so that no order is lost. Think first: you can't undo a promotion.
 #
 # - `rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")`
 # - `rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")`
@@ -340,9 +340,9 @@ lab.check("20.6")
 shop.plot_downtime()
 
 # %% [markdown]
-# The line is flat while the shop can't sell. With a dump, all data is copied during that time. With a replica, it was
-# copied beforehand, which can take several hours per terabyte [19.1]. On AWS, the promotion itself can take a few
-# minutes [19.3], so a dump may be quicker for a small database. Rehearse both.
+# The line is flat while the shop can't sell. With a dump, all data is copied and indexed during that time. With a
+# replica, it was copied beforehand, which can take several hours per terabyte [19.1]. On AWS, the promotion itself
+# can take a few minutes [19.3], so a dump may be quicker for a small database. Rehearse both.
 #
 # ## 4 · Prove it, and watch it
 #

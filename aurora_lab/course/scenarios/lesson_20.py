@@ -50,8 +50,15 @@ SCHEMA_SQL = f"""
     insert into orders select n, p.id, left(md5((n / 3)::text), 12), p.price
         from generate_series(1, {PAST_ORDERS}) as n join products as p on p.id = 1 + mod(n, 5);
     alter table orders add primary key (id), add foreign key (product_id) references products;
-    create index on orders (customer);
+    create index on orders using gin (to_tsvector('english', customer));
 """
+"""As in real databases, much of a restore's time goes into rebuilding indexes."""
+DROP_APP_ROLE_SQL = """do $$ begin
+    if to_regrole('shop_app') is not null then
+        revoke all on products, orders from shop_app;
+        drop role shop_app;
+    end if;
+end $$"""
 PHONE_ORDER_SQL = f"""
     insert into orders select greatest(max(id) + 1, {FIRST_PHONE_ORDER}), 3, 'phone', 34 from orders returning id
 """
@@ -97,6 +104,11 @@ class ShopMoveScenario(Scenario):
             print_line(f"Loading {PAST_ORDERS:,} past orders ...")
             _query(self.old_host, SCHEMA_SQL)
             _query(self.old_host, "vacuum analyze orders")
+        elif not rds.describe_db_clusters(Filters=[{"Name": "db-cluster-id", "Values": [TRIAL_CLUSTER]}])[
+            "DBClusters"
+        ]:
+            # The lesson starts over. The dump must not grant privileges to a role that the new cluster lacks.
+            _query(self.old_host, DROP_APP_ROLE_SQL)
         _checkout.login, _checkout.next_order = {}, 0
         self.resume(self._current_host())
 

@@ -151,7 +151,7 @@ def _draw_cluster(cluster: LiveState, zones: Sequence[str], map_width: int) -> t
     markup = svg_text(
         map_width / 2,
         24,
-        f"cluster {cluster['id']}: {cluster['status']}",
+        f"cluster {cluster['id']}: {text_map.format_cluster_status(cluster)}",
         15,
         TEXT_COLOR,
         bold=True,

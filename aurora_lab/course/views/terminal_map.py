@@ -47,7 +47,9 @@ def render_terminal_map(
 
 
 def _render_cluster(cluster: LiveState, zones: Sequence[str], width: int) -> list[RenderableType]:
-    title = Text.assemble(("Cluster ", "bold"), (str(cluster["id"]), "bold"), f": {cluster['status']}")
+    title = Text.assemble(
+        ("Cluster ", "bold"), (str(cluster["id"]), "bold"), f": {text_map.format_cluster_status(cluster)}"
+    )
     endpoints = Table.grid(padding=(0, 1))
     for endpoint in text_map.endpoint_routes(cluster):
         endpoints.add_row(

@@ -72,6 +72,11 @@ def is_serving(item: LiveState) -> bool:
     return instance_status(item) == "available"
 
 
+def format_cluster_status(cluster: LiveState) -> str:
+    source = cluster.get("replica_of")
+    return f"{cluster['status']}, read replica of {source}" if source else str(cluster["status"])
+
+
 def unique_problems(items: Iterable[LiveState]) -> list[str]:
     """Return the reasons why clusters and instances aren't running, without duplicates."""
     causes = (cause for item in items for cause in (item.get("problem"), *item.get("proxy_problems", ())))
@@ -223,7 +228,7 @@ def recent_activity(state: LiveState, limit: int = 5) -> list[tuple[str, list[st
 
 
 def _cluster_lines(cluster: LiveState) -> list[str]:
-    lines = [f"cluster {cluster['id']}: {cluster['status']}"]
+    lines = [f"cluster {cluster['id']}: {format_cluster_status(cluster)}"]
     lines += [f"  {cause}" for cause in unique_problems([cluster, *cluster["instances"]])]
     for item in cluster["instances"]:
         lines.append(

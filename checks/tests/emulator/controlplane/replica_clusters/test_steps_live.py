@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 import psycopg
 import pytest
 
+from aurora_lab.course.views.text_map import format_cluster_status
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.replica_clusters.steps import LAG_METRIC, PROMOTED_MESSAGE
 from aurora_lab.emulator.dataplane.rds_replication import SLOT_NAME
@@ -97,6 +98,8 @@ def test_replica_is_read_only_survives_a_crash_and_has_every_row_after_promotion
     source, old_host = create_source(region)
     name, new_host = create_replica(region, source)
     assert slots(region, old_host) == [True]
+    on_map = next(item for item in client.region_status(region.home)["clusters"] if item["id"] == name)
+    assert format_cluster_status(on_map) == f"available, read replica of {source}"
     assert count_rows(region, new_host) == 100
     with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
         region.query(new_host, ADD_ROWS_SQL)
