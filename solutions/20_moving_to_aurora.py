@@ -78,11 +78,9 @@ print(f"port {port}, {vpc_id} (10.20.0.0/16), subnets {subnet_ids}")
 # %% exercise="20.1"
 ### BEGIN SOLUTION
 rds.create_db_subnet_group(
-    DBSubnetGroupName="shop-aurora", DBSubnetGroupDescription="Aurora", SubnetIds=subnet_ids
+    DBSubnetGroupName="shop-aurora", DBSubnetGroupDescription="DB", SubnetIds=subnet_ids
 )
-group = ec2.create_security_group(
-    GroupName="shop-aurora", Description="Aurora", VpcId=vpc_id
-)
+group = ec2.create_security_group(GroupName="shop-aurora", Description="DB", VpcId=vpc_id)
 ### END SOLUTION
 
 # %% check="20.1"
@@ -301,6 +299,7 @@ lab.reveal("20.6")
 # %% [markdown]
 # **Promotion** ends replication, and makes the replica writable [19.3]. First, the replica must have every commit. To be
 # sure of that, AWS compares positions in the WAL, called LSNs [19.2]:
+
 
 # %%
 def wait_for_replica():

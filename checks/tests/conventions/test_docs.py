@@ -74,13 +74,13 @@ def test_documented_commands_match_actual_commands() -> None:
 
 
 def test_documented_example_lesson_and_check_load_and_match(tmp_path: Path) -> None:
-    (tmp_path / "lesson_20").mkdir()
-    for page, name in (("writing-lessons", "20_tea.py"), ("writing-checks", "lesson_20/e01_cluster.py")):
+    (tmp_path / "lesson_90").mkdir()
+    for page, name in (("writing-lessons", "90_tea.py"), ("writing-checks", "lesson_90/e01_cluster.py")):
         text = read_page(f"docs/contributing/{page}.md")
         example, *_ = re.findall(r"^```python\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
         (tmp_path / name).write_text(example, encoding="utf-8")
-    cells = read_source(tmp_path / "20_tea.py").cells
-    lesson = load_lesson(tmp_path / "lesson_20")
+    cells = read_source(tmp_path / "90_tea.py").cells
+    lesson = load_lesson(tmp_path / "lesson_90")
     assert {cell.exercise for cell in cells if cell.exercise} == set(lesson.exercises)
 
 
