@@ -58,8 +58,8 @@ friday.add_instance()
             delete_cluster_code("friday"),
         ),
         "too-early": Wrong(
-            _READ_DELETE_TIME
-            + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=2.6)")
+            'earliest = library.describe()["EarliestRestorableTime"]\n'
+            + restore_cluster_code("library-friday", "RestoreToTime=earliest + timedelta(seconds=0.01)")
             + ADD_RESTORED_INSTANCE_CODE,
             "At that moment, the loans hadn't been recorded yet. They came only two seconds before the `delete`. "
             "Delete the cluster with `friday.delete()`, and don't go back as far.",

@@ -109,10 +109,10 @@ def test_failed_exercise_falls_back_to_solution_that_learner_cannot_read(
 
 
 def test_solution_fallback_deletes_answer_variables_not_needed_later() -> None:
-    """10.6 needs the result of 10.5, and a function of lesson 11 records the answer to 11.3."""
+    """The check of 10.5 also reads `receipts`, which stays, because a given cell sets it."""
     for number, hidden_names in {
-        "10.6": ["visits"],
-        "11.4": [],
+        "10.6": ["visits", "lost"],
+        "11.4": ["happy", "trial"],
         "16.4": ["cause_1", "cause_2", "cause_3"],
     }.items():
         lesson = load_lesson(PLACES.checks_path(number[:2]))
