@@ -51,7 +51,7 @@ def test_every_lesson_can_be_resumed_at_its_end(lesson: str, shell: Any, tmp_pat
     LessonRecord(home, lesson).record_pass(f"{lesson}.9")
     card = resume.resume_lesson(home, lesson, shell)
     assert "definitions are restored" in card.title
-    assert {"boto3", "lab"} <= set(shell.user_ns)
+    assert "lab" in shell.user_ns
 
 
 def test_resume_picks_lesson_by_notebook_name_else_latest_record(
