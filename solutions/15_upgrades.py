@@ -284,8 +284,9 @@ lab.reveal("15.3")
 
 # %% exercise="15.3"
 host = rehearsal.describe()["Endpoint"]
-print(rehearsal.query("""select datname from pg_database
-  where not datistemplate and datname <> 'rdsadmin'"""))  # rdsadmin belongs to AWS
+DATABASES = """select datname from pg_database
+  where not datistemplate and datname <> 'rdsadmin'"""  # rdsadmin belongs to AWS
+print(rehearsal.query(DATABASES))
 ### BEGIN SOLUTION
 for database in ("depot", "customs"):
     with psycopg.connect(host=host, dbname=database, autocommit=True) as session:

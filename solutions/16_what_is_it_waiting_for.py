@@ -54,7 +54,9 @@ pizzeria = PizzeriaScenario(pizza)  # the pizzeria's clients and incidents
 pizza.create()
 pizza.add_instance("pizza-1")
 rds.modify_db_instance(
-    DBInstanceIdentifier="pizza-1", EnablePerformanceInsights=True, ApplyImmediately=True
+    DBInstanceIdentifier="pizza-1",
+    EnablePerformanceInsights=True,
+    ApplyImmediately=True,
 )
 pizzeria.set_up()  # the clients keep running in the background
 time.sleep(15)
@@ -161,7 +163,7 @@ select pid, application_name as program, state, wait_event,
 from pg_stat_activity
 where backend_type = 'client backend' and usename <> 'rdsadmin' and pid <> pg_backend_pid()
 order by xact_start"""
-pizza.query(SESSIONS)
+print(pizza.query(SESSIONS))
 
 # %% [markdown]
 # ### 16.2 End the blocking session
@@ -179,7 +181,7 @@ cause_2 = "transactionid", "stocktake"
 pizza.query("""select pg_terminate_backend(pid) from pg_stat_activity
   where application_name = 'stocktake'""")
 ### END SOLUTION
-pizza.query(SESSIONS)
+print(pizza.query(SESSIONS))
 
 # %% check="16.2"
 lab.check("16.2")

@@ -163,10 +163,10 @@ def answer_with_host(_printed: str) -> str:
 
 def answer_with_pid(program: str, pid_as_cause: bool = False) -> Callable[[str], str]:
     def answer(printed: str) -> str:
-        match = re.search(rf"(?m)^(\d+) +{program} ", printed)
+        match = re.search(rf"(?m)^ *(\d+) \| {program} ", printed)
         assert match
         cause = match[1] if pid_as_cause else '"stocktake"'
-        return f'cause_2 = "transactionid", {cause}\npizza.ask("select pg_terminate_backend({match[1]})")'
+        return f'cause_2 = "transactionid", {cause}\npizza.query("select pg_terminate_backend({match[1]})")'
 
     return answer
 
