@@ -125,7 +125,7 @@ lab.predict("05.2", choice)
 # ### 05.2 Add an instance
 #
 # Create `library-1` in `us-west-2a`. That's an **Availability Zone** (AZ), one of the Region's separate groups of data
-# centers. The **instance class** is the machine's size: `db.r6g.large` has 2 CPUs.
+# centers. The **instance class** sets the machine's CPUs and memory.
 #
 # ```sh
 # aws rds create-db-instance --db-instance-identifier ... --availability-zone ... \

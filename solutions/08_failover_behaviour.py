@@ -103,7 +103,9 @@ lab.reveal("08.1")
 # %% exercise="08.1"
 ### BEGIN SOLUTION
 rds.modify_db_instance(
-    DBInstanceIdentifier="toll-3", PromotionTier=15, ApplyImmediately=True
+    DBInstanceIdentifier="toll-3",
+    PromotionTier=15,
+    ApplyImmediately=True,
 )
 toll.wait_until_available()
 rds.failover_db_cluster(DBClusterIdentifier="toll")
@@ -626,7 +628,7 @@ lab.predict("08.9", choice)
 # %% [markdown]
 # ### 08.9 Make a program survive a failover
 #
-# Run the cell after each step, and read the drill's report. A run takes up to 25 seconds.
+# Run the cell after each step, and read the drill's report. A run takes about half a minute.
 #
 # 1. Make the program retry. Replace the line `insert(number)` in `pay` with:
 #
@@ -646,16 +648,16 @@ lab.predict("08.9", choice)
 # %%drill toll cut crash
 import os
 import time
-
 import psycopg
-
-TABLE = "create table if not exists payment (number int, cents int)"
-INSERT = "insert into payment values (%s, 250)"
 
 
 def insert(number):
     with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as session:
         session.execute(INSERT, [number])
+
+
+TABLE = "create table if not exists payment (number int, cents int)"
+INSERT = "insert into payment values (%s, 250)"
 
 
 def pay(number):

@@ -94,6 +94,7 @@ class StorageScenario(Scenario):
             xlabel="segment size (GB)",
             ylabel="probability",
         )
+        axes.set_xticks(SEGMENT_SIZES_GB, [f"{size:,}" for size in SEGMENT_SIZES_GB])
         plot_style.annotate(axes, "larger segments take longer to repair", 1000, self.risk(1000), (-24, 30))
         plot_style.show(figure)
 
