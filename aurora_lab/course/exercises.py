@@ -227,6 +227,8 @@ class Lesson:
     """The grader allows each cell at least this long (`CELL_SECONDS` in its checks)."""
     needs_mysql: bool = False
     """If true, a grader fetches MySQL and lets the submission reach it (`MYSQL` in its checks)."""
+    needs_terraform: bool = False
+    """If true, a grader fetches OpenTofu and the AWS provider for the submission (`TERRAFORM` in its checks)."""
 
     def __getitem__(self, exercise_id: str) -> Exercise:
         """Return an exercise by id. Raise CourseError if there is none."""
@@ -254,7 +256,8 @@ def load_lesson(path: Path) -> Lesson:
         raise CheckLoadError(f"{path} defines an exercise twice.")
     cell_seconds = float(modules[0].get("CELL_SECONDS", 0.0))
     setup_cell, mysql = str(modules[0].get("BEGIN", "")), bool(modules[0].get("MYSQL"))
-    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql)
+    terraform = bool(modules[0].get("TERRAFORM"))
+    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql, terraform)
 
 
 class _NoBytecodeLoader(importlib.machinery.SourceFileLoader):

@@ -126,9 +126,9 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
             raise SourceError(f"{location}: {exercise!r} is not an exercise of lesson {front_matter.lesson}.")
         if role == INSTRUCTOR and cell.cell_type != "markdown":
             raise SourceError(f"{location}: notes for instructors must be in a Markdown cell.")
-        if role in LEARNER_ROLES and not has_solution(cell.source):
+        text = HELD_BY.sub("", _uncomment_file(cell.source))
+        if role in LEARNER_ROLES and not has_solution(text):
             raise SourceError(f"{location}: the {role} of {exercise} has no solution between its markers.")
-        text = HELD_BY.sub("", cell.source)
         name = f"{role}-{exercise.replace('.', '-')}" if exercise else _cell_id_from_hash(text)
         id_counts[name] += 1
         yield SourceCell(
@@ -140,6 +140,11 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
             picture=str(cell.metadata.get("picture", "")),
             tags=tags,
         )
+
+
+def _uncomment_file(source: str) -> str:
+    """Uncomment the body of a `%%writefile` cell, which isn't Python. jupytext does so only for languages it knows."""
+    return re.sub(r"^# ?", "", source, flags=re.MULTILINE) if source.startswith("%%writefile ") else source
 
 
 def find_solution(source: LessonSource, exercise: str) -> str:

@@ -21,6 +21,7 @@ from typing import Any
 from aurora_lab.course.checker import describe_exercise, grading_info_path
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.course.terraform import ensure_terraform
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
 from aurora_lab.emulator.client import launchers
 from aurora_lab.emulator.client.client import RegionError, endpoint_socket_addresses
@@ -64,7 +65,7 @@ class SubmissionEnvironment:
     def __init__(
         self, region: FreshRegion, sandbox: Sandbox, lesson: Lesson, limits: ResourceLimits = DEFAULT_LIMITS
     ) -> None:
-        """Raise RuntimeUnavailableError if the lesson needs MySQL and it is unavailable or unreachable here."""
+        """Raise RuntimeUnavailableError if the lesson needs MySQL or Terraform, and that can't be used here."""
         if (
             lesson.needs_mysql
             and sandbox.has_private_network
@@ -79,6 +80,8 @@ class SubmissionEnvironment:
         program_names = launchers.MYSQL_PROGRAMS if lesson.needs_mysql else ()
         self._mysql_programs = [ensure_mysql_binaries(default_version()).path(name) for name in program_names]
         """MySQL's client programs, if the lesson needs them."""
+        # Always the pinned OpenTofu, so that grades don't depend on what the grader's user has installed.
+        self._terraform = ensure_terraform(use_own=False) if lesson.needs_terraform else None
         self.region = region
         self._limits = limits
         self.sandbox = sandbox
@@ -122,21 +125,19 @@ class SubmissionEnvironment:
         )
         for path in (folder, connection_file):
             self.sandbox.chown_to_user(path)
+        environment = self._kernel_environment(folder / "bin")
+        if self._terraform:
+            environment = self._terraform.environment(folder / "bin", environment)
         job = SandboxJob(
             command=kernel_command(connection_file, folder / "aws"),
-            environment=self._kernel_environment(folder / "bin"),
+            environment=environment,
             folder=self.work_folder,
             writable=(self.shared_folder, folder),
             private=self._private_folder,
             doors=self._listen_addresses(),
             bridge=bridge.path if bridge else None,
             limits=self._limits,
-            # Expose the whole MySQL installation, not only `bin`, because it also contains the programs' libraries.
-            visible=[
-                program.parents[1]
-                for program in self._mysql_programs[:1]
-                if set(program.parents).isdisjoint(visible_paths())
-            ],
+            visible=self._program_folders(),
         )
         connection_info = json.loads(connection_file.read_text())
         process = _KernelWithCleanup(self.sandbox.start(job), bridge, folder)
@@ -154,6 +155,14 @@ class SubmissionEnvironment:
 
     def close(self) -> None:
         shutil.rmtree(self._private_folder, ignore_errors=True)
+
+    def _program_folders(self) -> list[Path]:
+        """Return the folders of the lesson's additional programs that a sandbox wouldn't see otherwise."""
+        # Expose the whole MySQL installation, not only `bin`, because it also contains the programs' libraries.
+        folders = [program.parents[1] for program in self._mysql_programs[:1]]
+        if self._terraform:
+            folders += filter(None, (self._terraform.program.parent, self._terraform.mirror))
+        return [folder for folder in folders if {folder, *folder.parents}.isdisjoint(visible_paths())]
 
     def _create_home(self) -> None:
         if self.sandbox.guest_uid is not None:

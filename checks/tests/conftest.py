@@ -21,7 +21,7 @@ from aurora_lab.emulator.runtime.select import select_runtime
 from support import fixtures
 from support.aws_cli import find_or_install_aws_cli_v2
 from support.live.region import remove_template
-from support.plugins import caching, ci_only, precompile, scheduling, shares
+from support.plugins import caching, ci_only, precompile, scheduling, shares, terraform_lessons
 from support.temp_folders import temporary_server_folder
 
 DEFAULT_TIMEOUT_SECONDS = 300
@@ -115,6 +115,7 @@ def pytest_collection_modifyitems(
 ) -> Generator[None, None, None]:
     """Add marks before pytest selects by them. Deselect and sort after pytest-randomly has shuffled the tests."""
     ci_only.mark_container_tests_ci(items)
+    terraform_lessons.mark_terraform_lessons(items)
     yield
     share, and_share = config.getoption("--share"), config.getoption("--and-share")
     # With --lf, all remaining tests come from one share. Splitting them again would move some to other shares.

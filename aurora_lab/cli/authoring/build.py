@@ -75,11 +75,13 @@ def build_solved_notebook(source: LessonSource, lesson: Lesson) -> Any:
     return _build_notebook(source, lesson, solved=True)
 
 
-def execute_notebook(notebook: Any, environment: Mapping[str, str], folder: Path) -> None:
+def execute_notebook(
+    notebook: Any, environment: Mapping[str, str], folder: Path, cell_seconds: float = 0.0
+) -> None:
     """Run a notebook in a region's environment and store its outputs. Raise CourseError if a cell fails."""
     client = NotebookClient(
         notebook,
-        timeout=CELL_TIMEOUT_SECONDS,
+        timeout=max(CELL_TIMEOUT_SECONDS, round(cell_seconds)),
         kernel_name="python3",
         resources={"metadata": {"path": str(folder)}},
     )
@@ -279,7 +281,7 @@ def build_lesson_files(
             run_lesson_setup(
                 lesson, KernelRunner(region.workspace, region.environment(), lesson.id, print_to_stderr)
             )
-            execute_notebook(solved, region.environment(), region.workspace)
+            execute_notebook(solved, region.environment(), region.workspace, lesson.cell_seconds)
             scrub_paths(solved, {str(region.home.folder): "HOME", str(region.workspace): "."})
         if failed := find_failed_checks(solved):
             return failed

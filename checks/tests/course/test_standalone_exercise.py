@@ -15,7 +15,7 @@ from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.places import CourseError, find_places, read_catalog
 from aurora_lab.course.standalone_exercise import build_standalone_exercise
 from support import marks
-from support.course.lesson_sources import skip_without_mysql
+from support.course.lesson_sources import skip_without_programs
 from support.live.region import LocalRegion, start_local_region
 
 PLACES = find_places()
@@ -52,7 +52,7 @@ def region() -> Iterator[LocalRegion]:
     ],
 )
 def test_standalone_exercise_passes_with_its_solution(exercise: str, region: LocalRegion) -> None:
-    skip_without_mysql(exercise.partition(".")[0])
+    skip_without_programs(exercise.partition(".")[0])
     standalone, answers, output = (
         build_standalone_exercise(PLACES, exercise, to_python),
         solved_cells(exercise),

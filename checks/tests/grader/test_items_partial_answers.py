@@ -20,7 +20,7 @@ from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT
 from support import marks
-from support.course.lesson_sources import skip_without_mysql
+from support.course.lesson_sources import skip_without_programs
 from support.grader.submissions import CREATE_INSTANCE
 
 PLACES = find_places()
@@ -147,7 +147,7 @@ def test_without_solutions_dependent_failure_names_earlier_exercise(
 def test_skipping_second_exercise_fails_only_that_exercise_in_each_lesson(
     lesson: str, tmp_path: Path
 ) -> None:
-    skip_without_mysql(lesson)
+    skip_without_programs(lesson)
     exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     answered = [name for name in exercises if name != exercises[1]]
     (graded,) = grade_notebooks(
@@ -164,7 +164,7 @@ def test_skipping_second_exercise_fails_only_that_exercise_in_each_lesson(
 @pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
 def test_only_answered_exercises_pass_in_each_lesson(lesson: str, tmp_path: Path) -> None:
     """This catches a check that is satisfied by the lesson's own cells."""
-    skip_without_mysql(lesson)
+    skip_without_programs(lesson)
     exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     counts = sorted({0, 2, len(exercises) // 2})
     paths = [

@@ -15,7 +15,7 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from support.course.customized_home import CustomizedHome, make_customized_home
-from support.course.lesson_sources import skip_without_mysql
+from support.course.lesson_sources import skip_without_programs
 
 PLACES = find_places()
 LESSONS = [
@@ -37,7 +37,7 @@ def home() -> Iterator[CustomizedHome]:
 
 @pytest.fixture
 def solved(home: CustomizedHome, lesson: str) -> Iterator[Path]:
-    skip_without_mysql(lesson)
+    skip_without_programs(lesson)
     yield Path(shutil.copy(PLACES.source_path(lesson).with_suffix(".ipynb"), home.notebooks))
     assert home.requests == []
     assert home.shadowed_imports == []

@@ -16,10 +16,11 @@ import pytest
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.forked import SharedResources, sharing
-from aurora_lab.grader.grade import GradeError, GradeOptions, Result, grade_notebook
-from support.course.lesson_sources import skip_without_mysql
+from aurora_lab.grader.grade import NOTEBOOK_TIMEOUT_SECONDS, GradeError, GradeOptions, Result, grade_notebook
+from support.course.lesson_sources import skip_without_programs
 from support.live.region import eventually
 from support.plugins.git_changes import changed_lessons
+from support.plugins.terraform_lessons import TIMEOUT_SECONDS, terraform_lessons
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
@@ -28,7 +29,7 @@ SCALE = 50.0
 CELL_SECONDS = 90.0
 """Longer than a submission's cell may take: here other tests and their servers share the processors."""
 EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exercise in lesson.exercises]
-CHANGED = changed_lessons()
+CHANGED = changed_lessons() - terraform_lessons()
 SOLVED_ALWAYS = CHANGED | {"00"}
 """Lesson 00 is graded in every run, to show that lessons work at all."""
 LAST_CORE = "09"
@@ -73,7 +74,7 @@ def cache_results(run: GradeLesson) -> GradeLesson:
 
     @cache
     def result_or_error(number: str) -> dict[str, Result] | GradeError:
-        skip_without_mysql(number)
+        skip_without_programs(number)
         try:
             return run(number)
         except GradeError as error:
@@ -112,6 +113,9 @@ def grade_solved(request: pytest.FixtureRequest, shared_resources: SharedResourc
                 runtime="embedded",
                 scale=SCALE,
                 cell_timeout_seconds=CELL_SECONDS,
+                timeout_seconds=TIMEOUT_SECONDS
+                if number in terraform_lessons()
+                else NOTEBOOK_TIMEOUT_SECONDS,
                 shared=shared_resources,
             ),
         )

@@ -20,7 +20,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.verdicts import CHECK_CRASHED
 from aurora_lab.grader import grade as grading
 from support import TESTS_FOLDER
-from support.course.lesson_sources import skip_without_mysql
+from support.course.lesson_sources import skip_without_programs
 from support.live.region import start_local_region
 from support.plugins import slips
 
@@ -125,7 +125,7 @@ def slip_verdicts(tmp_path_factory: pytest.TempPathFactory) -> SlipVerdicts:
 
     @cache
     def run(number: str) -> list[dict[str, Any]]:
-        skip_without_mysql(number)
+        skip_without_programs(number)
         file = tmp_path_factory.mktemp("slips") / "verdicts"
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(grading, "PYTEST_PLUGINS", (*grading.PYTEST_PLUGINS, slips.__name__))

@@ -19,6 +19,7 @@ from aurora_lab.emulator.client.client import stop_region
 from aurora_lab.emulator.controlplane.home import Home
 from support import SCRIPTS_FOLDER
 from support.commands import run_command
+from support.plugins.terraform_lessons import terraform_lessons
 
 ROOT = Path(__file__).resolve().parents[3]
 FAKE_MACOS_SCRIPT = SCRIPTS_FOLDER / "fake_macos.py"
@@ -111,6 +112,8 @@ def test_cluster_works_in_home_with_space_in_path(mac_environment: dict[str, str
 
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_solved_lesson_earns_all_its_points(mac_environment: dict[str, str], lesson: str) -> None:
+    if lesson in terraform_lessons():
+        pytest.skip("grading needs the lab's builds of OpenTofu and the AWS provider, which are for Linux")
     (notebook,) = (ROOT / "solutions").glob(f"{lesson}_*.ipynb")
     report = Path(mac_environment["HOME"]) / f"grades-{lesson}"
     options = ("--runtime", "embedded", "--cell-seconds", "180", "--report", str(report))

@@ -4,6 +4,7 @@ The modules below have no `test_<module>.py`. Their tests are in the files on th
 this folder, and any other path is relative to `checks/tests/`.
 
 base.py              test_tool_contract.py test_server_contract.py
+conda_forge.py       test_package_cache.py course/test_terraform_download.py
 container_engine.py  test_select_and_failures.py
 container_server.py  test_select_and_failures.py test_server_contract.py
                      emulator/controlplane/clusters/test_auto_pause_and_capacity_live.py

@@ -11,6 +11,7 @@ import pytest
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.lesson_source import REAL_AWS, LessonSource, read_source
 from aurora_lab.course.places import CoursePaths, find_places
+from aurora_lab.course.terraform import ensure_terraform
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 
@@ -28,6 +29,16 @@ def skip_without_mysql(lesson: str) -> None:
             ensure_mysql_binaries(default_version())
     except RuntimeUnavailableError as error:
         pytest.skip(f"MySQL cannot run here: {error}")
+
+
+def skip_without_programs(lesson: str) -> None:
+    """Skip the test if the lesson needs MySQL or Terraform, and that isn't available."""
+    skip_without_mysql(lesson)
+    try:
+        if load_lesson(find_places().checks_path(lesson)).needs_terraform:
+            ensure_terraform(use_own=False)
+    except RuntimeUnavailableError as error:
+        pytest.skip(f"Terraform cannot run here: {error}")
 
 
 def real_aws_lessons() -> list[str]:

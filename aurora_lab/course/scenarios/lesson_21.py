@@ -1,0 +1,183 @@
+"""Lesson 21's scenario: a toy shop keeps selling while Terraform changes its cluster."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.course import terraform_plans
+from aurora_lab.course.checker import is_being_graded
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.terraform import ensure_terraform
+from aurora_lab.course.waiting import cluster_progress_probe, wait_while
+from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.environment import replace_environment
+
+NEXT_MINOR_VERSION = "17.11"
+AUTO_SCALED_PREFIX = "application-autoscaling-"
+ORDER_PAUSE_SECONDS = 0.25
+CHANGE_SECONDS = 110.0
+"""Stall timeout for a change to the cluster."""
+
+
+class TerraformUnavailableError(RuntimeUnavailableError):
+    """The lesson can't start on this machine. The message says what to do."""
+
+    def _render_traceback_(self) -> list[str]:
+        """Make IPython show the message without a traceback."""
+        return [f"\x1b[31mTerraform isn't ready\x1b[0m: {self}"]
+
+
+class OrderClient(threading.Thread):
+    """Inserts orders with consecutive numbers, and retries each until it is committed. So a gap is a lost order."""
+
+    def __init__(self, host: str, last_order: int) -> None:
+        super().__init__(daemon=True)
+        self.last_order = last_order
+        """The number of the last order that the database has confirmed."""
+        self.stopped = threading.Event()
+        self._host = host
+        self._failing_since: float | None = None
+        self._longest_downtime = 0.0
+
+    def run(self) -> None:
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        while not self.stopped.wait(ORDER_PAUSE_SECONDS):
+            attempt_at = time.monotonic()
+            try:
+                with psycopg.connect(host=self._host, autocommit=True, connect_timeout=5) as session:
+                    while not self.stopped.is_set():
+                        attempt_at = time.monotonic()
+                        self._sell(session)
+                        self.stopped.wait(ORDER_PAUSE_SECONDS)
+            except psycopg.Error:
+                self._failing_since = self._failing_since or attempt_at
+
+    def take_downtime(self) -> float:
+        """Return the longest time in which orders failed since the last call, including a failure that still lasts."""
+        longest, self._longest_downtime = self._longest_downtime, 0.0
+        since = self._failing_since
+        return max(longest, time.monotonic() - since if since else 0.0)
+
+    def _sell(self, session: Any) -> None:
+        # The previous attempt may have been committed, although its connection broke.
+        session.execute("insert into orders (id) values (%s) on conflict do nothing", (self.last_order + 1,))
+        self.last_order += 1
+        if self._failing_since:
+            self._longest_downtime = max(self._longest_downtime, time.monotonic() - self._failing_since)
+            self._failing_since = None
+
+
+_clients: dict[str, OrderClient] = {}
+"""By cluster. They aren't kept in the scenario, because running the first cell again creates a new one."""
+
+
+class ToyShopScenario(Scenario):
+    """A toy shop whose cluster is described by the Terraform files in a folder with the cluster's name."""
+
+    def set_up(self) -> None:
+        """Create the folder, and make the command `terraform` work in this kernel. Download it if necessary."""
+        Path(self.cluster.name).mkdir(exist_ok=True)
+        home = Home(default_home())
+        if not is_being_graded(home):  # the grader has done this already, because its sandbox has no network
+            try:
+                terraform = ensure_terraform(allow_registry=True)
+                replace_environment(os.environ, terraform.environment(home.folder / "terraform", os.environ))
+            except RuntimeUnavailableError as error:
+                raise TerraformUnavailableError(str(error)) from None
+            print_line(f"The command terraform runs {terraform.version}, connected to the lab.")
+            if terraform.mirror is None:
+                print_line("terraform init will download the AWS provider, which is several hundred MB.")
+        os.environ["TF_CLI_ARGS"] = "-no-color"  # color codes would get in the way of grep
+
+    def create_plan(self) -> terraform_plans.Document:
+        """Run `terraform plan -out=tfplan`, and return a summary for the check. Discard a destructive plan."""
+        client = _clients.get(self.cluster.name)
+        orders = client.last_order if client else 0
+        return terraform_plans.create_plan(Path(self.cluster.name)) | {"orders": orders}
+
+    def start_selling(self) -> None:
+        """Create the table `orders` unless it exists, and insert four orders a second in the background."""
+        self.stop_selling()
+        self.cluster.query(
+            "create table if not exists orders (id int primary key, at timestamptz default now())"
+        )
+        self.cluster.query("insert into orders (id) values (1) on conflict do nothing")
+        last_order = self._query_number("select max(id) from orders")
+        _clients[self.cluster.name] = OrderClient(self.cluster.describe()["Endpoint"], last_order)
+        _clients[self.cluster.name].start()
+        print_line("The shop is open, and takes about four orders a second.")
+
+    def stop_selling(self) -> None:
+        """Stop the background client, if it runs."""
+        if client := _clients.pop(self.cluster.name, None):
+            client.stopped.set()
+            client.join()
+
+    def report(self) -> None:
+        """Print how many confirmed orders are in the database, and the longest downtime since the last report."""
+        if (client := _clients.get(self.cluster.name)) is None:
+            print_line("The shop is closed. To open it, run shop.start_selling().")
+            return
+        confirmed = client.last_order
+        stored = self._query_number("select count(*) from orders where id <= %s", confirmed)
+        downtime = client.take_downtime()
+        print_line(f"{confirmed:,} orders confirmed, {confirmed - stored:,} lost.")
+        print_line(f"Downtime since the last report: {f'{downtime:.1f} s' if downtime else 'none'}.")
+
+    def start_minor_upgrade(self) -> None:
+        """Upgrade to the next minor version now, as AWS would in a maintenance window, and wait until that is done."""
+        self.cluster.wait_until_available()
+        if self.cluster.describe()["EngineVersion"] != NEXT_MINOR_VERSION:
+            self.cluster.rds.modify_db_cluster(
+                DBClusterIdentifier=self.cluster.name, EngineVersion=NEXT_MINOR_VERSION, ApplyImmediately=True
+            )
+        wait_while(
+            lambda: (
+                ""
+                if self.cluster.describe()["EngineVersion"] == NEXT_MINOR_VERSION
+                else "The upgrade is running."
+            ),
+            CHANGE_SECONDS,
+            cluster_progress_probe(self.cluster.rds, self.cluster.name),
+        )
+        self.cluster.wait_until_available()
+        print_line(f"{self.cluster.name} now runs version {NEXT_MINOR_VERSION}.")
+
+    def create_auto_scaled_reader(self) -> None:
+        """Let auto scaling add a reader, and then turn auto scaling off. As on AWS, the reader stays."""
+        self.cluster.wait_until_available()
+        if not self._auto_scaled_instances():
+            scaling = self.cluster.client("application-autoscaling")
+            target = {
+                "ServiceNamespace": "rds",
+                "ResourceId": f"cluster:{self.cluster.name}",
+                "ScalableDimension": "rds:cluster:ReadReplicaCount",
+            }
+            readers = len(self.cluster.readers()) + 1
+            scaling.register_scalable_target(**target, MinCapacity=readers, MaxCapacity=readers)
+            try:
+                wait_while(
+                    lambda: (
+                        "" if self._auto_scaled_instances() else "Auto scaling hasn't added a reader yet."
+                    ),
+                    CHANGE_SECONDS,
+                )
+                self.cluster.wait_until_available()
+            finally:
+                scaling.deregister_scalable_target(**target)
+        print_line(f"Auto scaling has added the reader {self._auto_scaled_instances()[0]}.")
+
+    def _query_number(self, query: str, *values: int) -> int:
+        rows = self.cluster.query(query, *values)
+        assert rows  # an aggregate always returns a row
+        return int(rows[0][0])
+
+    def _auto_scaled_instances(self) -> list[str]:
+        return [name for name in self.cluster.instances() if name.startswith(AUTO_SCALED_PREFIX)]

@@ -1,0 +1,635 @@
+# ---
+# jupyter:
+#   jupytext:
+#     formats: ipynb,py:percent
+#   aurora_lab:
+#     lesson: "21"
+#     title: Aurora with Terraform
+#     minutes: 60
+#     objectives:
+#       - create a cluster with Terraform, and change it while clients keep working
+#       - read a plan, and stop a replacement before it deletes your data
+#       - handle deferred changes, automatic upgrades and a destroy that fails
+#     when_late: Skip part 4, with 21.4. Nothing later depends on it.
+#   kernelspec:
+#     display_name: Python 3 (ipykernel)
+#     language: python
+#     name: python3
+# ---
+
+# %% [markdown] picture="21_the_plan.png"
+# ## Read the plan first
+#
+# ![Terraform compares your files, its state and AWS, and makes a plan. Applying the plan either updates the cluster in
+# place or replaces it with an empty one](attachment:21_the_plan.png)
+#
+# With **Terraform**, you describe your cluster in files, and Terraform makes the API calls. It treats a database like
+# any other resource: if it can't modify it, it deletes it and creates a new one. In this lesson, you change a toy
+# shop's cluster while the shop keeps selling.
+#
+# The next cell uses your own Terraform, or else downloads **OpenTofu**, its open-source fork. The download is up
+# to 343 MB, and takes 1.5 GB on disk.
+
+# %% [markdown] tags=["instructor"]
+# | exercise | 21.1 | 21.2 | 21.3 | 21.4 | 21.5 | 21.6 | 21.7 |
+# |---|---|---|---|---|---|---|---|
+# | minutes | 12 | 8 | 9 | 7 | 7 | 9 | 8 |
+#
+# Have everybody run the first cell before the class, or run `python -m aurora_lab.course.terraform` as root on the
+# class's server. On a Mac or on Arm, learners install OpenTofu themselves. Each apply takes 30 to 70 seconds: use that
+# time for the questions to the class. Grading a notebook takes several minutes, and needs Linux on x86-64.
+
+# %%
+import os
+
+import boto3
+
+from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_21 import ToyShopScenario
+
+# The login for every database connection in this notebook
+os.environ.update(PGUSER="owner", PGPASSWORD="wooden-trains-21", PGDATABASE="toyshop")
+shop = ToyShopScenario(lab.cluster("toyshop"))
+shop.set_up()  # after a kernel restart, run this cell again
+
+# %% [markdown]
+# ## 1 · Create a cluster
+#
+# Terraform reads all `.tf` files in a folder. `%%writefile` saves a cell as such a file. The first file selects the
+# **provider**: the plugin that calls AWS's API. Here, it calls the lab instead.
+
+# %%
+# %%writefile toyshop/main.tf
+# terraform {
+#   required_providers {
+#     aws = { source = "hashicorp/aws", version = "6.46.0" }
+#   }
+# }
+#
+# provider "aws" {
+#   default_tags {
+#     tags = { ManagedBy = "terraform" }
+#   }
+# }
+
+# %% [markdown]
+# A **resource** is one thing that Terraform manages. Its block has a type, a name, and arguments. The cluster and its
+# instance are separate resources. The instance refers to the cluster, so Terraform creates the cluster first.
+
+# %%
+# %%writefile toyshop/cluster.tf
+# resource "aws_rds_cluster" "toyshop" {
+#   cluster_identifier = "toyshop"
+#   engine             = "aurora-postgresql"
+#   engine_version     = "17.10"
+#   database_name      = "toyshop"
+#   master_username    = "owner"
+#   master_password    = "wooden-trains-21"
+#   availability_zones = ["us-west-2a", "us-west-2b"]
+# }
+
+# %%
+# %%writefile toyshop/instance.tf
+# resource "aws_rds_cluster_instance" "first" {
+#   identifier         = "toyshop-1"
+#   cluster_identifier = aws_rds_cluster.toyshop.id
+#   engine             = aws_rds_cluster.toyshop.engine
+#   instance_class     = "db.t4g.medium"
+# }
+
+# %% [markdown]
+# `terraform init` installs the provider; ignore any warning about the lock file. `terraform plan` lists what Terraform
+# would do, and changes nothing. `-out` saves that **plan**, and `grep` hides the values that aren't known yet.
+
+# %% language="bash"
+# cd toyshop
+# terraform init
+# terraform plan -out=tfplan | grep -v "known after apply"
+
+# %% [markdown]
+# ### 21.1 Apply the plan
+#
+# Find the line that starts with `Plan:`. It should say 2 to add, and **0 to destroy**. Then **apply** the plan, which
+# carries it out: run `terraform apply` with the name of the saved file.
+#
+# This takes a minute, because the provider waits 30 seconds after each change. Meanwhile, read the text below the check.
+
+# %% exercise="21.1" language="bash"
+# cd toyshop
+# ### BEGIN SOLUTION
+# terraform apply tfplan
+# ### END SOLUTION
+
+# %% check="21.1"
+lab.check("21.1")
+
+# %% [markdown]
+# Terraform records what it has created in its **state**, the file `terraform.tfstate`. For each plan, it asks AWS about
+# the resources in the state, and compares the answers with your files [20.1]. The state contains the password as plain
+# text, so keep it out of Git [20.7].
+#
+# | symbol in a plan | action | your data |
+# |---|---|---|
+# | `+` | create | |
+# | `~` | update in place | stays |
+# | `-` | destroy | is deleted |
+# | `-/+` | **replace**: destroy, then create | is deleted |
+#
+# Now open the shop. A replacement would have the same name, so also note the cluster's **resource ID**, which is
+# different for every new cluster. The checks watch this ID and the orders.
+
+# %%
+shop.start_selling()
+resource_id = shop.cluster.describe()["DbClusterResourceId"]
+print(resource_id)
+
+# %% [markdown]
+# ## 2 · Plan again
+#
+# **Predict.** You haven't edited any file since the apply. What does a new plan say?
+#
+# - **a** no changes
+# - **b** update the cluster in place
+# - **c** replace the cluster
+
+# %% predict="21.2"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("21.2", choice)
+
+# %% language="bash"
+# cd toyshop
+# terraform plan | grep -v "known after apply"
+
+# %%
+lab.reveal("21.2")
+
+# %% [markdown]
+# ### 21.2 Stop the replacement
+#
+# Look for the words `forces replacement` in the plan. A `lifecycle { ... }` block inside a resource changes how
+# Terraform treats it [20.3]:
+#
+# | setting | effect |
+# |---|---|
+# | `ignore_changes = [name]` | Terraform uses that argument only to create the resource |
+# | `prevent_destroy = true` | any plan that would destroy the resource fails |
+#
+# Add such a block, so that the plan destroys nothing, and a later mistake can't either.
+#
+# After each edit, run your cell, the plan below it, and the check. `shop.create_plan()` runs the same plan command as in
+# part 1, and passes the result to the check. To protect the shop, it discards any plan that destroys something.
+
+# %% exercise="21.2"
+# %%writefile toyshop/cluster.tf
+# resource "aws_rds_cluster" "toyshop" {
+#   cluster_identifier = "toyshop"
+#   engine             = "aurora-postgresql"
+#   engine_version     = "17.10"
+#   database_name      = "toyshop"
+#   master_username    = "owner"
+#   master_password    = "wooden-trains-21"
+#   availability_zones = ["us-west-2a", "us-west-2b"]
+#
+#   ### BEGIN SOLUTION
+#   lifecycle {
+#     ignore_changes  = [availability_zones]
+#     prevent_destroy = true
+#   }
+#   ### END SOLUTION
+# }
+
+# %%
+zones_plan = shop.create_plan()
+
+# %% check="21.2"
+lab.check("21.2")
+
+# %% [markdown]
+# ## 3 · Review a change
+#
+# There was nothing to apply. Next, a colleague wants to prepare the cluster for an audit, and makes five changes.
+#
+# **Predict.** One of them is `storage_encrypted = true`. What does Terraform plan for it?
+#
+# - **a** encrypt the cluster in place
+# - **b** replace the cluster with an empty one
+# - **c** take a snapshot, and restore it with encryption
+
+# %% predict="21.3"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("21.3", choice)
+
+# %%
+# %%writefile toyshop/cluster.tf
+# resource "aws_rds_cluster" "toyshop" {
+#   cluster_identifier = "toyshop"
+#   engine             = "aurora-postgresql"
+#   engine_version     = "17.10"
+#   database_name      = "toyshop"
+#   master_username    = "auditor" # changed
+#   master_password    = "wooden-trains-21"
+#   availability_zones = ["us-west-2a", "us-west-2b"]
+#
+#   backup_retention_period = 7    # new
+#   copy_tags_to_snapshot   = true # new
+#   deletion_protection     = true # new
+#   storage_encrypted       = true # new
+#
+#   lifecycle {
+#     ignore_changes  = [availability_zones]
+#     prevent_destroy = true
+#   }
+# }
+
+# %% language="bash"
+# cd toyshop
+# terraform plan 2>&1 | grep -v "known after apply"
+
+# %%
+lab.reveal("21.3")
+
+# %% [markdown]
+# The shop's data is already encrypted, with a key that AWS owns [11.11]. `storage_encrypted` asks for a key in your own
+# account. To move to one, you restore a snapshot as a second cluster, as in lesson 12.
+#
+# ### 21.3 Keep the safe changes
+#
+# The answer cell has your file as it was before. Add those of your colleague's changes that work in place.
+
+# %% exercise="21.3"
+# %%writefile toyshop/cluster.tf
+# resource "aws_rds_cluster" "toyshop" {
+#   cluster_identifier = "toyshop"
+#   engine             = "aurora-postgresql"
+#   engine_version     = "17.10"
+#   database_name      = "toyshop"
+#   master_username    = "owner"
+#   master_password    = "wooden-trains-21"
+#   availability_zones = ["us-west-2a", "us-west-2b"]
+#
+#   ### BEGIN SOLUTION
+#   backup_retention_period = 7
+#   copy_tags_to_snapshot   = true
+#   deletion_protection     = true
+#   ### END SOLUTION
+#
+#   lifecycle {
+#     ignore_changes  = [availability_zones]
+#     prevent_destroy = true
+#   }
+# }
+
+# %%
+review_plan = shop.create_plan()
+
+# %% check="21.3"
+lab.check("21.3")
+
+# %% [markdown]
+# When the check passes, apply the plan. Terraform does exactly what the saved plan says, so you get what you have
+# reviewed. While it runs, think about the next prediction.
+
+# %% language="bash"
+# cd toyshop
+# terraform apply tfplan
+
+# %%
+shop.report()
+
+# %% [markdown]
+# ## 4 · Resize the writer
+#
+# The holiday sale starts in an hour, and the writer needs more memory.
+#
+# **Predict.** You change the instance class in the file, and apply. What happens?
+#
+# - **a** the instance restarts with the new class
+# - **b** the apply succeeds, but the class stays the same for now
+# - **c** Terraform replaces the instance
+
+# %% predict="21.4"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("21.4", choice)
+
+# %%
+# %%writefile toyshop/instance.tf
+# resource "aws_rds_cluster_instance" "first" {
+#   identifier         = "toyshop-1"
+#   cluster_identifier = aws_rds_cluster.toyshop.id
+#   engine             = aws_rds_cluster.toyshop.engine
+#   instance_class     = "db.r6g.large"
+# }
+
+# %% [markdown]
+# With `-auto-approve`, Terraform plans and applies in one step, and nobody reads the plan. Avoid that in production.
+
+# %% language="bash"
+# cd toyshop
+# terraform apply -auto-approve | tail -n 3
+#
+# aws rds describe-db-instances --db-instance-identifier toyshop-1 \
+#   --query "DBInstances[0].{now: DBInstanceClass, pending: PendingModifiedValues}"
+
+# %%
+lab.reveal("21.4")
+
+# %% [markdown]
+# ### 21.4 Resize now
+#
+# The **maintenance window** is a weekly half hour in which AWS may restart the instance [16.17]. The sale can't wait for
+# it. The AWS CLI has the option `--apply-immediately` for this. Add the matching argument to the instance.
+
+# %% exercise="21.4"
+# %%writefile toyshop/instance.tf
+# resource "aws_rds_cluster_instance" "first" {
+#   identifier         = "toyshop-1"
+#   cluster_identifier = aws_rds_cluster.toyshop.id
+#   engine             = aws_rds_cluster.toyshop.engine
+#   instance_class     = "db.r6g.large"
+#   ### BEGIN SOLUTION
+#   apply_immediately  = true
+#   ### END SOLUTION
+# }
+
+# %%
+resize_plan = shop.create_plan()
+
+# %% check="21.4"
+lab.check("21.4")
+
+# %% [markdown]
+# Apply the plan, and read on while it runs. A plan shows `~` for a new tag and for a restart alike: **it never warns
+# about downtime**. An instance is unavailable while its class changes [1.34], and this is the shop's only one. In
+# production, resize a reader first, and then fail over to it.
+
+# %% language="bash"
+# cd toyshop
+# terraform apply tfplan
+
+# %%
+shop.report()
+
+# %% [markdown]
+# ## 5 · AWS changes the cluster
+#
+# By default, AWS installs minor versions in the maintenance window [16.1]. The next cell does that now. A change like
+# this, made outside Terraform, is called **drift**.
+
+# %%
+shop.start_minor_upgrade()
+
+# %% [markdown]
+# **Predict.** Your file still says `17.10`. What does the next apply do?
+#
+# - **a** nothing: Terraform accepts newer minor versions
+# - **b** it downgrades the cluster
+# - **c** it fails
+
+# %% predict="21.5"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("21.5", choice)
+
+# %% language="bash"
+# cd toyshop
+# terraform apply -auto-approve 2>&1 | grep -E "engine_version|Plan:|Error|complete"
+
+# %%
+lab.reveal("21.5")
+
+# %% [markdown]
+# ### 21.5 Accept the upgrade
+#
+# `engine_version` is missing from the answer cell. Add it, with a value for which the plan leaves the version alone.
+
+# %% exercise="21.5"
+# %%writefile toyshop/cluster.tf
+# resource "aws_rds_cluster" "toyshop" {
+#   cluster_identifier = "toyshop"
+#   engine             = "aurora-postgresql"
+#   ### BEGIN SOLUTION
+#   engine_version     = "17.11"
+#   ### END SOLUTION
+#   database_name      = "toyshop"
+#   master_username    = "owner"
+#   master_password    = "wooden-trains-21"
+#   availability_zones = ["us-west-2a", "us-west-2b"]
+#
+#   backup_retention_period = 7
+#   copy_tags_to_snapshot   = true
+#   deletion_protection     = true
+#
+#   lifecycle {
+#     ignore_changes  = [availability_zones]
+#     prevent_destroy = true
+#   }
+# }
+
+# %%
+drift_plan = shop.create_plan()
+
+# %% check="21.5"
+lab.check("21.5")
+
+# %% [markdown]
+# The next automatic upgrade would cause the same error. To avoid that, add `engine_version` to `ignore_changes`. Or set
+# `auto_minor_version_upgrade = false` on the instances, and schedule the upgrades yourself.
+
+# %% [markdown]
+# ## 6 · Close the shop
+#
+# During the sale, auto scaling (lesson 07) added a reader. The next cell recreates that situation.
+
+# %%
+shop.create_auto_scaled_reader()
+
+# %% [markdown]
+# Now the season is over. Your colleague deletes the files of the cluster and the instance, which also removes
+# `prevent_destroy` [20.3]. Then they run `terraform destroy`, which deletes everything in the state.
+#
+# **Predict.** The cluster still has **deletion protection**, a setting with which AWS refuses to delete it. What gets
+# deleted?
+#
+# - **a** nothing
+# - **b** the writer, but not the cluster
+# - **c** everything
+
+# %% predict="21.6"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("21.6", choice)
+
+# %% language="bash"
+# cd toyshop
+# rm -f cluster.tf instance.tf
+# terraform destroy -auto-approve 2>&1 | grep -E "Plan:|Destr|Error"
+
+# %%
+shop.report()
+lab.reveal("21.6")
+
+# %% [markdown]
+# ### 21.6 Prepare the deletion
+#
+# Two things are in the way. The provider wants a name for the **final snapshot**, the last backup before the deletion
+# [20.8]. After that, AWS would refuse because of deletion protection.
+#
+# The answer cell restores the cluster's file, without `prevent_destroy`. Name the snapshot `toyshop-final`, and turn
+# deletion protection off. Many examples set `skip_final_snapshot = true` instead. In production, that can leave you
+# without any backup.
+
+# %% exercise="21.6"
+# %%writefile toyshop/cluster.tf
+# resource "aws_rds_cluster" "toyshop" {
+#   cluster_identifier = "toyshop"
+#   engine             = "aurora-postgresql"
+#   engine_version     = "17.10"
+#   database_name      = "toyshop"
+#   master_username    = "owner"
+#   master_password    = "wooden-trains-21"
+#   availability_zones = ["us-west-2a", "us-west-2b"]
+#
+#   ### BEGIN SOLUTION
+#   deletion_protection       = false
+#   final_snapshot_identifier = "toyshop-final"
+#   ### END SOLUTION
+#
+#   lifecycle {
+#     ignore_changes = [availability_zones, engine_version]
+#   }
+# }
+
+# %%
+unlock_plan = shop.create_plan()
+
+# %% check="21.6"
+lab.check("21.6")
+
+# %% [markdown]
+# Apply this plan first. `terraform destroy` takes these settings from the state, so editing the file isn't enough.
+# While it runs, think about the next prediction.
+
+# %% language="bash"
+# cd toyshop
+# terraform apply tfplan
+
+# %% [markdown]
+# ## 7 · Destroy
+#
+# **Predict.** The only instance left is the one that auto scaling added. What does `terraform destroy` do now?
+#
+# - **a** it deletes that instance, and then the cluster
+# - **b** it deletes the cluster, and keeps the instance
+# - **c** it fails again
+
+# %% predict="21.7"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("21.7", choice)
+
+# %% language="bash"
+# cd toyshop
+# terraform destroy -auto-approve 2>&1 | grep -E "Plan:|Destr|Error"
+
+# %%
+shop.report()
+shop.stop_selling()
+lab.reveal("21.7")
+
+# %% [markdown]
+# ### 21.7 Finish the deletion
+#
+# The instance has a random name, so the answer cell looks it up and stores it in `$NAME`. Add three commands:
+#
+# 1. Delete the instance: `aws rds delete-db-instance --db-instance-identifier "$NAME"`.
+# 2. Wait until it is gone: `aws rds wait db-instance-deleted`, with the same option.
+# 3. Let Terraform destroy the cluster.
+
+# %% exercise="21.7" language="bash"
+# cd toyshop
+# NAME=$(aws rds describe-db-clusters --db-cluster-identifier toyshop --output text \
+#   --query "DBClusters[0].DBClusterMembers[0].DBInstanceIdentifier")
+# ### BEGIN SOLUTION
+# aws rds delete-db-instance --db-instance-identifier "$NAME" > /dev/null
+# aws rds wait db-instance-deleted --db-instance-identifier "$NAME"
+# terraform destroy -auto-approve | tail -n 3
+# ### END SOLUTION
+
+# %% check="21.7"
+lab.check("21.7")
+
+# %% [markdown]
+# The final snapshot isn't in Terraform's state either. It stays, and AWS bills you for it [11.5]. In production, keep it.
+# Here, delete it once the check has passed, so that you can repeat the lesson. The command prints the snapshot's last
+# status.
+
+# %% language="bash"
+# aws rds delete-db-cluster-snapshot --db-cluster-snapshot-identifier toyshop-final \
+#   --query DBClusterSnapshot.Status --output text
+
+# %% [markdown]
+# ## Summary
+#
+# - Read every plan. Look for `forces replacement`, and for the number to destroy. Then apply the saved plan.
+# - Protect a cluster with `prevent_destroy`, deletion protection and a final snapshot. None of them is enough alone.
+# - A successful apply may only have scheduled a change, and an update in place can still cause downtime.
+# - When AWS changes an argument, such as the AZs or the version, update your file or ignore that argument.
+# - Terraform only deletes what is in its state, and doesn't roll back a destroy that fails.
+
+# %% [markdown]
+# ## Commands for work
+#
+# In a folder with your `.tf` files. For a real cluster, replace `master_password` with
+# `manage_master_user_password = true`, so that the password stays out of your files [20.7].
+#
+# ```sh
+# terraform init
+# terraform plan -out=tfplan
+#
+# # What would be destroyed, and why? No output means nothing.
+# terraform show -no-color tfplan | grep -E "destroyed|replaced|forces replacement"
+# terraform apply tfplan
+#
+# # Is a change waiting for the maintenance window?
+# aws rds describe-db-instances --filters Name=db-cluster-id,Values=toyshop \
+#   --query "DBInstances[].[DBInstanceIdentifier, PendingModifiedValues]"
+#
+# # Has anything drifted? Does the cluster have instances that Terraform doesn't know?
+# terraform plan -refresh-only
+# terraform state list
+# aws rds describe-db-clusters --db-cluster-identifier toyshop \
+#   --query "DBClusters[0].DBClusterMembers[].DBInstanceIdentifier"
+# ```
+
+# %% [markdown]
+# ## What was real
+#
+# | real here | simulated here | only on AWS |
+# |---|---|---|
+# | Terraform or OpenTofu, the AWS provider, and their plans | the API that they call: a new cluster takes seconds | up to 20 minutes, and a bill [1.38] |
+# <!-- held by test_solution_passes_with_full_points | test_boto3_waiters_succeed_on_first_attempt -->
+# | the orders, and the downtime of a restart | instance classes: all are equally fast | machines of that size |
+# <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
+# | the minor upgrade | its timing: the lesson starts it | AWS picks the maintenance window in which it happens |
+# <!-- held by test_toy_shop_keeps_its_orders_through_the_upgrade_that_the_lesson_starts | test_toy_shop_keeps_its_orders_through_the_upgrade_that_the_lesson_starts -->
+
+# %% [markdown]
+# ## One more question
+#
+# Your plans were safe because you read them. What do you do when something breaks at night, and there is no plan to
+# read? Run `aurora-lab shift` in a terminal, and find out.
