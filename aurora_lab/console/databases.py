@@ -156,9 +156,8 @@ def _load_region(aws: Aws) -> list[Database]:
     clusters = []
     for document in cluster_documents:
         identifier, arn = document["DBClusterIdentifier"], document["DBClusterArn"]
-        cluster = Database(
-            "cluster", aws.region, identifier, arn, document["Status"], "Regional cluster", document
-        )
+        role = "Replica cluster" if document.get("ReplicationSourceIdentifier") else "Regional cluster"
+        cluster = Database("cluster", aws.region, identifier, arn, document["Status"], role, document)
         # By name and not by role, so that in a failover the roles change while the rows stay in place.
         for member in sorted(document["DBClusterMembers"], key=lambda item: item["DBInstanceIdentifier"]):
             if (instance := instances.get(member["DBInstanceIdentifier"])) is not None:
@@ -174,7 +173,10 @@ def _load_region(aws: Aws) -> list[Database]:
 
 
 def _instance(region: str, document: Document) -> Database:
-    role = "Primary" if document.get("ReadReplicaDBInstanceIdentifiers") else "Instance"
+    replicas = document.get("ReadReplicaDBInstanceIdentifiers") or document.get(
+        "ReadReplicaDBClusterIdentifiers"
+    )
+    role = "Primary" if replicas else "Instance"
     identifier, arn = document["DBInstanceIdentifier"], document["DBInstanceArn"]
     return Database("instance", region, identifier, arn, document["DBInstanceStatus"], role, document)
 

@@ -16,6 +16,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     active_server_id,
     find_instance,
     find_replica_cluster,
+    instance_server_ports,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
@@ -33,6 +34,17 @@ def source_instance(region: RegionState, cluster: Cluster) -> Instance:
 def source_server(region: RegionState, source: Instance) -> RdsSource:
     """Return the server that currently is the source's primary."""
     return RdsSource(as_postgresql_plane(instance_controller(region, source).plane), active_server_id(source))
+
+
+def drop_slots(region: RegionState, source: Instance, *, standby_only: bool = False) -> None:
+    """Drop the replica's slot on the source's servers. Raise ClusterError if one doesn't respond.
+
+    A Multi-AZ standby has the slot if it was the primary before a failover.
+    """
+    plane = as_postgresql_plane(instance_controller(region, source).plane)
+    for server_id in instance_server_ports(source):
+        if not (standby_only and server_id == active_server_id(source)):
+            RdsSource(plane, server_id).drop_slot()
 
 
 def promote_before_deletion(controller: RdsInstanceController, source: Instance, cluster: Cluster) -> bool:
@@ -59,7 +71,7 @@ def drop_stale_slot(controller: RdsInstanceController, source: Instance) -> bool
     if not source["_lab"].get("stale_slot") or find_replica_cluster(controller.region.store, source):
         return False
     try:
-        source_server(controller.region, source).drop_slot()
+        drop_slots(controller.region, source)
     except NotReachableError:
         return False
     update_instance_private_fields(controller, source, stale_slot=False)

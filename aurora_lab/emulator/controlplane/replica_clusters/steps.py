@@ -36,7 +36,11 @@ from aurora_lab.emulator.controlplane.global_databases.steps import (
     mark_instances_for_restart,
     storage_server_spec,
 )
-from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import source_instance, source_server
+from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import (
+    drop_slots,
+    source_instance,
+    source_server,
+)
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
@@ -64,6 +68,8 @@ class _Replication:
 
     address: Address | None = None
     """The server that the storage server was last pointed at."""
+    standby_may_have_slot: bool = True
+    """After a failover of the source, its former primary would keep WAL for the slot forever."""
     source_history: LagTracker = field(default_factory=LagTracker)
     next_poll_at: float = 0.0
     next_sample_at: float = 0.0
@@ -123,7 +129,7 @@ def _replicate(controller: ClusterController, cluster: Cluster, replication: _Re
         controller.started_servers.discard(spec.resource_id)
     plane.replicate_from_primary(spec, source.describe())
     controller.watch_server(spec.resource_id)
-    replication.address = address
+    replication.address, replication.standby_may_have_slot = address, True
     replication.source_history.reset()
     if needs_rebuild or not is_up:
         # Make the controller repoint the instances at the new server process.
@@ -145,6 +151,10 @@ def _poll_source(controller: ClusterController, cluster: Cluster, replication: _
         replication.source_history.record_writer_lsn(source.flushed_lsn())
     except ClusterError:
         return  # Without the source, the lag is unknown, and the metric has a gap.
+    if replication.standby_may_have_slot:
+        with suppress(ClusterError):
+            drop_slots(region, source_instance(region, cluster), standby_only=True)
+            replication.standby_may_have_slot = False
     if monotonic() < replication.next_sample_at:
         return
     for instance in controller.instances(cluster):
@@ -238,7 +248,7 @@ def _release_slot(controller: ClusterController, cluster: Cluster) -> None:
     region = controller.region
     source = source_instance(region, cluster)
     try:
-        source_server(region, source).drop_slot()
+        drop_slots(region, source)
     except ClusterError as error:
         log.info(
             "leaving the replication slot to the controller of %s: %s", source["DBInstanceIdentifier"], error

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from aurora_lab.emulator.controlplane.replica_clusters import steps as replica_steps
 from support.console_client import ConsoleClient, text_of
 from support.fakes.rds_instances import FakeRdsRegion
 
@@ -38,3 +41,24 @@ def test_menu_depends_on_the_selected_row(console_client: ConsoleClient, fake_la
     assert disabled("instance:shop-1") == ["Failover Needs a reader"]
     assert "Add reader Needs an available instance" in disabled("cluster:empty")
     assert console_client.get("databases").text("#actions .menu-items") == "Select a database first."
+
+
+def test_aurora_read_replica_and_its_source_have_their_roles_and_all_tabs(
+    console_client: ConsoleClient, fake_lab: FakeRdsRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Fake servers don't replicate.
+    monkeypatch.setattr(replica_steps, "reconcile_replica_cluster", lambda *_: False)
+    source = fake_lab.create_rds_instance()["DBInstanceArn"]
+    fake_lab.rds(
+        "CreateDBCluster",
+        DBClusterIdentifier="new",
+        Engine="aurora-postgresql",
+        ReplicationSourceIdentifier=source,
+    )
+    fake_lab.add_instance("new", "new-1")
+    roles = {row[1]: row[3] for row in console_client.get("databases").rows("#tree")}
+    assert roles == {"pg": "Primary", "new": "Replica cluster", "new-1": "Reader instance"}
+    links = {str(link["href"]) for link in console_client.get("clusters/new").soup.select("a[href*='tab=']")}
+    assert links
+    for link in links:
+        assert "new" in console_client.get(f"clusters/new?{link.partition('?')[2]}").text("h1")

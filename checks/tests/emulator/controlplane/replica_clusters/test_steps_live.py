@@ -14,12 +14,14 @@ from aurora_lab.emulator.controlplane.replica_clusters.steps import LAG_METRIC, 
 from aurora_lab.emulator.dataplane.rds_replication import SLOT_NAME
 from support import marks
 from support.live.rds_instances import (
+    admin_query,
     az_outage,
     count_rows,
     create_rds_instance,
     describe_rds_instance,
     instance_host,
     wait_for_instance,
+    wait_for_sync_standby,
 )
 from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
@@ -151,6 +153,11 @@ def test_replica_follows_a_failover_and_a_restart_and_is_promoted_when_its_sourc
     region.rds.reboot_db_instance(DBInstanceIdentifier=source, ForceFailover=True)
     wait_for_instance(region, source)
     eventually(lambda: slots(region, old_host) == [True], "the replica streams from the new primary")
+    wait_for_sync_standby(region, source)
+    slot_sql = f"SELECT 1 FROM pg_replication_slots WHERE slot_name = '{SLOT_NAME}'"
+    eventually(
+        lambda: not admin_query(region, source, slot_sql, standby=True), "the former primary has no slot"
+    )
     client.stop_region(region.home)
     region.start()
     region.query_with_retry(old_host, f"{ADD_ROWS_SQL} RETURNING n")
