@@ -293,7 +293,9 @@ print("rds-shop is now in", describe_instance("rds-shop")["AvailabilityZone"])
 
 # %%
 rds.modify_db_instance(
-    DBInstanceIdentifier="rds-shop", MultiAZ=False, ApplyImmediately=True
+    DBInstanceIdentifier="rds-shop",
+    MultiAZ=False,
+    ApplyImmediately=True,
 )
 shops = TwoShopsScenario(aurora)
 zone = shops.set_up()

@@ -135,7 +135,7 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
         connection
         for connection in region.connections(cluster["ReaderEndpoint"])
         if connection.at.timestamp() >= float(since)
-        and connection.at > (last_deleted_at(region, *DELETED_READERS) or connection.at)
+        and connection.at >= (last_deleted_at(region, *DELETED_READERS) or connection.at)
     ]
     if not connections:
         raise Mistake(
