@@ -44,8 +44,8 @@ def require_cluster(region: RegionView, name: str, explanation: str = "") -> Doc
         raise Mistake(
             "renamed",
             f"The cluster `{name}` is called `{new_name}` now.",
-            f"The cluster `{name}`: this exercise looks for it by that name.",
-            "Don't create another one. To work on this exercise, give the cluster its name back: "
+            f"A cluster named `{name}`.",
+            "Don't create another one. To work on this exercise, rename the cluster back: "
             f'`rds.modify_db_cluster(DBClusterIdentifier="{new_name}", NewDBClusterIdentifier="{name}", '
             "ApplyImmediately=True)`.",
         )
@@ -78,7 +78,7 @@ def require_writer(cluster: Document) -> str:
             return str(member["DBInstanceIdentifier"])
     raise Mistake(
         "no-instance",
-        f"`{cluster['DBClusterIdentifier']}` has no DB instance, so nothing can answer.",
+        f"`{cluster['DBClusterIdentifier']}` has no DB instance, so it can't run queries.",
         "A writer instance.",
         "A cell above creates one. Run that cell, and read the last line it prints.",
     )
@@ -111,8 +111,8 @@ def query_instance(
             raise
         raise Mistake(
             "no-table",
-            f"`{instance}` says: {error}.",
-            "The tables of the lesson.",
+            f"`{instance}` returned an error: {error}.",
+            "The lesson's tables.",
             "Run the cells above that create them.",
         ) from error
 
@@ -180,10 +180,10 @@ def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query
                 "not-each-time",
                 f"Connections broke at random moments, and {passed} of {attempted} trials passed. "
                 f"Seed {seed} {f'left {row_count} rows' if ended else 'never ended'}: see `lab.replay({seed})`.",
-                "One row each time, wherever the connection breaks.",
+                "Exactly one row per trial, no matter when the connection breaks.",
                 (
-                    "After an error, nobody knows whether the row was stored. Retry until you get an answer, in a "
-                    "way that never stores the row twice."
+                    "After an error, the client can't tell whether the row was stored. Retry until it succeeds, "
+                    "and make the insert idempotent."
                 ),
             )
     return (
@@ -210,7 +210,7 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
     if not writes_after_failover:
         raise Mistake(
             "stopped",
-            f"The program wrote to `{table}` {len(writes)} times, and nothing after the "
+            f"The program wrote to `{table}` {len(writes)} times, but not after the "
             f"{'failover' if failover_times else 'first incident'}.",
             "The program keeps writing.",
         )
@@ -222,18 +222,18 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
     twice = [number for number, count in row_counts.items() if count > 1]
     seen = f"The program wrote to `{table}` {len(writes)} times, {writes_after_failover} of them after the failover."
     if missing:
-        raise Mistake("missing", f"{seen} Number {missing[0]} isn't there.", "Each number, once.")
+        raise Mistake("missing", f"{seen} Number {missing[0]} is missing.", "Each number exactly once.")
     if twice:
-        raise Mistake("twice", f"{seen} Number {twice[0]} is there twice.", "Each number, once.")
+        raise Mistake("twice", f"{seen} Number {twice[0]} is duplicated.", "Each number exactly once.")
     if failed_seed := _find_failed_seed(region, cluster_name):
         raise Mistake(
             "not-each-time",
             f"{seen} Then connections broke at random moments, and the program failed with seed {failed_seed}: see "
             f"`lab.replay({failed_seed})`.",
-            "The program keeps writing, wherever a connection breaks.",
-            "After an error, the next try can fail, too. Keep trying until you get an answer.",
+            "The program keeps writing, no matter when a connection breaks.",
+            "After an error, the retry can fail, too. Keep retrying until it succeeds.",
         )
-    return Passed(f"{seen} Each number is there once.")
+    return Passed(f"{seen} Each number was stored exactly once.")
 
 
 def _find_failed_seed(region: RegionView, cluster_name: str) -> int | None:
@@ -266,8 +266,8 @@ def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[
             raise
         raise Mistake(
             "no-drill",
-            f"No program has been through `{first_line}`, or another drill came after it.",
-            "Your program goes through this drill.",
+            f"`{first_line}` hasn't been run, or another drill has run since.",
+            "A run of this drill with your program.",
             "Leave the first line of the answer cell as it was, and run the cell.",
         ) from error
     if not rows:
@@ -321,12 +321,12 @@ def parse_number(value: Any, name: str) -> float:
     elif re.fullmatch(r"-?\d+,\d+", scalar):
         explanation = "Write it with a decimal point, not a comma."
     elif re.fullmatch(r"\D{0,10}\d[\d.,]*\D{0,20}", scalar):
-        explanation = "Give the number alone, without a unit or other words."
+        explanation = "Enter just the number, without a unit or other words."
     else:
         explanation = (
             "Is there still a `...` in the answer cell?"
             if "..." in scalar
-            else "That's text, not a number. Is it an error?"
+            else "That's a string, not a number. Is it an error message?"
         )
     raise Mistake("not-a-number", describe_variable(name, value), "One number.", explanation)
 
@@ -360,7 +360,7 @@ def parse_string(value: Any, name: str) -> str:
     """Return the value as a string, unwrapped from quotes, whitespace or a one-column row. Raise Mistake `not-text`."""
     scalar = unwrap_singleton(value)
     if not isinstance(scalar, str | int | float):
-        raise Mistake("not-text", describe_variable(name, value), "One piece of text, in quotes.")
+        raise Mistake("not-text", describe_variable(name, value), "A string.")
     return str(scalar)
 
 
@@ -394,7 +394,10 @@ def read_dict(evidence: Evidence, name: str, *keys: str) -> dict[str, Any]:
         raise Mistake("not-a-dictionary", describe_variable(name, value), expected)
     if missing := [key for key in keys if key not in decoded]:
         raise Mistake(
-            "not-a-dictionary", describe_variable(name, value), expected, f"It has no key {missing[0]!r}."
+            "not-a-dictionary",
+            describe_variable(name, value),
+            expected,
+            f"It's missing the key {missing[0]!r}.",
         )
     return {str(key): item for key, item in decoded.items()}
 

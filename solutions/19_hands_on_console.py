@@ -7,7 +7,7 @@
 #     title: Hands-on in the console
 #     minutes: 40
 #     objectives:
-#       - create a cluster, add a reader, fail over, resize and delete by clicking
+#       - create a cluster, add a reader, fail over, resize and delete in the console
 #       - find a cluster's endpoints, and connect to them with psql
 #       - turn each click into AWS CLI commands, and know where the console's defaults differ
 #     when_late: Skip 19.6. Nothing later depends on it.
@@ -23,10 +23,13 @@
 # ![The console, the AWS CLI and boto3 all call the RDS API, which manages the cluster. psql connects to the cluster's
 # endpoints](attachment:19_one_api.png)
 #
-# The **console** is AWS's website for managing your resources. It calls the same API as boto3 did in lesson 00, and as
-# the **AWS CLI**, AWS's command-line tool, does. In this lesson, you run a museum's ticket database by clicking, and see the commands behind each click.
+# The **console** is AWS's website for managing your resources. It calls the same API as boto3 (lesson 00) and the **AWS
+# CLI**, AWS's command-line tool. In this lesson, you manage a museum's ticket database from the
+# console, and
+# see the commands behind each click.
 #
-# Run the next cell. It sets the login for **psql**, PostgreSQL's command-line client, and opens the lab's console beside this notebook. If you close the
+# Run the next cell. It sets the login for **psql**, PostgreSQL's command-line client, and opens the lab's console
+# beside this notebook. If you close the
 # console, the **Console** button in the toolbar brings it back.
 
 # %% [markdown] tags=["instructor"]
@@ -34,7 +37,7 @@
 # |---|---|---|---|---|---|---|---|
 # | minutes | 8 | 7 | 4 | 4 | 5 | 5 | 7 |
 #
-# Show Insert into notebook once on the projector. A check turns green without it, but a grader gives no points.
+# Show Insert into notebook once on the projector. The check passes without it, but the grader won't award points.
 
 # %%
 import os
@@ -75,16 +78,16 @@ lab.predict("19.1", choice)
 # | DB instance size | Dev/Test |
 # | DB cluster identifier | `museum` |
 # | Master username | `postgres` |
-# | Master password, twice | `open-daily-19` |
+# | Master password (and confirmation) | `open-daily-19` |
 #
-# A grader sees only this notebook, so **record each action** here. (A cell that starts with `%%bash` runs commands as a
-# terminal does.)
+# A grader sees only this notebook, so **record each action** here. (A cell that starts with `%%bash` runs shell
+# commands.)
 #
 # 1. Click the answer cell below.
 # 2. In the console's green banner, click **Show as code**, and then **Insert into notebook**. (If the banner is gone,
 #    open **Code history**, and scroll past **All actions** to that one action.)
 # 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done. The check passes even
-#    if you forget to record, but a grader gives no point.
+#    if you forget to record the action, but you won't get credit for it.
 
 # %% exercise="19.1" language="bash"
 # ### BEGIN SOLUTION
@@ -103,17 +106,19 @@ lab.predict("19.1", choice)
 lab.check("19.1")
 
 # %% [markdown]
-# Read the code in your answer cell; you don't need to know every option. One click made two calls, and the console named
+# Read the code in your answer cell; you don't need to know every option. One click made two calls, and the console
+# named
 # the writer after the cluster [1.29]. The last command waits for the instance; in the console, you watch the **Status**
 # column instead.
 #
 # ## 2 · Compare, and connect
 #
-# **Predict.** The next cell creates a second cluster with the CLI, from only a name, an engine and a login. Will its
+# **Predict.** The next cell creates a second cluster with the CLI, specifying only a name, an engine and credentials.
+# Will its
 # other settings match those of `museum`?
 #
 # - **a** yes: both use the API's defaults
-# - **b** the CLI refuses: it needs every setting
+# - **b** the command fails, because every setting is required
 # - **c** no: the console has its own defaults
 
 # %% predict="19.2"
@@ -138,8 +143,9 @@ lab.predict("19.2", choice)
 lab.reveal("19.2")
 
 # %% [markdown]
-# The CLI's cluster keeps backups for only one day [11.1]. It also accepts **Extended Support**, a fee for running an
-# old engine version, which the console declines [1.31]. So when you turn clicks into a script, copy the options, too.
+# The CLI's cluster keeps backups for only one day [11.1]. It's also enrolled in **Extended Support**, paid support for
+# old engine versions, which the console leaves off [1.31]. So when you turn clicks into a script, copy the options,
+# too.
 #
 # Now find out where to connect. In the console, click the name `museum`. The **Connectivity & security** tab lists the
 # cluster's endpoints. The one of type **Writer** is the cluster endpoint. The next cell gets the same host names from
@@ -156,7 +162,7 @@ print("reader endpoint:", cluster["ReaderEndpoint"])
 # ### 19.2 Connect with psql
 #
 # Sell the first tickets. In the answer cell, run these two statements through the cluster endpoint. For each one, type
-# `psql -h "$WRITER" -c "..."` on a line of its own, with the statement in place of the dots.
+# `psql -h "$WRITER" -c "..."` on its own line, replacing the dots with the statement.
 #
 # ```sql
 # create table tickets (visitor text)
@@ -194,7 +200,7 @@ lab.predict("19.3", choice)
 # %% [markdown]
 # ### 19.3 Add a reader
 #
-# 1. Go back to **Databases**, and select the row `museum` with the round button at its left.
+# 1. Go back to **Databases**, and select the radio button next to `museum`.
 # 2. Choose **Actions** > **Add reader**, and submit the form as it is.
 # 3. Record the action: click the answer cell, then **Show as code** and **Insert into notebook**. Run the cell.
 
@@ -210,7 +216,7 @@ lab.predict("19.3", choice)
 lab.check("19.3")
 
 # %% [markdown]
-# ## 4 · Observe the endpoints
+# ## 4 · Look at the endpoints
 #
 # Open **Live map** in the console, and follow the lines from the cluster and reader endpoints. Each instance also has
 # its own endpoint, which the map doesn't show. Ignore the storage nodes; lesson 04 explains them.
@@ -297,7 +303,8 @@ lab.check("19.5")
 # psql -h "$WRITER" -c "select aurora_db_instance_identifier(), count(*) from tickets"
 
 # %% [markdown]
-# The cluster endpoint followed the writer, so an application keeps its settings. It does have to reconnect: a failover
+# The cluster endpoint followed the writer, so the application's configuration doesn't change. It does have to
+# reconnect: a failover
 # closes the connections to the old writer [3.19].
 #
 # ## 6 · Modify an instance
@@ -305,7 +312,7 @@ lab.check("19.5")
 # A new exhibition opens, and the reports need a larger reader. Each instance has a weekly **maintenance window**: half
 # an hour in which AWS may restart it [16.17].
 #
-# **Predict.** You choose a new instance class in the console, and accept everything else as proposed. When does the
+# **Predict.** You choose a new instance class in the console, and keep the other defaults. When does the
 # class change?
 #
 # - **a** right away
@@ -347,7 +354,7 @@ lab.check("19.6")
 #
 # On AWS, you pay for instances even while nobody uses them, so clean up.
 #
-# **Predict.** You delete the cluster in the console, and accept the form as proposed. What is left of the tickets?
+# **Predict.** You delete the cluster in the console, and accept the defaults. What is left of the tickets?
 #
 # - **a** a snapshot, which is a backup that you can restore
 # - **b** nothing
@@ -401,7 +408,7 @@ lab.check("19.7")
 # | deletion protection, which blocks deleting the cluster | on for Production | off [1.30] |
 # | Extended Support | off | on [1.31] |
 # | a failover | select an instance | name the cluster [1.33] |
-# | a final snapshot | proposed | name it or skip it [1.36] |
+# | a final snapshot | on by default | name it or skip it [1.36] |
 
 # %% [markdown]
 # ## Commands for work
@@ -416,7 +423,7 @@ lab.check("19.7")
 #   --manage-master-user-password \
 #   --backup-retention-period 7 --deletion-protection
 #
-# # The writer, then Add reader
+# # Create the writer, then a reader (Add reader)
 # for name in orders-1 orders-2; do
 #   aws rds create-db-instance --db-instance-identifier "$name" \
 #     --db-cluster-identifier orders --db-instance-class db.t4g.large \
@@ -455,11 +462,11 @@ lab.check("19.7")
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | the code behind each click | the console: AWS's words and steps, in the lab's design | AWS's pages, where Console-to-Code records your clicks [1.37] |
+# | the code behind each click | the console: AWS's labels and workflow, with the lab's styling | AWS's pages, where Console-to-Code records your clicks [1.37] |
 # <!-- held by test_notebook_with_console_code_gets_full_points | test_notebook_with_console_code_gets_full_points -->
 # | psql, and the endpoints | a new cluster takes seconds | up to 20 minutes; a private cluster that your laptop can't reach [1.38] |
 # <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers | test_boto3_waiters_succeed_on_first_attempt -->
-# | a reader sees the writer's rows, and refuses writes | a new reader first copies the data; on AWS it doesn't [4.7] | one volume, shared by all instances |
+# | a reader sees the writer's rows, and rejects writes | a new reader first copies the data; on AWS it doesn't [4.7] | one volume, shared by all instances |
 # <!-- held by test_readers_stream_writer_rows_and_reject_writes | test_start_reader_discards_incomplete_copy -->
 # | a failover loses no committed row | instance classes: all are equally fast | machines of that size, and bills |
 # <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_instance_class_changes_neither_cpu_affinity_nor_priority -->

@@ -18,7 +18,7 @@ from .common import (
 )
 
 PROPOSED_NAME = "database-1"
-START_OVER = "Delete its instances and then the cluster (Actions > Delete), empty the answer cell, and"
+START_OVER = "Delete its instances and then the cluster (Actions > Delete), clear the answer cell, and"
 
 
 def _create_cluster_code(name: str = CLUSTER, login: str = f'MasterUserPassword="{PASSWORD}"') -> str:
@@ -38,7 +38,7 @@ _DELETE_BOTH = delete_instances_code(FIRST_INSTANCE) + DELETE_CLUSTER_CODE
     "Create a cluster",
     hints=[
         "The Create database button is above the table on the Databases page.",
-        "Choose Easy create first: that makes the form short. The form proposes Production and the name "
+        "Choose Easy create first: that makes the form short. The form defaults to Production and the name "
         "`database-1`, so change both.",
         f"Type `{PASSWORD}` into both password fields, and submit the form. Then click the answer cell, open Show "
         "as code in the green banner, and click Insert into notebook. If the banner is gone, look under Code history.",
@@ -46,14 +46,14 @@ _DELETE_BOTH = delete_instances_code(FIRST_INSTANCE) + DELETE_CLUSTER_CODE
     wrong={
         "proposed-name": Wrong(
             _create_cluster_code(PROPOSED_NAME),
-            f"`{PROPOSED_NAME}` is the name that the form proposes. To rename that cluster, select it, click Modify, "
+            f"`{PROPOSED_NAME}` is the form's default name. To rename that cluster, select it, click Modify, "
             "change DB cluster identifier, and choose Apply immediately. Insert that action's code, too.",
             DELETE_CLUSTER_CODE.replace(CLUSTER, PROPOSED_NAME),
         ),
         "not-aurora": Wrong(
             create_rds_instance_code(CLUSTER),
             "The engine type PostgreSQL creates an RDS instance, which has no cluster. Delete it (Actions > Delete), "
-            "empty the answer cell, and create the database again with Aurora (PostgreSQL Compatible).",
+            "clear the answer cell, and create the database again with Aurora (PostgreSQL Compatible).",
             delete_instances_code(CLUSTER),
         ),
         "no-instance": Wrong(
@@ -81,19 +81,17 @@ _DELETE_BOTH = delete_instances_code(FIRST_INSTANCE) + DELETE_CLUSTER_CODE
         "abc",
         "b",
         "The console calls `create-db-cluster`, and then `create-db-instance` for the writer [1.29].",
-        tempting="**a**. Lesson 00 has just taught that a new cluster is empty.",
+        tempting="**a**. Lesson 00 just showed that a new cluster is empty.",
         ask="Your colleague's script does 'the same as the console' with one call. What will they get?",
-        question="`aws rds create-db-cluster` creates a cluster without instances. What does the console's form "
-        "Create database create?",
+        question="`aws rds create-db-cluster` creates a cluster without instances. What does "
+        "the console's Create database form create?",
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that an Aurora PostgreSQL cluster has a writer that accepts the lesson's password."""
     if region.cluster(CLUSTER) is None and not region.find_renamed_cluster(CLUSTER):
         _reject_other_databases(region)
-    require_cluster(
-        region, CLUSTER, "Fill in the form Create database, and submit it with the button at its end."
-    )
+    require_cluster(region, CLUSTER, "Fill in the Create database form, and click the button at the bottom.")
     cluster = require_museum(region)
     _require_engine_and_password(cluster)
     writer = require_writer_name(cluster)
@@ -105,7 +103,7 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             raise
         raise Mistake(
             "other-password",
-            f"`{CLUSTER}` refuses the user `{cluster['MasterUsername']}` with the lesson's password.",
+            f"`{CLUSTER}` rejects the user `{cluster['MasterUsername']}` with the lesson's password.",
             f"The master password `{PASSWORD}`.",
         ) from error
     readers = find_readers(region, cluster)
@@ -129,12 +127,12 @@ def _require_engine_and_password(cluster: Document) -> None:
             "other-engine",
             f"`{CLUSTER}` has the engine {cluster['Engine']}.",
             "The engine aurora-postgresql.",
-            f"A cluster keeps its engine. {START_OVER} choose Aurora (PostgreSQL Compatible).",
+            f"You can't change a cluster's engine. {START_OVER} choose Aurora (PostgreSQL Compatible).",
         )
     if cluster.get("InternetAccessGatewayEnabled"):
         raise Mistake(
             "express",
-            f"`{CLUSTER}` uses the internet access gateway, which accepts no passwords [13.29].",
+            f"`{CLUSTER}` uses the internet access gateway, which doesn't support password authentication [13.29].",
             f"A cluster with the master password `{PASSWORD}`.",
             f"Express configuration creates such a cluster. {START_OVER} choose Easy create.",
         )

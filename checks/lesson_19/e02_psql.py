@@ -20,7 +20,7 @@ def _psql_code(*options: str) -> str:
     "19.2",
     "Connect with psql",
     hints=[
-        "This one is typed, not clicked: one psql command for each of the two statements.",
+        "Use psql for this one, not the console: one psql command for each of the two statements.",
         '`-h "$WRITER"` is the host, and `-c "..."` is a statement. In SQL, text goes between single quotes.',
         "Almost the whole answer:\n"
         'psql -h "$WRITER" -c "create table tickets (visitor text)"\n'
@@ -48,8 +48,8 @@ def _psql_code(*options: str) -> str:
     prediction=Prediction(
         "abc",
         "c",
-        "Both use the same API, but the console fills in values of its own. It declines Extended Support, for "
-        "example, and the API's default accepts it [1.31].",
+        "Both use the same API, but the console has its own defaults. For example, Extended Support is off in the "
+        "console, but on by default in the API [1.31].",
         tempting="**a**. It's the same service, so people expect the same defaults.",
         ask="You tried a cluster in the console, and now you script it. How do you get the same settings?",
         question="You create one cluster in the console and one with the CLI, and choose only the name, the engine "

@@ -37,7 +37,7 @@ _SCALABLE_TARGET = (
         ),
         "elsewhere": Wrong(
             create_rds_instance_code(SECOND_INSTANCE),
-            "Create database always starts a separate database, with its own data. Delete that one, and use "
+            "Create database always creates a separate database, with its own data. Delete that one, and use "
             "Actions > Add reader on `museum`.",
             delete_instances_code(SECOND_INSTANCE),
         ),
@@ -56,7 +56,7 @@ _SCALABLE_TARGET = (
         "a reader [1.32].",
         tempting="**a**. The console has its own menu item for it, so people look for a command with that name.",
         ask="If no option says 'reader', what decides an instance's role?",
-        question="Which CLI command does the console's action Add reader correspond to?",
+        question="Which CLI command does the console's Add reader action correspond to?",
     ),
 )
 def check_reader(region: RegionView, _evidence: Evidence) -> Passed:

@@ -49,7 +49,7 @@ _QUERY = '-c "select aurora_db_instance_identifier(), count(*) from tickets"'
         "c",
         "The rows are in the cluster volume, which all instances share. A new reader needs no copy of them [4.7].",
         tempting="**b**. In most databases, a new replica has to copy the data first.",
-        ask="What would adding a reader cost in time if the table had a billion rows?",
+        ask="How long would adding a reader take if the table had a billion rows?",
         question="You add a reader to an Aurora cluster whose table already has rows. How many of them does the "
         "reader see, as soon as it is available?",
     ),

@@ -23,7 +23,7 @@ RESTART_EVENT = "DB instance restarted."
     "Fail over",
     needs=("19.1", "19.2", "19.3"),
     hints=[
-        "If the Actions menu has no item Failover, select another row.",
+        "If the Actions menu has no Failover item, select another row.",
         "In the console, a failover is an action on an instance. Select the reader.",
         "Choose Actions > Failover, and confirm. Then click the answer cell, open Show as code, and click Insert "
         "into notebook.",

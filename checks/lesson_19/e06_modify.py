@@ -27,14 +27,14 @@ rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="{name}")
     "Resize the reader",
     hints=[
         "The class belongs to an instance, not to the cluster. The Role column shows which instance is the reader now.",
-        "Select the reader, click Modify, and choose another DB instance class. Continue leads to a summary.",
+        "Select the reader, click Modify, and choose another DB instance class. Continue opens a summary.",
         "Below the summary, choose Apply immediately, and click Modify DB instance. Then insert the code.",
     ],
     wrong={
         "unchanged": Wrong(
             _modify_code(FIRST_INSTANCE, "PromotionTier=2, ApplyImmediately=True"),
             "Select the reader, click Modify, and choose another DB instance class. Continue only shows a summary: "
-            "the button Modify DB instance sends the change.",
+            "the Modify DB instance button submits the change.",
         ),
         "pending": Wrong(
             _modify_code(FIRST_INSTANCE, 'DBInstanceClass="db.r6g.large"'),
@@ -51,11 +51,12 @@ rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="{name}")
     prediction=Prediction(
         "abc",
         "b",
-        "Here, console and CLI agree: a new class waits for the maintenance window unless you ask to apply it "
+        "The console and the CLI behave the same here: a new class waits for the maintenance window unless you "
+        "ask to apply it "
         "immediately [1.34].",
         tempting="**a**. In most applications, saving a form applies it.",
-        ask="A colleague resized the writer on Monday, and nothing happened. When will the downtime come?",
-        question="You choose a new instance class in the console, and accept everything else as proposed. When does "
+        ask="A colleague resized the writer on Monday, and nothing happened. When will the downtime happen?",
+        question="You choose a new instance class in the console, and keep the other defaults. When does "
         "the class change?",
     ),
 )

@@ -53,11 +53,11 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="museum")
     prediction=Prediction(
         "abc",
         "a",
-        "The console's form has Create final snapshot? selected. The CLI has no default name for the snapshot, so it "
-        "refuses until you name one or skip it [1.36].",
+        "The console's form has Create final snapshot? selected. The CLI has no default name for the snapshot, so "
+        "the command fails unless you name one or skip it [1.36].",
         tempting="**b**. In lesson 00, nothing was left.",
         ask="Who in your team would notice a script with `--skip-final-snapshot` before it runs in production?",
-        question="You delete a cluster in the console, and accept the form as proposed. What is left of its data?",
+        question="You delete a cluster in the console, and accept the defaults. What is left of its data?",
     ),
 )
 def check_deleted(region: RegionView, _evidence: Evidence) -> Passed:

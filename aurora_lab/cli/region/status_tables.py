@@ -144,7 +144,7 @@ def _print_volume(volume: Mapping[str, Any], console: Console) -> None:
     if idle:
         summary = Text("no writer is running; the storage nodes keep the WAL", "yellow")
     elif volume.get("write_quorum"):
-        summary = Text(f"{in_sync} of {len(nodes)} storage nodes in sync, commits go on", "green")
+        summary = Text(f"{in_sync} of {len(nodes)} storage nodes in sync, commits succeed", "green")
     else:
         summary = Text(
             f"{in_sync} of {len(nodes)} storage nodes in sync, but 4 are needed, so commits wait", "red"
@@ -177,7 +177,7 @@ def _rds_server_rows(rds_instances: list[Mapping[str, Any]]) -> Iterator[Mapping
             status = "synchronous" if standby["synchronous"] else "being made"
             overrides = {
                 "id": "",
-                "role": "standby, serves nobody",
+                "role": "standby, not readable",
                 "status": status,
                 "class": instance.get("class"),
             }

@@ -22,6 +22,7 @@ MAX_ANNOUNCED_CHANGES = 4
 
 MapResources = tuple[Sequence[LiveState], Sequence[LiveState]]
 """The clusters and the RDS instances on a map."""
+PASSIVE_STATUSES = {"creating": "being created", "deleting": "being deleted", "modifying": "being modified"}
 
 
 def describe_changes(before: MapResources, after: MapResources) -> list[str]:
@@ -34,7 +35,7 @@ def describe_changes(before: MapResources, after: MapResources) -> list[str]:
             clauses.append(f"cluster {cluster['id']} was created")
         else:
             clauses += _cluster_changes(old, cluster)
-    clauses += [f"cluster {name} is gone" for name in old_by_id]
+    clauses += [f"cluster {name} was deleted" for name in old_by_id]
     clauses += _rds_instance_changes(before[1], after[1])
     omitted = len(clauses) - MAX_ANNOUNCED_CHANGES
     return clauses if omitted <= 0 else [*clauses[:MAX_ANNOUNCED_CHANGES], f"and {omitted} more"]
@@ -47,7 +48,8 @@ def _writer_id(cluster: LiveState) -> str | None:
 def _cluster_changes(old: LiveState, new: LiveState) -> list[str]:
     clauses = []
     if _writer_id(new) != _writer_id(old):
-        clauses.append(f"{_writer_id(new) or 'nobody'} is the writer now")
+        writer = _writer_id(new)
+        clauses.append(f"{writer} is now the writer" if writer else "there is no writer")
     clauses += _volume_changes(old.get("volume"), new.get("volume"))
     if old["status"] != new["status"]:
         clauses.append(f"cluster {new['id']} is {new['status']}")
@@ -63,10 +65,17 @@ def _instance_changes(old: LiveState, new: LiveState) -> Iterator[str]:
     old_by_id = {item["id"]: item for item in old["instances"]}
     for item in new["instances"]:
         previous = old_by_id.pop(item["id"], None)
-        if previous is None or instance_status(previous) != instance_status(item):
-            yield f"{item['id']} is {instance_status(item)}" + ("" if previous else f", a new {item['role']}")
+        if previous is None:
+            yield f"new {item['role']} {_describe_status(item)}"
+        elif instance_status(previous) != instance_status(item):
+            yield _describe_status(item)
     for name in old_by_id:
-        yield f"{name} is gone"
+        yield f"{name} was deleted"
+
+
+def _describe_status(instance: LiveState) -> str:
+    status = instance_status(instance)
+    return f"{instance['id']} is {PASSIVE_STATUSES.get(status, status)}"
 
 
 def _rds_instance_changes(old: Sequence[LiveState], new: Sequence[LiveState]) -> Iterator[str]:
@@ -74,11 +83,11 @@ def _rds_instance_changes(old: Sequence[LiveState], new: Sequence[LiveState]) ->
     for item in new:
         previous = old_by_id.pop(item["id"], None)
         if previous is None or instance_status(previous) != instance_status(item):
-            yield f"DB instance {item['id']} is {instance_status(item)}"
+            yield f"DB instance {_describe_status(item)}"
         if previous is not None and previous["az"] != item["az"]:
-            yield f"DB instance {item['id']} is in {item['az']} now"
+            yield f"DB instance {item['id']} is now in {item['az']}"
     for name in old_by_id:
-        yield f"DB instance {name} is gone"
+        yield f"DB instance {name} was deleted"
 
 
 def _volume_changes(old: LiveState | None, new: LiveState | None) -> Iterator[str]:
@@ -88,9 +97,9 @@ def _volume_changes(old: LiveState | None, new: LiveState | None) -> Iterator[st
         is_idle_or_starting(old) or is_idle_or_starting(new)
     ):
         yield (
-            "commits go on: the write quorum is back"
+            "commits succeed again: the write quorum is back"
             if new["write_quorum"]
-            else ("commits wait: there is no write quorum")
+            else "commits are blocked: there is no write quorum"
         )
     if old["read_quorum"] != new["read_quorum"]:
         yield f"there is {'a' if new['read_quorum'] else 'no'} read quorum"

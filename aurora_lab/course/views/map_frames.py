@@ -59,21 +59,21 @@ class FrameSequence:
         if state is None:
             if last.state != UNREACHABLE:
                 status_line = (
-                    f"The region hasn't answered since {_format_time(now)}. The map shows its last known state. "
+                    f"The lab hasn't responded since {_format_time(now)}. The map shows its last known state. "
                     "`aurora-lab start` starts the region."
                 )
                 self.last = replace(
                     last,
                     state=UNREACHABLE,
                     status_line=status_line,
-                    recent_changes=self._append_changes(now, ["the region does not answer"]),
+                    recent_changes=self._append_changes(now, ["the lab isn't responding"]),
                 )
         elif state != last.region_state or last.state != LIVE:
             descriptions = describe_changes(
                 select_resources(last.region_state, self._cluster), select_resources(state, self._cluster)
             )
             if last.state == UNREACHABLE:
-                descriptions.insert(0, "the region answers again")
+                descriptions.insert(0, "the lab is responding again")
             rendered = render_map(state, self._cluster)
             self.last = Frame(
                 state, rendered, LIVE, _LIVE_STATUS_LINE, self._append_changes(now, descriptions)

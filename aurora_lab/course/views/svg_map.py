@@ -379,7 +379,7 @@ def _draw_rds_instances(
         targets = ", ".join(item.get("leads_to") or ()) or "nothing"
         lines = [
             f"{text_map.format_rds_role(item)}, {text_map.instance_status(item)}",
-            f"own {item.get('storage_gib', '?')} GiB, {item.get('class', '')}",
+            f"{item.get('storage_gib', '?')} GiB dedicated, {item.get('class', '')}",
             text_map.format_connections_and_lag(item),
             f"endpoint → {targets}",
         ]
@@ -390,8 +390,8 @@ def _draw_rds_instances(
         if standby := item.get("standby"):
             standby_lines = [
                 text_map.format_standby_state(standby),
-                "a copy of its storage",
-                "serves nobody",
+                "replicated storage",
+                "not readable",
                 "no endpoint",
             ]
             is_healthy = standby_lines[0] == "synchronous"

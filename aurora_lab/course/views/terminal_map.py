@@ -161,7 +161,7 @@ def _render_rds_instances(
         )
         if standby := item.get("standby"):
             box = _render_box(
-                READER, f"standby of {item['id']}", [text_map.format_standby_state(standby), "serves nobody"]
+                READER, f"standby of {item['id']}", [text_map.format_standby_state(standby), "not readable"]
             )
             boxes.setdefault(str(standby["az"]), []).append(box)
     return _render_zone_panels(boxes, width, "no DB instance")

@@ -127,11 +127,11 @@ def format_volume_health(volume: LiveState) -> str:
     """Describe how many storage nodes are in sync, and whether commits can proceed."""
     nodes = volume["nodes"]
     if nodes and all(node["state"] == "idle" for node in nodes):
-        return "no writer is running; the storage nodes keep the log"
+        return "no writer is running; the log is safe on the storage nodes"
     if is_idle_or_starting(volume):
         return "the storage nodes are starting"
     in_sync = sum(node["state"] == IN_SYNC for node in nodes)
-    meaning = "commits go on" if volume["write_quorum"] else "commits wait"
+    meaning = "commits succeed" if volume["write_quorum"] else "commits blocked"
     return f"{in_sync} of {len(nodes)} storage nodes in sync, {meaning}"
 
 
@@ -197,9 +197,7 @@ def format_local_time(timestamp: str) -> str:
 
 
 def format_empty_map(cluster: str | None) -> str:
-    return (
-        f"There is no cluster {cluster} in the region." if cluster else "There is no cluster in the region."
-    )
+    return f"There is no cluster {cluster} in the region." if cluster else "There are no clusters in the lab."
 
 
 def render_text_map(
@@ -220,7 +218,7 @@ def recent_activity(state: LiveState, limit: int = 5) -> list[tuple[str, list[st
     sections = [
         ("Events", [format_event(item) for item in (state.get("events") or [])[-limit:]]),
         (
-            "Newest connections",
+            "Recent connections",
             [format_connection(item) for item in (state.get("connections") or [])[-limit:]],
         ),
     ]
@@ -241,7 +239,7 @@ def _cluster_lines(cluster: LiveState) -> list[str]:
         name = route.label.replace("custom: ", "custom endpoint ")
         lines.append(f"  the {name} points to {route.target_text}")
     if cluster["instances"]:
-        lines.append("  the endpoint of an instance always points to that instance")
+        lines.append("  an instance endpoint always points to its own instance")
     if volume := cluster.get("volume"):
         lines.append(f"  cluster volume: {format_volume_health(volume)}")
         lines += [f"    {'; '.join(detail_lines)}"] if (detail_lines := format_volume_details(volume)) else []
@@ -262,7 +260,7 @@ def group_by_zone(items: Iterable[LiveState]) -> dict[str, list[LiveState]]:
 
 
 def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
-    lines = ["RDS DB instances, each with storage of its own"]
+    lines = ["RDS DB instances, each with its own storage"]
     for item in rds_instances:
         role = format_rds_role(item)
         lines.append(
@@ -271,7 +269,7 @@ def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
         lines.append(f"    its endpoint points to {', '.join(item.get('leads_to') or ()) or 'nothing'}")
         lines += [f"    {cause}" for cause in unique_problems([item])]
         if standby := item.get("standby"):
-            lines.append(f"    standby in {standby['az']}: {format_standby_state(standby)}, serves nobody")
+            lines.append(f"    standby in {standby['az']}: {format_standby_state(standby)}, not readable")
     return lines
 
 

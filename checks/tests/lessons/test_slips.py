@@ -90,9 +90,9 @@ def test_read_number_accepts_expected_unit(value: object) -> None:
         ("12,5", "decimal point"),
         ("0,125", "decimal point"),
         ("...", "`...`"),
-        ("many", "That's text"),
-        ("nan", "That's text"),
-        ('ERROR:  relation "order1" does not exist', "Is it an error?"),
+        ("many", "That's a string"),
+        ("nan", "That's a string"),
+        ('ERROR:  relation "order1" does not exist', "Is it an error message?"),
         ([3, 4], "Which one"),
     ],
 )

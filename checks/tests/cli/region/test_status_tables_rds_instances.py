@@ -48,10 +48,10 @@ def test_status_lists_primary_unnamed_standby_and_read_replica(run_cli: RunCli) 
     lines = output.splitlines()
     primary, standby, replica = (
         next(line for line in lines if text in line)
-        for text in (" primary ", "standby, serves nobody", "replica of sales")
+        for text in (" primary ", "standby, not readable", "replica of sales")
     )
     assert re.search(r"sales +primary +available +us-west-2a +db.r6g.large +running +- +20 MB", primary)
-    assert re.search(r"^ +standby, serves nobody +synchronous +us-west-2b .* 0 ms +10 MB", standby)
+    assert re.search(r"^ +standby, not readable +synchronous +us-west-2b .* 0 ms +10 MB", standby)
     assert re.search(r"copy +replica of sales +available .* 12 ms +20 MB", replica)
 
 

@@ -156,7 +156,9 @@ def test_failover_moves_endpoint_arrows_and_is_listed_as_change() -> None:
     assert "cluster c is failing-over." in frames.advance(region_state(between), NOW).recent_changes[-1]
     frame = frames.advance(region_state(after), NOW)
     changes = frame.recent_changes[-1].partition(" ")[2]
-    assert changes.startswith("r1 is the writer now; cluster c is available; the cluster endpoint points to r1")
+    assert changes.startswith(
+        "r1 is now the writer; cluster c is available; the cluster endpoint points to r1"
+    )
     assert [arrow_targets(frame.rendered.svg, "writer"), arrow_targets(frame.rendered.svg, "reader")] == [
         {"r1"},
         {"r2", "w"},
@@ -172,10 +174,10 @@ def test_map_shows_killed_storage_nodes_and_lost_write_quorum() -> None:
     rendered = render_map(region_state(after))
     texts = svg_texts(rendered.svg)
     assert {"✗ a1 killed", "✗ b1 killed", "✓ b2 in-sync", "SCL 0/1A0"} <= set(texts)
-    assert "cluster volume: 3 of 6 storage nodes in sync, commits wait" in texts
+    assert "cluster volume: 3 of 6 storage nodes in sync, commits blocked" in texts
     assert any("write quorum (4 of 6): NO; read quorum (3 of 6): yes" in word for word in texts)
     changes = describe_changes(([before], []), ([after], []))
-    assert changes[0] == "commits wait: there is no write quorum"
+    assert changes[0] == "commits are blocked: there is no write quorum"
     assert "storage node a1 is killed" in changes
 
 
@@ -185,9 +187,11 @@ def test_cluster_without_writer_shows_no_quorum_warning() -> None:
     idle = [{**node, "state": "idle", "scl": 0} for node in new["volume"]["nodes"]]
     new["volume"] |= {"nodes": idle, "write_quorum": False, "vcl": 0, "vdl": 0}
     rendered = render_map(region_state(new))
-    assert "cluster volume: no writer is running; the storage nodes keep the log" in svg_texts(rendered.svg)
+    assert "cluster volume: no writer is running; the log is safe on the storage nodes" in svg_texts(
+        rendered.svg
+    )
     for text in (" ".join(svg_texts(rendered.svg)), rendered.text):
-        assert not [word for word in ("quorum", "commits wait", "VCL", "SCL") if word in text]
+        assert not [word for word in ("quorum", "commits blocked", "VCL", "SCL") if word in text]
     for before, after in ((new, running), (running, new)):
         assert not [
             change for change in describe_changes(([before], []), ([after], [])) if "quorum" in change
@@ -229,13 +233,13 @@ def test_rds_instance_shows_standby_replica_and_endpoint() -> None:
     texts = svg_texts(svg)
     assert "<g class='al-box al-standby' data-id='standby of sales'>" in svg
     assert svg.count("al-box al-reader") == 1  # the replica, and not the standby
-    assert {"standby of sales", "serves nobody", "endpoint → sales", "replica of sales, available"} <= set(
+    assert {"standby of sales", "not readable", "endpoint → sales", "replica of sales, available"} <= set(
         texts
     )
-    assert "standby in us-west-2b: synchronous, serves nobody" in repr(render_map(state))
+    assert "standby in us-west-2b: synchronous, not readable" in repr(render_map(state))
     moved = [{**database, "az": ZONES[1]}, replica]
     assert describe_changes(([], state["databases"]), ([], moved)) == [
-        "DB instance sales is in us-west-2b now"
+        "DB instance sales is now in us-west-2b"
     ]
 
 
@@ -260,10 +264,10 @@ def test_frames_report_region_outage_and_recovery_once() -> None:
     frames = FrameSequence(region_state(cluster()))
     away = frames.advance(None, NOW)
     assert away.state == "away"
-    assert "hasn't answered since 03:04:05" in away.status_line
+    assert "hasn't responded since 03:04:05" in away.status_line
     assert frames.advance(None, NOW) is away
     back = frames.advance(region_state(cluster()), NOW)
-    assert (back.state, back.recent_changes[-1]) == ("live", "03:04:05 the region answers again.")
+    assert (back.state, back.recent_changes[-1]) == ("live", "03:04:05 the lab is responding again.")
     still = frames.freeze(NOW, "a newer map is live")
     assert still.status_line == "This map stopped at 03:04:05: a newer map is live."
 
@@ -280,7 +284,7 @@ def test_events_and_connections_are_collapsed_below_picture() -> None:
     assert events.startswith("<summary>Events</summary>")
     assert "w: DB instance restarted." in events
     assert "through the reader endpoint of c to r1" in connections
-    assert [title for title, _ in frame.to_widget_state()["lately"]] == ["Events", "Newest connections"]
+    assert [title for title, _ in frame.to_widget_state()["lately"]] == ["Events", "Recent connections"]
 
 
 def test_mime_bundle_has_svg_image_with_alt_text_and_plain_text() -> None:

@@ -53,7 +53,7 @@ def test_map_follows_failover_while_cell_runs_and_is_saved_as_picture(lesson_pag
     run_cell(lesson_page, scratch, FAILOVER + CELL_MARKER)
     expect(picture.locator("path.al-writer[data-to=shop-2]")).to_have_count(1)
     expect(picture.locator("path.al-reader[data-to=shop-1]")).to_have_count(1)
-    expect(live.locator("[aria-live=polite]")).to_contain_text("shop-2 is the writer now")
+    expect(live.locator("[aria-live=polite]")).to_contain_text("shop-2 is now the writer")
     # An expanded section stays open while its text changes.
     expect(events.locator("pre")).to_contain_text("Completed failover to DB instance: shop-2")
     expect(events.locator("pre")).to_be_visible()
