@@ -234,7 +234,7 @@ lab.check("14.3")
 proxy_login = {"username": "florist", "password": "fresh-tulips-14"}
 secret = secrets.create_secret(Name="florist-proxy", SecretString=json.dumps(proxy_login))
 subnet_group = rds.describe_db_subnet_groups(
-    DBSubnetGroupName=florist.describe()["DBSubnetGroup"]
+    DBSubnetGroupName=florist.describe()["DBSubnetGroup"],
 )["DBSubnetGroups"][0]
 
 rds.create_db_proxy(
@@ -337,7 +337,7 @@ lab.predict("14.5", choice)
 
 # %% exercise="14.5"
 direct, through = [], []
-reader = list(florist.readers())[0]
+reader = next(iter(florist.readers()))  # the name of the first reader
 ### BEGIN SOLUTION
 direct = [psycopg.connect(host=WRITER, autocommit=True) for _ in range(5)]
 through = [psycopg.connect(host=PROXY, autocommit=True) for _ in range(5)]
@@ -465,9 +465,10 @@ def read_secret():
 
 
 def rotate_password():
-    """Rotate the password now, instead of waiting for seven days."""
     rds.modify_db_cluster(
-        DBClusterIdentifier="florist", RotateMasterUserPassword=True, ApplyImmediately=True
+        DBClusterIdentifier="florist",
+        RotateMasterUserPassword=True,  # now, instead of after seven days
+        ApplyImmediately=True,
     )
     rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="florist")
 
