@@ -7,6 +7,7 @@ drill.py               lessons/test_lesson_08_drill.py
 drill_runner.py        test_trials_live.py
 lesson_06.py           test_lesson_06_07_08_live.py lessons/test_lessons.py
 lesson_07.py           test_lesson_06_07_08_live.py lessons/test_lessons.py
+lesson_09.py           lessons/test_lessons.py
 lesson_10.py           lessons/test_lesson_10.py lessons/test_lessons.py
 lesson_11.py           test_lesson_11_conflicts_live.py lessons/test_lesson_11.py lessons/test_lessons.py
 lesson_17.py           test_lesson_17_reads.py lessons/test_lesson_17.py lessons/test_lessons.py
