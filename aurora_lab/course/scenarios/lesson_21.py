@@ -81,6 +81,8 @@ _clients: dict[str, OrderClient] = {}
 class ToyShopScenario(Scenario):
     """A toy shop whose cluster is described by the Terraform files in a folder with the cluster's name."""
 
+    _is_set_up = False
+
     def set_up(self) -> None:
         """Create the folder, and make the command `terraform` work in this kernel. Download it if necessary."""
         Path(self.cluster.name).mkdir(exist_ok=True)
@@ -95,9 +97,12 @@ class ToyShopScenario(Scenario):
             if terraform.mirror is None:
                 print_line("terraform init will download the AWS provider, which is several hundred MB.")
         os.environ["TF_CLI_ARGS"] = "-no-color"  # color codes would get in the way of grep
+        self._is_set_up = True
 
     def create_plan(self) -> terraform_plans.Document:
         """Run `terraform plan -out=tfplan`, and return a summary for the check. Discard a destructive plan."""
+        if not self._is_set_up:  # `lab.resume()` restores only the scenario, and not the kernel's PATH
+            self.set_up()
         client = _clients.get(self.cluster.name)
         orders = client.last_order if client else 0
         return terraform_plans.create_plan(Path(self.cluster.name)) | {"orders": orders}
