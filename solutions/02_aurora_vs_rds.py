@@ -27,7 +27,7 @@
 # **RDS for PostgreSQL**, or RDS for short, is ordinary PostgreSQL that AWS runs for you. Its main server, the
 # **primary**, has its own disk [4.6]. In Aurora, all instances share one volume [1.1].
 #
-# In this lesson, you run the same shop on both, and find out what belongs in place of the picture's question marks.
+# In this lesson, you run the same shop on both, and fill in the question marks in the diagram.
 # The next cell creates the Aurora shop: a writer and a reader, in two Availability Zones (AZs).
 
 # %% [markdown] tags=["instructor"]
@@ -226,8 +226,8 @@ lab.predict("02.3", choice)
 # %% [markdown]
 # ### 02.3 Fix the failover test
 #
-# A colleague wants to test a failover in both shops. Her script uses `lab.take_orders`, the client from lesson 01, which
-# calls the function `half_way` halfway through the orders.
+# A colleague wants to test a failover in both shops. Her script uses `lab.take_orders`, the client from lesson 01,
+# which calls the function `half_way` halfway through the orders.
 #
 # Run the script, and read the two errors. Then fix her two functions, and run it again.
 #
@@ -276,8 +276,8 @@ print("rds-shop is now in", describe_instance("rds-shop")["AvailabilityZone"])
 # In RDS, the **instance** failed over: it kept its name, and moved to the standby's server. In Aurora, the **cluster**
 # failed over, to another instance that was already serving reads.
 #
-# The lab's downtimes don't tell you which is faster. On AWS, RDS Multi-AZ typically takes 60 to 120 s [4.2]. Aurora with
-# a reader usually takes under 60 s, and often under 30 s [4.8].
+# The lab's downtimes don't tell you which is faster. On AWS, RDS Multi-AZ typically takes 60 to 120 s [4.2]. Aurora
+# with a reader usually takes under 60 s, and often under 30 s [4.8].
 
 # %% [markdown] tags=["instructor"]
 # **02.3.** Don't let the class rank the two downtimes, which depend on the computer. Focus on what changes: in RDS, a
@@ -353,8 +353,8 @@ print("Missing in RDS:", rds_lost, "Missing in Aurora:", aurora_lost)
 lab.check("02.4")
 
 # %% [markdown]
-# `rds-copy` had only what reached its own disk before the outage. Aurora stored each order in the shared volume before
-# confirming it [1.3], so it didn't matter that a reader was down [4.7].
+# `rds-copy` only had the data that was replicated to it before the outage. Aurora stored each order in the shared
+# volume before confirming it [1.3], so it didn't matter that a reader was down [4.7].
 #
 # With its synchronous standby, RDS would have lost nothing either [4.1]. **A read replica is no substitute for a
 # standby.**
@@ -497,9 +497,9 @@ lab.progress()
 # a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
 # `aurora-lab aws plan 02 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists your resources. Run it again to delete them.
-# Without this notebook, run `aurora-lab aws teardown 02 --profile my-profile --region us-east-1`, with your profile
-# and Region.
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists your resources. Run it again to delete
+# them. Without this notebook, run `aurora-lab aws teardown 02 --profile my-profile --region us-east-1`, with your
+# profile and Region.
 #
 # These cells measure something that the lab can't: how long each failover takes on real servers.
 

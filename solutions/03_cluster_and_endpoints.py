@@ -94,7 +94,7 @@ lab.predict("03.1", choice)
 # ### 03.1 Fix three host names
 #
 # A colleague builds the host names by hand, and has made a mistake in each. Run the cell. Then use the table at the top
-# to fix the names, so that each points where its key says.
+# to fix the names, so that each one points to the target named by its key.
 
 # %% exercise="03.1"
 hosts = {
@@ -370,7 +370,7 @@ except psycopg.Error as error:
 lab.reveal("03.5")
 
 # %% [markdown]
-# ### 03.5 Repair the report
+# ### 03.5 Fix the report's endpoint
 #
 # Change both lists with `rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier=..., ...)`:
 #
@@ -394,8 +394,8 @@ lab.check("03.5")
 #
 # ## 6 · Is the reader endpoint read-only?
 #
-# The theater closes for the summer, and the owner deletes all readers. A forgotten job still runs every night, and tries
-# to empty the table `kept`, an archive of sales. It uses the reader endpoint, so it has always failed.
+# The theater closes for the summer, and the owner deletes all readers. A forgotten job still runs every night, and
+# tries to empty the table `kept`, an archive of sales. It uses the reader endpoint, so it has always failed.
 
 # %%
 tickets.delete_instances("tickets-1", "tickets-2", "tickets-4")
@@ -428,8 +428,8 @@ lab.reveal("03.6")
 # The next cell restores the rows, and runs the job again. Make **PostgreSQL itself** reject the job's writes, whichever
 # instance it reaches. Other clients must still be able to write.
 #
-# The connection parameter `options` applies settings to one session, in the form `"-c name=value"`. The setting that you
-# need is `default_transaction_read_only`, which can be `on` or `off`.
+# The connection parameter `options` applies settings to one session, in the form `"-c name=value"`. The setting that
+# you need is `default_transaction_read_only`, which can be `on` or `off`.
 
 # %% exercise="03.6"
 options = ""
@@ -494,7 +494,7 @@ lab.check("03.7")
 
 # %% [markdown] tags=["instructor"]
 # **After 03.7.** Ask which endpoints belong in an application's configuration. Usually it's the cluster endpoint and
-# the reader endpoint. Use custom endpoints to keep clients apart, and instance endpoints only for troubleshooting.
+# the reader endpoint. Use custom endpoints to isolate workloads, and instance endpoints only for troubleshooting.
 
 # %% [markdown]
 # ## Clean up
@@ -513,9 +513,9 @@ lab.progress()
 # a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
 # `aurora-lab aws plan 03 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists your resources. Run it again to delete them.
-# Without this notebook, run `aurora-lab aws teardown 03 --profile my-profile --region us-east-1`, with your profile
-# and Region.
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists your resources. Run it again to delete
+# them. Without this notebook, run `aurora-lab aws teardown 03 --profile my-profile --region us-east-1`, with your
+# profile and Region.
 #
 # These cells show something that the lab can't: real DNS answers, and how quickly they change.
 
@@ -549,7 +549,7 @@ for name in (f"{mine}-1", f"{mine}-2"):
 
 # %% [markdown]
 # Look up each endpoint's IP address. The addresses belong to the account's private network, so the cell doesn't
-# connect to them. (Some home routers block answers like these. Then the cell prints
+# connect to them. (Some home routers block DNS responses that contain private addresses. Then the cell prints
 # `no answer`.)
 
 # %% tags=["real-aws"]
@@ -593,7 +593,7 @@ lab.aws.remove_everything()
 #
 # - Send writes to the cluster endpoint. An instance endpoint doesn't follow a failover [3.3].
 # - The reader endpoint balances connections, not queries, and only when the DNS answer changes [3.9].
-# - Custom endpoints keep clients apart. Give each at least two instances, in case one is promoted [3.15].
+# - Custom endpoints isolate workloads. Give each at least two instances, in case one is promoted [3.15].
 # - Without readers, the reader endpoint accepts writes [3.11].
 # - Renaming a cluster changes its cluster and reader endpoints [3.22].
 

@@ -8,7 +8,7 @@
 #     minutes: 60
 #     objectives:
 #       - say how many storage nodes can fail before a commit has to wait, and before a read does
-#       - read SCL, PGCL, VCL and VDL, and calculate each from the one before
+#       - read SCL, PGCL, VCL and VDL, and derive each one from the previous one
 #       - explain why there are six copies, why a commit needs four, and why repairs are quick
 #     when_late: Skip 04.6. Nothing else depends on it. 04.3, 04.8 and 04.9 are extras, beyond the 60 minutes.
 #   kernelspec:
@@ -18,13 +18,13 @@
 # ---
 
 # %% [markdown] picture="04_six_nodes.png"
-# ## Below the instances
+# ## The storage under the instances
 #
-# ![A writer sends log records to six storage nodes, two in each of three AZs; four of them have answered; a reader
+# ![A writer sends log records to six storage nodes, two in each of three AZs; four of them have acknowledged; a reader
 # gets the log, too](attachment:04_six_nodes.png)
 #
-# A weather service stores measurements in Aurora. The writer records each change in the **log**, and sends the log to six
-# **storage nodes**. A commit is confirmed once four of them have it: that's the **write quorum**. Three, the **read
+# A weather service stores measurements in Aurora. The writer records each change in the **log**, and sends the log to
+# six **storage nodes**. A commit is confirmed once four of them have it: that's the **write quorum**. Three, the **read
 # quorum**, are enough to recover it [1.4].
 #
 # On AWS, you never see these nodes. In the lab, you can make them fail. The first cell creates a writer in `us-west-2a`
@@ -105,12 +105,12 @@ commit.print_state()
 lab.check("04.1")
 
 # %%
-time.sleep(1)  # until the lab has polled its storage nodes
+time.sleep(1)  # wait for the lab to poll its storage nodes
 lab.map()
 
 # %% [markdown]
-# Writes continue when any two nodes fail [1.5]. The writer doesn't even have to detect the failure: it only waits for the
-# first four replies.
+# Writes continue when any two nodes fail [1.5]. The writer doesn't even have to detect the failure: it only waits for
+# the first four replies.
 #
 # ## 2 · A third node fails
 #
@@ -133,7 +133,8 @@ lab.predict("04.2", choice)
 # %% [markdown]
 # ### 04.2 Lose the write quorum, and restore it
 #
-# 1. Kill a node: `lab.fault("storage-node", "a2")`. (If another lesson's cluster still exists, add `cluster="weather"`.)
+# 1. Kill a node: `lab.fault("storage-node", "a2")`. (If another lesson's cluster still exists, add
+#    `cluster="weather"`.)
 # 2. Insert measurement **2** in the background, and print its state.
 # 3. While it waits, read through both endpoints: `print(lab.query(WRITER, READ))`, and the same with `READER`.
 # 4. Bring back only that node: `lab.fault("storage-node", "a2", "undo")`.
@@ -159,8 +160,8 @@ lab.check("04.2")
 # reader applies nothing beyond the VDL [2.38].
 
 # %% [markdown]
-# There was no error, and nothing was lost [1.5]. The commit simply waited for a fourth reply. The reader doesn't count as
-# a copy: it only uses the log to update its cache [1.3].
+# There was no error, and nothing was lost [1.5]. The commit simply waited for a fourth reply. The reader doesn't count
+# as a copy: it only uses the log to update its cache [1.3].
 #
 # Bring back all AZs and nodes:
 
@@ -222,10 +223,10 @@ lab.check("04.3")
 # lesson 02, every commit waits for that one machine.
 
 # %% [markdown]
-# ## 3 · How much of the log is safe?
+# ## 3 · How much of the log is durable?
 #
-# Each log record has a position, its **LSN** (log sequence number) [2.20]. Each node tells the writer up to which LSN it
-# has the whole log. That's the node's **SCL** (segment complete LSN) [2.22].
+# Each log record has a position, its **LSN** (log sequence number) [2.20]. Each node reports the highest LSN up to
+# which its log has no gaps. That's the node's **SCL** (segment complete LSN) [2.22].
 #
 # The next cell pauses three nodes, one after another, and inserts a measurement after each. A paused node receives
 # nothing, so its SCL falls behind.
@@ -243,7 +244,7 @@ weather.query(NODES)
 # %% [markdown]
 # The LSNs are large because they count bytes. Only their order matters.
 #
-# **Predict.** The nodes disagree. Up to which node's SCL is the log safe enough to confirm commits?
+# **Predict.** The nodes disagree. Which node's SCL marks the point up to which commits can be acknowledged?
 #
 # - **a** `c1`'s, the lowest: all six nodes have that much
 # - **b** the highest: at least one node has it
@@ -296,15 +297,16 @@ waiting.print_state()
 # %% [markdown]
 # ## 4 · Many groups, one volume
 #
-# A protection group holds 10 GB, so a large volume has thousands [1.6]. Each log record goes to one group, and each group
-# has its own PGCL. The **VCL** (volume complete LSN) is the position up to which *all* records are safe [2.24].
+# A protection group holds 10 GB, so a large volume has thousands [1.6]. Each log record goes to one group, and each
+# group has its own PGCL. The **VCL** (volume complete LSN) is the highest LSN up to which *all* records are durable
+# [2.24].
 #
 # | record | 101 | 102 | 103 | 104 | 105 | 106 |
 # |---|---|---|---|---|---|---|
 # | its group | 1 | 2 | 1 | 2 | 1 | 2 |
 # | has four copies | yes | yes | yes | yes | no | no |
 #
-# The PGCL of group 1 is 103, and that of group 2 is 104.
+# Group 1's PGCL is 103, and group 2's is 104.
 #
 # **Predict.** What's the VCL?
 #
@@ -321,7 +323,7 @@ lab.predict("04.5", choice)
 
 # %% [markdown]
 # Some changes take several records, and must be applied completely or not at all. The writer marks the last record of
-# each change as a **consistency point** [2.26]. After a crash, Aurora keeps the log up to the last safe consistency
+# each change as a **consistency point** [2.26]. After a crash, Aurora keeps the log up to the last durable consistency
 # point. That's the **VDL** (volume durable LSN) [2.28].
 
 # %% [markdown]
@@ -375,8 +377,8 @@ print("VCL:", vcls, " VDL:", vdls)
 lab.check("04.5")
 
 # %% [markdown]
-# If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25]. Aurora confirms a commit once the
-# VDL has reached it [2.29].
+# If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25]. Aurora confirms a commit once
+# the VDL has reached it [2.29].
 #
 # ## 5 · Why six copies?
 #
@@ -398,8 +400,8 @@ lab.predict("04.6", choice)
 # %% [markdown]
 # ### 04.6 Apply four quorum rules
 #
-# There are `v` copies, spread evenly over three AZs. A write needs `vw` of them, and a read needs `vr`. Make `good` return
-# `True` only if all four rules hold. Then run the cell below it, which tests ten designs.
+# There are `v` copies, spread evenly over three AZs. A write needs `vw` of them, and a read needs `vr`. Make `good`
+# return `True` only if all four rules hold. Then run the cell below it, which tests ten designs.
 #
 # 1. Every read overlaps every write: `vr + vw > v` [1.4].
 # 2. Any two writes overlap: `vw > v / 2` [1.4].
@@ -428,8 +430,8 @@ print("These designs follow the rules:", kept)
 lab.check("04.6")
 
 # %% [markdown]
-# No design with three copies passes. The smallest one that does has **six** copies, with quorums of four and three. These
-# quorums come from AWS's papers on Aurora, from 2017 and 2018 [1.7].
+# No design with three copies passes. The smallest one that does has **six** copies, with quorums of four and three.
+# These quorums come from AWS's papers on Aurora, from 2017 and 2018 [1.7].
 #
 # ## 6 · Repairs
 #
@@ -484,8 +486,8 @@ lab.check("04.7")
 # %% [markdown]
 # ## If you have time: isn't that six times the work?
 #
-# (Otherwise, skip to "Clean up".) Ordinary MySQL writes its log **and its data pages** to disk. Aurora's writer sends only
-# the log, and the storage nodes build the pages [2.32].
+# (Otherwise, skip to "Clean up".) Ordinary MySQL writes its log **and its data pages** to disk. Aurora's writer sends
+# only the log, and the storage nodes build the pages [2.32].
 #
 # **Predict.** How many I/Os (write requests) per transaction does Aurora's writer send, compared with MySQL on mirrored
 # disks?
@@ -549,8 +551,8 @@ print(faster, at_database, at_a_node, most)
 lab.check("04.8")
 
 # %% [markdown]
-# The paper rounds these down to 35, 7.7 and 46 [2.2]. Aurora needs so few I/Os because log records are small, and many fit
-# into one request. A page is always written in full, however little of it has changed.
+# The paper rounds these down to 35, 7.7 and 46 [2.2]. Aurora needs so few I/Os because log records are small, and many
+# fit into one request. A page is always written in full, however little of it has changed.
 
 # %% [markdown]
 # ## If you have time: what you pay for
@@ -599,8 +601,8 @@ def used():
 # 1. Store the current size in `before`.
 # 2. Load 20 MB: `weather.query(LOAD)`.
 # 3. The metric is updated every few seconds. Wait until it has grown, and store it in `after`.
-# 4. Store the monthly price of **100 GB** of data in `dollars`. Storage costs $0.10 per GB per month (us-east-1, 2026-07)
-#    [8.1].
+# 4. Store the monthly price of **100 GB** of data in `dollars`. Storage costs $0.10 per GB per month (us-east-1,
+#    2026-07) [8.1].
 
 # %% exercise="04.9"
 before, after, dollars = ..., ..., ...
@@ -620,8 +622,8 @@ print(before, "→", after, "MB;", dollars, "dollars a month for 100 GB")
 lab.check("04.9")
 
 # %% [markdown]
-# "Six copies of your data" is a simplification. As of 2018, the **log** is stored six times, but the **pages** only three
-# times [2.55] [2.57]. You pay for one copy [8.1], and the traffic between storage nodes is free [8.32].
+# "Six copies of your data" is a simplification. As of 2018, the **log** is stored six times, but the **pages** only
+# three times [2.55] [2.57]. You pay for one copy [8.1], and the traffic between storage nodes is free [8.32].
 
 # %% [markdown]
 # ## Clean up
@@ -638,15 +640,16 @@ lab.progress()
 #
 # - A commit needs four of six storage nodes, so writes survive an AZ outage.
 # - With three nodes left, commits wait, but no data is lost.
-# - A commit is confirmed once the VDL has reached it. The VDL follows from the nodes' SCLs, through the PGCLs and the VCL.
+# - A commit is confirmed once the VDL has reached it. The SCLs determine the PGCLs, which determine the VCL and then
+#   the VDL.
 # - Storage nodes repair each other, and small segments keep repairs short.
 # - You pay for one copy.
 
 # %% [markdown]
 # ## Commands for work
 #
-# On AWS, you can't see the storage nodes, and the `aurora_lab_…` functions don't exist. You can see the volume's AZs and
-# its size:
+# On AWS, you can't see the storage nodes, and the `aurora_lab_…` functions don't exist. You can see the volume's AZs
+# and its size:
 #
 # ```sh
 # aws rds describe-db-clusters --db-cluster-identifier weather \
@@ -680,5 +683,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# So far, you've mostly used Python. At work, you may have only a terminal. Can you create a cluster, connect, add a reader
-# and fail over with just the AWS CLI and psql? That's lesson 05.
+# So far, you've mostly used Python. At work, you may have only a terminal. Can you create a cluster, connect, add a
+# reader and fail over with just the AWS CLI and psql? That's lesson 05.

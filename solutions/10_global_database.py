@@ -27,8 +27,8 @@
 # A band sells its own concert tickets, using a cluster in Oregon. Half of its fans live in Ireland, where the site is
 # slow. And what if the whole Oregon Region goes down?
 #
-# The lab has both Regions: `us-west-2` is Oregon, and `eu-west-1` is Ireland. Each Region has its own RDS API, so you need
-# two boto3 clients. The first cell also sets the login that `lab.query` uses.
+# The lab has both Regions: `us-west-2` is Oregon, and `eu-west-1` is Ireland. Each Region has its own RDS API, so you
+# need two boto3 clients. The first cell also sets the login that `lab.query` uses.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 10.1 | 10.2 | 10.3 | 10.4 | 10.5 | 10.6 | 10.7 |
@@ -152,9 +152,9 @@ try_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")
 lab.check("10.1")
 
 # %% [markdown]
-# Only the primary has a writer, so Aoife's sale has to go to Oregon. (On AWS, you can turn on **write forwarding**, which
-# lets a secondary pass writes on [9.13].) The global database has its own **global endpoint**, which points to the
-# writer in whichever Region is the primary [3.6]:
+# Only the primary has a writer, so Aoife's sale has to go to Oregon. (On AWS, you can turn on **write forwarding**,
+# which lets a secondary forward writes to the primary [9.13].) The global database has its own **global endpoint**,
+# which points to the writer in whichever Region is the primary [3.6]:
 
 # %%
 response = rds["ireland"].describe_global_clusters(GlobalClusterIdentifier="tickets")
@@ -211,7 +211,8 @@ lab.reveal("10.2")
 # Change `buy` and `my_seats` so that both of these are true:
 #
 # - Fans who have just bought a ticket see their seat **immediately**.
-# - Fans who are only browsing still read from **Ireland**. Most visitors only browse, and a round trip to Oregon is slow.
+# - Fans who are only browsing still read from **Ireland**. Most visitors only browse, and a round trip to Oregon is
+#   slow.
 
 
 # %% exercise="10.2"
@@ -244,21 +245,21 @@ lab.check("10.2")
 
 # %% [markdown] tags=["instructor"]
 # **10.2.** People who don't see their purchase buy it again. The usual fix is to read from the writer for a few seconds
-# after a write. Keeping the purchase in the user's session works, too. Ask which reads in your learners' applications can
-# be a second out of date, and which can't.
+# after a write. Keeping the purchase in the user's session works, too. Ask which reads in your learners' applications
+# can be a second out of date, and which can't.
 
 # %% [markdown]
 # With the usual lag, the original page would have worked most of the time. That makes this bug hard to find in testing.
 #
 # ## 3 · Switchover
 #
-# The band is touring Ireland, so most sales will come from there. A **switchover** is a planned change of the primary. It
-# waits until the secondary has caught up, so no data is lost [9.6].
+# The band is touring Ireland, so most sales will come from there. A **switchover** is a planned change of the primary.
+# It waits until the secondary has caught up, so no data is lost [9.6].
 #
-# Two clients keep selling during the switchover. The one in Bend, Oregon, uses the cluster endpoint of `oregon`. The one
-# in Cork, Ireland, uses the global endpoint.
+# Two clients keep selling during the switchover. The one in Bend, Oregon, uses the cluster endpoint of `oregon`. The
+# one in Cork, Ireland, uses the global endpoint.
 #
-# **Predict.** Ireland becomes the primary. Which client can sell afterward?
+# **Predict.** Ireland becomes the primary. Which client can still sell tickets afterward?
 #
 # - **a** both, after a short downtime
 # - **b** only Cork
@@ -284,8 +285,8 @@ lab.predict("10.3", choice)
 #    ```
 #
 #    The target is the ARN of the cluster that should become the primary.
-# 2. Add a second block that switches back to `oregon`. This time, give `bend` a host that works both before and after the
-#    switchover.
+# 2. Add a second block that switches back to `oregon`. This time, give `bend` a host that works both before and after
+#    the switchover.
 
 # %% exercise="10.3"
 ### BEGIN SOLUTION
@@ -303,13 +304,13 @@ with shop.keep_selling(bend=GLOBAL, cork=GLOBAL):
 lab.check("10.3")
 
 # %% [markdown]
-# A cluster endpoint stays with its cluster, and a secondary has no writer. Only the global endpoint follows the primary,
-# so have your clients use it from the start.
+# A cluster endpoint stays with its cluster, and a secondary has no writer. Only the global endpoint follows the
+# primary, so have your clients use it from the start.
 #
 # ## 4 · A Region outage
 #
-# It's Saturday evening, and the lag is one second again. 30 fans buy tickets. The shop keeps a receipt, with the seat and
-# the fan, for every sale that the database **committed**. Then the whole Oregon Region goes down.
+# It's Saturday evening, and the lag is one second again. 30 fans buy tickets. The shop keeps a receipt, with the seat
+# and the fan, for every sale that the database **committed**. Then the whole Oregon Region goes down.
 
 # %%
 receipts = shop.sell_until_outage()
@@ -337,8 +338,8 @@ lab.reveal("10.4")
 # %% [markdown]
 # ### 10.4 Fail over to Ireland
 #
-# 1. Call `rds["ireland"].failover_global_cluster`, with the same two arguments as for the switchover. The call will fail,
-#    and the error names a third argument. Set that to `True`.
+# 1. Call `rds["ireland"].failover_global_cluster`, with the same two arguments as for the switchover. The call will
+#    fail, and the error names a third argument. Set that to `True`.
 # 2. Wait for the failover with `ireland.wait_until_available()`.
 # 3. Sell `"Niamh"` her ticket with `try_to_sell`, through the global endpoint. Compare her seat with the last receipt.
 
@@ -358,9 +359,9 @@ print("The last receipt is for seat", max(receipts))
 lab.check("10.4")
 
 # %% [markdown] tags=["instructor"]
-# **10.4.** Ask why AWS doesn't do this automatically. Ireland can't tell an outage in Oregon from a broken network link,
-# and a failover loses data. That makes it a business decision. Who makes it at your company at four in the morning, and do
-# they have the command ready?
+# **10.4.** Ask why AWS doesn't do this automatically. Ireland can't tell an outage in Oregon from a broken network
+# link, and a failover loses data. That makes it a business decision. Who makes it at your company at four in the
+# morning, and do they have the command ready?
 
 # %% [markdown]
 # Aurora never fails over to another Region on its own [9.8]. Plan for minutes of downtime (the recovery time objective,
@@ -370,7 +371,7 @@ lab.check("10.4")
 #
 # In lessons 01 and 08, a failover never lost a committed transaction.
 #
-# **Predict.** 30 fans have a receipt. Whose sales does Ireland have?
+# **Predict.** 30 fans have a receipt. Which of those sales made it to Ireland?
 #
 # - **a** all 30, because each one was committed
 # - **b** the earlier ones, but not those from about the last second
@@ -395,8 +396,8 @@ lab.reveal("10.5")
 # %% [markdown]
 # ### 10.5 List the lost sales
 #
-# `receipts` and `in_ireland` are dictionaries from seat to fan. Set `lost` to the receipts that have no matching sale in
-# Ireland, in the same form.
+# `receipts` and `in_ireland` are dictionaries that map seats to fans. Set `lost` to the receipts that have no matching
+# sale in Ireland, in the same form.
 
 # %% exercise="10.5"
 in_ireland = dict(lab.query(GLOBAL, "select seat, fan from sales"))
@@ -410,11 +411,12 @@ print(lost)
 lab.check("10.5")
 
 # %% [markdown]
-# Replication between Regions is **asynchronous**: a commit waits only for the storage in its own Region. Whatever hadn't
-# reached Ireland is lost.
+# Replication between Regions is **asynchronous**: a commit waits only for the storage in its own Region. Whatever
+# hadn't reached Ireland is lost.
 #
-# The parameter `rds.global_db_rpo` limits the loss. The primary blocks commits while all its secondaries lag by more than
-# that many seconds, with a minimum of 20 [9.12]. With only one secondary, an outage in Ireland would then stop sales, too.
+# The parameter `rds.global_db_rpo` limits the loss. The primary blocks commits while all its secondaries lag by more
+# than that many seconds, with a minimum of 20 [9.12]. With only one secondary, an outage in Ireland would then stop
+# sales, too.
 #
 # ## 6 · Recover the lost sales
 #
@@ -446,8 +448,9 @@ print("Snapshots:", snapshots)
 lab.reveal("10.6")
 
 # %% [markdown]
-# Aurora rebuilt `oregon` as a secondary, so it has only what Ireland has. But first, it took a snapshot of the old volume
-# [9.10]. Restore that as a new cluster, `saturday`, and copy its sales into the table `old_sales` on the primary:
+# Aurora rebuilt `oregon` as a secondary, so it has only what Ireland has. But first, it took a snapshot of the old
+# volume [9.10]. Restore that as a new cluster, `saturday`, and copy its sales into the table `old_sales` on the
+# primary:
 
 # %%
 rds["oregon"].restore_db_cluster_from_snapshot(
@@ -465,8 +468,8 @@ lab.query(GLOBAL, "select seat, fan, code from old_sales order by seat desc limi
 # %% [markdown]
 # ### 10.6 Merge the old sales
 #
-# `old_sales` has every ticket that was printed before the outage, with the same columns as `sales`. Write two statements,
-# and run each with `lab.query(GLOBAL, "...")`:
+# `old_sales` has every ticket that was printed before the outage, with the same columns as `sales`. Write two
+# statements, and run each with `lab.query(GLOBAL, "...")`:
 #
 # 1. Copy the rows whose seat is still free into `sales`, **including their codes**.
 # 2. If a seat was sold again, its new owner keeps it, and the previous owner gets an apology. Insert the seat and its
@@ -489,8 +492,8 @@ lab.query(GLOBAL, "select * from sorry")
 lab.check("10.6")
 
 # %% [markdown] tags=["instructor"]
-# **10.6.** Ask what this merge would look like for payments, or for inventory. What if tickets had random keys instead of
-# seat numbers? Then the merge raises no conflict, but two people still have the same seat.
+# **10.6.** Ask what this merge would look like for payments, or for inventory. What if tickets had random keys instead
+# of seat numbers? Then the merge raises no conflict, but two people still have the same seat.
 
 # %% [markdown]
 # AWS can't do this merge for you, because it depends on your business rules. Write it before you need it.
@@ -563,7 +566,7 @@ lab.check("10.7")
 #
 # ## Clean up
 #
-# Each cluster has to leave the global database before you can delete it, and the primary leaves last. `delete` makes those
+# Remove each cluster from the global database before you delete it, and remove the primary last. `delete` makes those
 # calls for you. It skips the final snapshot, which you shouldn't do in production.
 
 # %%

@@ -24,8 +24,8 @@
 # ![A timeline: 60 loans, a mistake, and 20 more loans. The backup runs below it. An arrow from just before the mistake
 # leads to a question mark](attachment:12_the_way_back.png)
 #
-# A library records its loans in an Aurora cluster. This week, someone deletes the wrong rows, someone needs a test copy,
-# and someone disables the encryption key. The first cell sets the login for your queries.
+# A library records its loans in an Aurora cluster. This week, someone deletes the wrong rows, someone needs a test
+# copy, and someone disables the encryption key. The first cell sets the login for your queries.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 12.1 | 12.2 | 12.3 | 12.4 | 12.5 | 12.6 | 12.7 | 12.8 | 12.9 |
@@ -49,9 +49,9 @@ rds = boto3.client("rds")
 library = lab.cluster("library")
 
 # %% [markdown]
-# This lesson needs a new cluster named `library`. Lesson 05 uses the same name, so if its cluster still exists, the next
-# cell fails with `DBClusterAlreadyExistsFault`. In that case, run `library.delete()` in a new cell, and try again. That
-# deletes lesson 05's data, but not your progress.
+# This lesson needs a new cluster named `library`. Lesson 05 uses the same name, so if its cluster still exists, the
+# next cell fails with `DBClusterAlreadyExistsFault`. In that case, run `library.delete()` in a new cell, and try again.
+# That deletes lesson 05's data, but not your progress.
 
 # %%
 rds.create_db_cluster(
@@ -70,8 +70,8 @@ library.query("""
 # %% [markdown]
 # ## 1 · Point-in-time restore
 #
-# It's Friday. Kim records 60 loans. Then Pat runs a `delete`, and forgets the `where`. Nobody notices, and Kim records 20
-# more. The table `diary` is the library's audit log.
+# It's Friday. Kim records 60 loans. Then Pat runs a `delete`, and forgets the `where`. Nobody notices, and Kim records
+# 20 more. The table `diary` is the library's audit log.
 
 # %%
 ADD_LOANS = """insert into loans
@@ -87,11 +87,11 @@ print(library.query("select count(*), min(number), max(number) from loans"))
 print(library.query("select * from diary"))
 
 # %% [markdown]
-# Aurora's **automated backup** is always on. It runs continuously, and is kept for the **retention period**: 1 day, unless
-# you choose more [11.1]. You can restore to any second between the two times below [11.2].
+# Aurora's **automated backup** is always on. It runs continuously, and is kept for the **retention period**: 1 day,
+# unless you choose more [11.1]. You can restore to any second between the two times below [11.2].
 #
-# The backup is stored in S3, AWS's object storage, whose containers are called buckets. Do you expect to find it among your
-# buckets? `list_buckets` is the call behind `aws s3 ls`.
+# The backup is stored in S3, AWS's object storage, whose containers are called buckets. Do you expect to find it among
+# your buckets? `list_buckets` is the call behind `aws s3 ls`.
 
 # %%
 print("Earliest:", library.describe()["EarliestRestorableTime"])
@@ -121,8 +121,8 @@ lab.predict("12.1", choice)
 # 1. `deleted` is the time of Pat's mistake. Set `moment` to one second earlier, using `timedelta(seconds=1)`.
 # 2. Restore `library` to that moment, as `library-friday`. Call `rds.restore_db_cluster_to_point_in_time` with
 #    `DBClusterIdentifier`, `SourceDBClusterIdentifier` and `RestoreToTime`.
-# 3. Count the loans with `friday.query("select count(*) from loans")`. Before that can work, the restored cluster needs
-#    something that every new cluster needs.
+# 3. Count the loans with `friday.query("select count(*) from loans")`. Like any new cluster, the restored one can't run
+#    queries yet. Add what's missing first.
 
 # %% exercise="12.1"
 deleted = library.query("select at from diary where who = 'Pat'")[0][0]
@@ -142,20 +142,20 @@ print(friday.query("select count(*) from loans"))
 lab.check("12.1")
 
 # %% [markdown] tags=["instructor"]
-# **12.1.** Most people forget the instance: a cluster that's restored through the API has none. Anyone who types the time
-# by hand has to watch the time zone, because a `datetime` without one is taken as UTC. Ask who has ever tested a restore at
-# work, and how long it took.
+# **12.1.** Most people forget the instance: a cluster that's restored through the API has none. Anyone who types the
+# time by hand has to watch the time zone, because a `datetime` without one is taken as UTC. Ask who has ever tested a
+# restore at work, and how long it took.
 
 # %% [markdown]
-# A restore never changes the source cluster. It creates a new one, with new endpoints and no instance. Its parameter group
-# and security groups are the defaults, unless you name your own [11.3].
+# A restore never changes the source cluster. It creates a new one, with new endpoints and no instance. Its parameter
+# group and security groups are the defaults, unless you name your own [11.3].
 #
 # ## 2 · Recover the rows
 #
-# Now you have two clusters, and neither is complete: `library-friday` doesn't have the last 20 loans. A colleague suggests
-# restoring to a better moment.
+# Now you have two clusters, and neither is complete: `library-friday` doesn't have the last 20 loans. A colleague
+# suggests restoring to a different point in time.
 #
-# **Predict.** You want all 80 loans in one cluster. Which moment would you restore to?
+# **Predict.** You want all 80 loans in one cluster. Which point in time would you restore to?
 #
 # - **a** one just after Kim's last loan
 # - **b** one between Pat's `delete` and Kim's next loan
@@ -173,8 +173,8 @@ lab.predict("12.2", choice)
 #
 # `library` should end up with all 80 loans, each with its original book and time.
 #
-# `friday.query("select ...")` returns a list of rows, so you can loop over it: `for number, book, at in ...`. To pass values
-# to a statement, put `%s` in the SQL, and add the values as arguments, as the cell with `ADD_LOANS` does.
+# `friday.query("select ...")` returns a list of rows, so you can loop over it: `for number, book, at in ...`. To pass
+# values to a statement, put `%s` in the SQL, and add the values as arguments, as the cell with `ADD_LOANS` does.
 
 # %% exercise="12.2"
 ### BEGIN SOLUTION
@@ -187,8 +187,8 @@ library.query("select count(*), min(number), max(number) from loans")
 lab.check("12.2")
 
 # %% [markdown]
-# That's the usual way to recover from a mistake: restore next to the original, and copy back what's missing. There's no
-# downtime. For a large table, use `copy`, as shown under "Commands for work".
+# That's the usual way to recover from a mistake: restore to a separate cluster, and copy back what's missing. There's
+# no downtime. For a large table, use `copy`, as shown under "Commands for work".
 #
 # ## 3 · Final snapshots
 #
@@ -213,8 +213,8 @@ lab.predict("12.3", choice)
 # %% [markdown]
 # ### 12.3 Delete with a final snapshot
 #
-# Delete `library-friday`, and keep a final snapshot named `friday-evidence`. `friday.delete(...)` deletes the instance, and
-# then passes your argument to `delete_db_cluster`. That call takes either `SkipFinalSnapshot=True` or
+# Delete `library-friday`, and keep a final snapshot named `friday-evidence`. `friday.delete(...)` deletes the instance,
+# and then passes your argument to `delete_db_cluster`. That call takes either `SkipFinalSnapshot=True` or
 # `FinalDBSnapshotIdentifier="..."`.
 
 # %% exercise="12.3"
@@ -228,13 +228,13 @@ for item in rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterS
 lab.check("12.3")
 
 # %% [markdown]
-# Automated backups are deleted with their cluster, unless you pass `DeleteAutomatedBackups=False`. Manual snapshots stay,
-# and are billed, until someone deletes them [11.5]. In production, always take a final snapshot.
+# Automated backups are deleted with their cluster, unless you pass `DeleteAutomatedBackups=False`. Manual snapshots
+# stay, and are billed, until someone deletes them [11.5]. In production, always take a final snapshot.
 #
 # ## 4 · What snapshots cost
 #
-# The library's director now wants a snapshot **every night**, each kept for **a year**. The volume holds 200 GB, and 1 GB of
-# it changes every day.
+# The library's director now wants a snapshot **every night**, each kept for **a year**. The volume holds 200 GB, and 1
+# GB of it changes every day.
 #
 # Backup storage costs $0.021 per GB-month (us-east-1, 2026-07) [8.5].
 #
@@ -254,7 +254,8 @@ lab.predict("12.4", choice)
 # %% [markdown]
 # ### 12.4 Price two snapshot schedules
 #
-# A snapshot that's older than the retention period is billed at its **full** size, not just for what has changed [8.36].
+# A snapshot that's older than the retention period is billed at its **full** size, not just for what has changed
+# [8.36].
 #
 # 1. Set `nightly` to the cost in dollars **per month** of a year's nightly snapshots.
 # 2. Set `monthly` to the same cost if you take only one snapshot a month.
@@ -272,8 +273,8 @@ print("Dollars a month:", nightly, "or", monthly)
 lab.check("12.4")
 
 # %% [markdown]
-# For the recent past, use the automated backup, which can go back up to 35 days [11.1]. Use snapshots for what you have to
-# keep longer.
+# For the recent past, use the automated backup, which can go back up to 35 days [11.1]. Use snapshots for what you have
+# to keep longer.
 #
 # ## 5 · Clones
 #
@@ -341,8 +342,8 @@ lab.check("12.5")
 
 # %% [markdown]
 # A clone shares its source's storage pages, and a page is copied only when one side changes it. This is called
-# **copy-on-write**. Each cluster pays for its own changes [11.8] [11.9], so even a large database is cheap to clone. Now
-# delete the clone:
+# **copy-on-write**. Each cluster pays for its own changes [11.8] [11.9], so even a large database is cheap to clone.
+# Now delete the clone:
 
 # %%
 clone.delete()
@@ -357,8 +358,8 @@ for name in ("StorageEncrypted", "StorageEncryptionType", "KmsKeyId"):
     print(f"{name:22} {library.describe().get(name)}")
 
 # %% [markdown]
-# The script is out of date. Every cluster created since February 2026 is encrypted. If you don't choose a key, Aurora uses
-# an **AWS owned key** [11.11]. The API then reports `sse-rds`, but `StorageEncrypted` is still false [11.12].
+# The script is out of date. Every cluster created since February 2026 is encrypted. If you don't choose a key, Aurora
+# uses an **AWS owned key** [11.11]. The API then reports `sse-rds`, but `StorageEncrypted` is still false [11.12].
 #
 # The auditor now asks for a **customer managed key**, which the library can disable.
 #
@@ -380,8 +381,8 @@ lab.predict("12.6", choice)
 #
 # The next cell creates a key in **KMS**, AWS's Key Management Service. Then do this in the answer cell:
 #
-# 1. Take a snapshot of `library`, named `library-move`. `rds.create_db_cluster_snapshot` takes `DBClusterIdentifier` and
-#    `DBClusterSnapshotIdentifier`.
+# 1. Take a snapshot of `library`, named `library-move`. `rds.create_db_cluster_snapshot` takes `DBClusterIdentifier`
+#    and `DBClusterSnapshotIdentifier`.
 # 2. Wait for it: `rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier=...)`.
 # 3. Restore it as `library-own`. `rds.restore_db_cluster_from_snapshot` takes `DBClusterIdentifier`,
 #    `SnapshotIdentifier`, `Engine="aurora-postgresql"` and `KmsKeyId`.
@@ -415,8 +416,8 @@ print(moved.query("select count(*) from loans"))
 lab.check("12.6")
 
 # %% [markdown]
-# A cluster's key is set when you create the cluster, and can't be changed [11.13]. The new cluster doesn't have anything
-# that was written after the snapshot, so in production, stop the writes first.
+# A cluster's key is set when you create the cluster, and can't be changed [11.13]. The new cluster doesn't have
+# anything that was written after the snapshot, so in production, stop the writes first.
 #
 # ## 7 · A disabled key
 #
@@ -440,8 +441,8 @@ lab.predict("12.7", choice)
 # ### 12.7 Disable the key, and recover
 #
 # 1. Call `kms.disable_key(KeyId=key)`. Then wait until the cluster notices: `moved.wait_for_status("inaccessible")`.
-# 2. Call `kms.enable_key`, and look at `moved.describe()["Status"]`. Do what it takes to make the cluster available again.
-#    `moved.wait_for_status("available")` tells you if something is missing.
+# 2. Call `kms.enable_key`, and look at `moved.describe()["Status"]`. Do what it takes to make the cluster available
+#    again. `moved.wait_for_status("available")` tells you if something is missing.
 
 # %% exercise="12.7"
 ### BEGIN SOLUTION
@@ -457,8 +458,9 @@ print("library-own is", moved.describe()["Status"])
 lab.check("12.7")
 
 # %% [markdown] tags=["instructor"]
-# **12.7.** Point out the word `recoverable` in the status, and ask how long that lasts. It's seven days [11.17]. After that,
-# only a backup can help, and it needs the key, too. Who can delete keys at your company, and who would notice within a week?
+# **12.7.** Point out the word `recoverable` in the status, and ask how long that lasts. It's seven days [11.17]. After
+# that, only a backup can help, and it needs the key, too. Who can delete keys at your company, and who would notice
+# within a week?
 
 # %% [markdown]
 # The cluster stays recoverable for **7 days**. After that, you can only restore from a backup [11.17]. But backups and
@@ -466,8 +468,8 @@ lab.check("12.7")
 #
 # ## If you have time: a branch for each pull request
 #
-# In the library's code, pull request 7 adds a table that lists every title once. Its tests pass, but they run on an empty
-# database.
+# In the library's code, pull request 7 adds a table that lists every title once. Its tests pass, but they run on an
+# empty database.
 
 # %%
 MIGRATION = """create table titles (title text primary key);
@@ -541,7 +543,7 @@ lab.check("12.9")
 # %% [markdown]
 # Aurora has three kinds of copies [17.5]:
 #
-# | | use it for | it ends |
+# | | use it for | lifetime |
 # |---|---|---|
 # | **branch** | a short test, such as one for each pull request | by itself, after 1 hour to 90 days [17.2] |
 # | **clone** | a copy that needs readers or backups, or has to handle production load | when you delete it |
@@ -576,8 +578,8 @@ lab.check("12.9")
 # %% [markdown]
 # ## Clean up
 #
-# This deletes the clusters, the snapshots and the key. Snapshots are easy to forget, and you keep paying for them. The cell
-# skips the final snapshots, which you shouldn't do in production.
+# This deletes the clusters, the snapshots and the key. Snapshots are easy to forget, and you keep paying for them. The
+# cell skips the final snapshots, which you shouldn't do in production.
 
 # %%
 for branch in rds.describe_branches()["Branches"]:
@@ -599,8 +601,9 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - The automated backup is always on. It can restore any second of the retention period, but only into a new cluster.
-# - To undo a mistake, restore next to the original, and copy back the missing rows.
+# - The automated backup is always on. You can restore to any point in the retention period, but only into a new
+#   cluster.
+# - To undo a mistake, restore to a separate cluster, and copy back the missing rows.
 # - By default, only manual snapshots survive a cluster's deletion. Old ones are billed at full size.
 # - A clone shares its source's pages, so you only pay for what changes.
 # - You can't change a cluster's key in place. Without the key, both the cluster and its backups are unusable.
@@ -608,9 +611,9 @@ lab.progress()
 # %% [markdown]
 # ## Commands for work
 #
-# These start from a cluster `library`, with its login in `PGUSER`, `PGPASSWORD` and `PGDATABASE`. `MOMENT` is a time such
-# as `2026-12-18T17:54:59Z`. Outside the default VPC, add `--db-subnet-group-name` and `--vpc-security-group-ids` to each
-# restore.
+# These start from a cluster `library`, with its login in `PGUSER`, `PGPASSWORD` and `PGDATABASE`. `MOMENT` is a time
+# such as `2026-12-18T17:54:59Z`. Outside the default VPC, add `--db-subnet-group-name` and `--vpc-security-group-ids`
+# to each restore.
 #
 # ```sh
 # aws rds restore-db-cluster-to-point-in-time --db-cluster-identifier library-friday \
@@ -665,5 +668,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# You undid Pat's mistake by way of a second cluster. Aurora MySQL can also rewind a cluster in place, with a feature called
-# Backtrack [11.10]. What else is different in Aurora MySQL, and would you choose it over Aurora PostgreSQL?
+# You used a second cluster to undo Pat's mistake. Aurora MySQL can also rewind a cluster in place, with a feature
+# called Backtrack [11.10]. What else is different in Aurora MySQL, and would you choose it over Aurora PostgreSQL?

@@ -24,7 +24,8 @@
 # An idle session isn't part of the load, even if it holds a lock](attachment:16_three_questions.png)
 #
 # A pizzeria runs on Aurora, and tonight you'll get five calls. Each time, the database is slow or stuck, and the caller
-# suggests a fix that won't help. Find out what the sessions are waiting for, and fix that while the pizzeria stays open.
+# suggests a fix that won't help. Find out what the sessions are waiting for, and fix that while the pizzeria stays
+# open.
 #
 # The first cell sets the database login for this notebook, creates the cluster, and starts the clients. Six of them are
 # the **tills** (cash registers), which store the orders.
@@ -72,8 +73,8 @@ lab.plot_load("pizza-1", minutes=0.25)
 # %% [markdown]
 # ## 1 · Everything is slow
 #
-# Three programs look up old orders: `loyalty` by customer, `delivery` by phone number, and `vouchers` by voucher. One of
-# them has become very popular, and the index that it needs is missing.
+# Three programs look up old orders: `loyalty` by customer, `delivery` by phone number, and `vouchers` by voucher. One
+# of them has become very popular, and the index that it needs is missing.
 #
 # **Predict.** What makes up most of the load?
 #
@@ -118,15 +119,15 @@ time.sleep(6)
 lab.plot_load("pizza-1", minutes=0.5)  # before and after
 
 # %% [markdown]
-# The table fits in memory, so nobody waited for storage. Each lookup simply scanned 60,000 rows. A larger instance would
-# only have hidden the problem until the table grew again.
+# The table fits in memory, so nobody waited for storage. Each lookup simply scanned 60,000 rows. A larger instance
+# would only have hidden the problem until the table grew again.
 #
 # A plain `create index` blocks writes to the table until it finishes [7.50]. Here that takes a moment, but on a large
 # table it can take an hour.
 
 # %% [markdown] tags=["instructor"]
-# **16.1.** Expect a plain `create index` at first; the card explains the problem. Ask how long their largest table would
-# have been locked.
+# **16.1.** Expect a plain `create index` at first; the check's feedback explains the problem. Ask how long their
+# largest table would have been locked.
 
 # %% [markdown]
 # ## 2 · Everything is stuck
@@ -193,14 +194,15 @@ lab.check("16.2")
 # A reboot would have worked, too. But it would have disconnected every client, and you'd never have found the cause.
 
 # %% [markdown] tags=["instructor"]
-# **16.2.** Ask for the usual reasons: a debugger at a breakpoint, a call to another service in the middle of a
+# **16.2.** Ask about the usual causes: a debugger at a breakpoint, a call to another service in the middle of a
 # transaction, or a query window left open over lunch.
 
 # %% [markdown]
 # ## 3 · A row that everyone updates
 #
 # The tills get new software. The owner wants a running total of the day's sales, so each sale adds its price to the
-# **single row** of the table `takings`. Here is the code. `pay()` waits for the customer's card, which takes 0.1 seconds.
+# **single row** of the table `takings`. Here is the code. `pay()` waits for the customer's card, which takes 0.1
+# seconds.
 
 
 # %%
@@ -237,8 +239,8 @@ lab.reveal("16.3")
 # %% [markdown]
 # ### 16.3 Hold the lock briefly
 #
-# It's the same wait event as before, but ending a session won't help: the tills take turns blocking each other. You have
-# to change the code.
+# It's the same wait event as before, but ending a session won't help: the tills take turns blocking each other. You
+# have to change the code.
 #
 # 1. Name the cause in `cause_3`.
 # 2. Change `sell` so that the tills rarely wait for each other. `pizzeria.deploy` installs it on the running tills.
@@ -281,8 +283,8 @@ pizza.query(THROUGHPUT)
 # update the busiest row **last**. More tills would only have made the lock queue longer.
 
 # %% [markdown] tags=["instructor"]
-# **16.3.** There are other good answers: spread the total over several rows, or compute a `sum` when the owner asks. Ask
-# which they'd choose for a thousand tills.
+# **16.3.** There are other good answers: spread the total over several rows, or compute a `sum` when the owner asks.
+# Ask which they'd choose for a thousand tills.
 
 # %% [markdown]
 # ## 4 · Inserts that fall behind
@@ -319,8 +321,8 @@ lab.reveal("16.4")
 # %% [markdown]
 # ### 16.4 Commit less often
 #
-# Name the cause in `cause_4`. Then change `save` so that it waits only **once** for a hundred positions, and still stores
-# all of them.
+# Name the cause in `cause_4`. Then change `save` so that it waits only **once** for a hundred positions, and still
+# stores all of them.
 
 # %% exercise="16.4"
 cause_4 = "?", "?"
@@ -355,8 +357,8 @@ lab.check("16.4")
 # %% [markdown]
 # ## 5 · A schema change blocks everyone
 #
-# The accountant's report reads all orders, and runs for hours. That has never bothered the tills. Then somebody starts a
-# **migration** that adds a column to `orders`, which normally takes a moment.
+# The accountant's report reads all orders, and runs for hours. That has never bothered the tills. Then somebody starts
+# a **migration** that adds a column to `orders`, which normally takes a moment.
 #
 # **Predict.** The migration has to wait for the report. What happens to the tills?
 #
@@ -382,11 +384,11 @@ lab.reveal("16.5")
 #
 # 1. Name the cause in `cause_5`. Which program is blocking the tills?
 # 2. Unblock the tills, without ending the report.
-# 3. Add the column yourself: `alter table orders add column gift boolean`. The report releases its lock now and then, so
-#    retry in a loop, and keep each attempt short.
+# 3. Add the column yourself: `alter table orders add column gift boolean`. The report releases its lock now and then,
+#    so retry in a loop, and keep each attempt short.
 #
-# After `set lock_timeout = '300ms'`, a statement fails if it waits that long for a lock. The setting only applies to its
-# own session, so use `session.execute("...")`. In Python, the error is `psycopg.errors.LockNotAvailable`.
+# After `set lock_timeout = '300ms'`, a statement fails if it waits that long for a lock. The setting only applies to
+# its own session, so use `session.execute("...")`. In Python, the error is `psycopg.errors.LockNotAvailable`.
 
 # %% exercise="16.5"
 cause_5 = "?", "?"
@@ -411,8 +413,8 @@ lab.check("16.5")
 
 # %% [markdown]
 # Sessions wait for a lock in order, in a **lock queue**. The migration needs an exclusive lock, so it waits for the
-# report. Every later statement waits behind the migration, even if it has no conflict with the report. That's how a tiny
-# schema change can cause an outage.
+# report. Every later statement waits behind the migration, even if it has no conflict with the report. That's how a
+# tiny schema change can cause an outage.
 
 # %% [markdown] tags=["instructor"]
 # **16.5.** This also happens to teams that test their migrations, because a test database has no long reports. Ask

@@ -4,7 +4,7 @@
 #     formats: ipynb,py:percent
 #   aurora_lab:
 #     lesson: "17"
-#     title: Readers that tell the truth
+#     title: Replica lag and stale reads
 #     minutes: 60
 #     objectives:
 #       - decide which reads can go to a reader, and which can't
@@ -22,11 +22,11 @@
 # %% [markdown] picture="17_replica_lag.png"
 # ## Where is my bid?
 #
-# ![A website sends a bid to the writer, and then reads the bids from a reader. Both share the cluster volume, but changes
-# only reach the reader after the replica lag](attachment:17_replica_lag.png)
+# ![A website sends a bid to the writer, and then reads the bids from a reader. Both share the cluster volume, but
+# changes only reach the reader after the replica lag](attachment:17_replica_lag.png)
 #
-# An auction house stores bids on the writer, and reads everything else from two readers. That takes load off the writer.
-# But now and then, a customer calls: "I just placed a bid, and your website doesn't show it."
+# An auction house stores bids on the writer, and reads everything else from two readers. That takes load off the
+# writer. But now and then, a customer calls: "I just placed a bid, and your website doesn't show it."
 #
 # The first cell sets the database login for this notebook, and creates the cluster and its tables. `hammer-1` is the
 # writer.
@@ -101,12 +101,12 @@ print(hammer.query("select server_id, replica_lag_in_msec from aurora_replica_st
 lab.reveal("17.1")
 
 # %% [markdown]
-# Each reader has its own cache, which is a moment behind the writer. This **replica lag** is usually much less than
-# 100 ms [1.15], and about 20 ms here. A program reads again much sooner than that, but a person doesn't. That's why you
-# won't find this bug in manual testing.
+# Each reader has its own cache, which is a moment behind the writer. This **replica lag** is usually much less than 100
+# ms [1.15], and about 20 ms here. Code can read its own write back within that window, but a person isn't that fast.
+# That's why you won't find this bug in manual testing.
 
 # %% [markdown]
-# ### 17.1 Sort the reads
+# ### 17.1 Decide which reads need the writer
 #
 # Most reads can tolerate a little lag. Put the letters of those that must go to the writer in `from_writer`.
 #
@@ -128,9 +128,9 @@ from_writer = "b e"
 lab.check("17.1")
 
 # %% [markdown] tags=["instructor"]
-# **17.1.** The rule: a read that **decides** something belongs on the writer, in the same transaction as the write. A
-# read that only **displays** something can lag. Ask for examples from their own programs: stock levels, permissions, "is
-# this name taken?".
+# **17.1.** The rule: a read that a write **depends on** belongs on the writer, in the same transaction as the write. A
+# read that only **displays** something can lag. Ask for examples from their own programs: stock levels, permissions,
+# "is this name taken?".
 
 # %% [markdown]
 # ## 2 · Read your own writes
@@ -152,8 +152,8 @@ print("reader:", reader.execute(READER_LSN).fetchone()[0])
 
 
 # %% [markdown]
-# `auction.take_bids` places 30 bids. After each one, it calls `page(bidder, position)`, where `position` is the writer's
-# LSN right after the bid. Today's website ignores it:
+# `auction.take_bids` places 30 bids. After each one, it calls `page(bidder, position)`, where `position` is the
+# writer's LSN right after the bid. The current version ignores it:
 
 
 # %%
@@ -215,15 +215,15 @@ lab.check("17.2")
 # writes [7.55]. The lab doesn't support it.
 
 # %% [markdown] tags=["instructor"]
-# **17.2.** A common first attempt is `time.sleep(0.1)`. It works for the first 25 customers, and fails for the last five:
-# no fixed pause is always long enough. Another is to poll until there is a row, which shows the old price. At least some
-# versions of Aurora reject PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn` [7.56].
+# **17.2.** A common first attempt is `time.sleep(0.1)`. It works for the first 25 customers, and fails for the last
+# five: no fixed pause is always long enough. Another is to poll until there is a row, which shows the old price. At
+# least some versions of Aurora reject PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn` [7.56].
 
 # %% [markdown]
 # ## 3 · One transaction, one server
 #
-# A colleague has set up SQLAlchemy, a Python database library, to use the readers. A `Routed` session sends each `select`
-# to a reader, and everything else to the writer:
+# A colleague has set up SQLAlchemy, a Python database library, to use the readers. A `Routed` session sends each
+# `select` to a reader, and everything else to the writer:
 
 # %%
 from sqlalchemy import Select, column, create_engine, func, insert, select, table
@@ -277,7 +277,7 @@ auction.run_rival_bids(bid, catalog)
 lab.reveal("17.3")
 
 # %% [markdown]
-# ### 17.3 Decide on the writer
+# ### 17.3 Run the check on the writer
 #
 # `bid` makes a **decision** based on what it reads, so it needs current data. Change it so that Bo's lower bids are
 # rejected. The catalog should still come from a reader.
@@ -310,10 +310,10 @@ auction.run_rival_bids(bid, catalog)
 lab.check("17.3")
 
 # %% [markdown]
-# Choose the server for each transaction, and not for each statement. A Django database router that sends every read to a
-# replica has the same bug. There, add `.using("replica")` only to the queries that display something.
+# Choose the server for each transaction, and not for each statement. A Django database router that sends every read to
+# a replica has the same bug. There, add `.using("replica")` only to the queries that display something.
 #
-# Two simultaneous bids can still miss each other. To prevent that, first lock the lot on the writer, with
+# Two concurrent bids can still race. To prevent that, first lock the lot on the writer, with
 # `select ... for update`.
 
 # %% [markdown] tags=["instructor"]
@@ -322,8 +322,8 @@ lab.check("17.3")
 # %% [markdown]
 # ## 4 · Dead rows that vacuum can't remove
 #
-# In PostgreSQL, an `update` writes a new version of a row. The old version is a **dead row** until **vacuum** removes it.
-# `update_and_vacuum` updates all 5,000 lots, and then runs `vacuum (verbose) lots` on the writer:
+# In PostgreSQL, an `update` writes a new version of a row. The old version is a **dead row** until **vacuum** removes
+# it. `update_and_vacuum` updates all 5,000 lots, and then runs `vacuum (verbose) lots` on the writer:
 
 # %%
 auction.update_and_vacuum()
@@ -331,8 +331,8 @@ auction.start_idle_transactions()  # two more programs connect to the cluster
 auction.update_and_vacuum()
 
 # %% [markdown]
-# The second time, 5,000 rows are "dead but not yet removable". Every price change adds another 5,000, so the table grows
-# and queries slow down. No transaction is open on the writer.
+# The second time, 5,000 rows are "dead but not yet removable". Every price change adds another 5,000, so the table
+# grows and queries slow down. No transaction is open on the writer.
 #
 # **Predict.** Who still needs those rows?
 #
@@ -377,12 +377,12 @@ lab.check("17.4")
 # %% [markdown]
 # If tables grow for no apparent reason, check the readers. On AWS, watch the metric `oldest_reader_feedback_xid_age`
 # [7.54]. Two settings limit the problem: `statement_timeout` ends long queries, and
-# `idle_in_transaction_session_timeout` ends idle transactions like this one. By default, Aurora allows those for 24 hours
-# [7.51].
+# `idle_in_transaction_session_timeout` ends idle transactions like this one. By default, Aurora allows those for 24
+# hours [7.51].
 
 # %% [markdown] tags=["instructor"]
-# **17.4.** Expect people to look on the writer first. Ask who has dashboards or notebooks that stay connected to a reader
-# all day.
+# **17.4.** Expect people to look on the writer first. Ask who has dashboards or notebooks that stay connected to a
+# reader all day.
 
 # %% [markdown]
 # ## 5 · A long report on a reader
@@ -464,8 +464,8 @@ lab.check("17.6")
 # report that takes hours can still be canceled, so run it on a **clone** (lesson 12), where nothing changes.
 
 # %% [markdown] tags=["instructor"]
-# **17.5 and 17.6.** Ask what would happen with 17.6 alone. The visitors on `hammer-3` would wait even longer, so a longer
-# delay only helps if the report has its own reader.
+# **17.5 and 17.6.** Ask what would happen with 17.6 alone. The visitors on `hammer-3` would wait even longer, so a
+# longer delay only helps if the report has its own reader.
 
 # %% [markdown]
 # ## Clean up
@@ -479,7 +479,7 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - Readers lag a little. A read that decides something belongs on the writer, in the same transaction as the write.
+# - Readers lag a little. A read that a write depends on belongs on the writer, in the same transaction as the write.
 # - To show users their own writes, wait until the reader has reached that LSN, and fall back to the writer.
 # - An open transaction on a reader keeps vacuum from removing dead rows.
 # - Give long reports their own reader, and route everyone else through a custom endpoint.

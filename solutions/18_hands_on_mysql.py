@@ -9,7 +9,7 @@
 #     objectives:
 #       - import a dump into Aurora MySQL without root privileges
 #       - add a reader, and explain why it doesn't need the binlog
-#       - get a client with a long-lived connection through a failover
+#       - make a client with a long-lived connection survive a failover
 #       - rewind a cluster with Backtrack, and say what you lose
 #     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are extra, beyond the 60 minutes.
 #   kernelspec:
@@ -21,22 +21,22 @@
 # %% [markdown] picture="18_migration.png"
 # ## A school moves to Aurora
 #
-# ![Left: your own MySQL server, with root, my.cnf and a local disk. A dump leads to the right: Aurora MySQL, with a writer
-# and a reader on one volume, a master user, a parameter group and Backtrack](attachment:18_migration.png)
+# ![Left: your own MySQL server, with root, my.cnf and a local disk. A dump leads to the right: Aurora MySQL, with a
+# writer and a reader on one volume, a master user, a parameter group and Backtrack](attachment:18_migration.png)
 #
 # A school keeps its grades on its own MySQL server. Today you'll move them to **Aurora MySQL**. The SQL and the drivers
 # stay the same. What changes is everything that you used to do as root.
 #
-# You'll work with the AWS CLI and the `mysql` client, in cells that start with `%%bash`. The first cell sets the password
-# for `mysql`, and downloads MySQL (60 MB) if the lab doesn't have it yet.
+# You'll work with the AWS CLI and the `mysql` client, in cells that start with `%%bash`. The first cell sets the
+# password for `mysql`, and downloads MySQL (60 MB) if the lab doesn't have it yet.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 18.1 | 18.2 | 18.3 | 18.4 | 18.5 | 18.6 | 18.7 |
 # |---|---|---|---|---|---|---|---|
 # | minutes | 11 | 14 | 11 | 11 | 13 | 11 | 11 |
 #
-# 18.3 and 18.7 are extra, and 18.7 needs 18.3. Each machine downloads MySQL once, so have a large class run the first cell
-# the day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.
+# 18.3 and 18.7 are extra, and 18.7 needs 18.3. Each machine downloads MySQL once, so have a large class run the first
+# cell the day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.
 
 # %%
 import os
@@ -54,17 +54,18 @@ ready = lab.ensure_mysql(needed=True)
 # %% [markdown]
 # ## 1 · Create a cluster
 #
-# A **cluster** keeps the data in a storage **volume**. Its **instances** are the servers: one **writer**, and any number of
-# **readers**. Each runs in an Availability Zone (**AZ**), which is roughly a data center. Clients connect to an
-# **endpoint**, which is a DNS name.
+# A **cluster** keeps the data in a storage **volume**. Its **instances** are the servers: one **writer**, and any
+# number of **readers**. Each runs in an Availability Zone (**AZ**), which is roughly a data center. Clients connect to
+# an **endpoint**, which is a DNS name.
 #
-# **Backtrack** lets you rewind a cluster, and you'll need it later. You can't turn it on for an existing cluster [12.11].
+# **Backtrack** lets you rewind a cluster, and you'll need it later. You can't turn it on for an existing cluster
+# [12.11].
 
 # %% [markdown]
 # ### 18.1 Create the cluster and its writer
 #
-# Copy these commands, and fill in the three blanks. The engine is `aurora-mysql` [1.20]. The backtrack window is 24 hours,
-# in seconds.
+# Copy these commands, and fill in the three blanks. The engine is `aurora-mysql` [1.20]. The backtrack window is 24
+# hours, in seconds.
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier school --engine ... \
@@ -93,8 +94,8 @@ ready = lab.ensure_mysql(needed=True)
 lab.check("18.1")
 
 # %% [markdown]
-# Each `%%bash` cell is a new shell, so an `export` wouldn't last. This cell sets the variables for all of them. `$WRITER` is
-# the cluster endpoint, which points to the writer, and `$READER` is the reader endpoint.
+# Each `%%bash` cell is a new shell, so an `export` wouldn't last. This cell sets the variables for all of them.
+# `$WRITER` is the cluster endpoint, which points to the writer, and `$READER` is the reader endpoint.
 
 # %%
 cluster = school.describe()
@@ -115,8 +116,8 @@ lab.map()
 # mysql -h "$WRITER" -u teacher school -e "create table quick (n int) engine = MEMORY"
 
 # %% [markdown]
-# None of them. Version 8.4 requires TLS by default [12.19]. The master user doesn't have the `SUPER` privilege [12.22]. And
-# every table uses the InnoDB storage engine, so convert any MyISAM tables before you migrate [12.12].
+# None of them. Version 8.4 requires TLS by default [12.19]. The master user doesn't have the `SUPER` privilege [12.22].
+# And every table uses the InnoDB storage engine, so convert any MyISAM tables before you migrate [12.12].
 #
 # ## 2 · Import a dump
 #
@@ -170,18 +171,19 @@ lab.reveal("18.2")
 lab.check("18.2")
 
 # %% [markdown]
-# The `SQL_LOG_BIN` and `GTID_PURGED` lines are for setting up a replica. `mysqldump --set-gtid-purged=OFF` leaves them out.
+# The `SQL_LOG_BIN` and `GTID_PURGED` lines are for setting up a replica. `mysqldump --set-gtid-purged=OFF` leaves them
+# out.
 #
-# The definer is harder to spot. Aurora accepts one that doesn't exist [12.20], so you only find out when someone queries
-# the view.
+# The definer is harder to spot. Aurora accepts one that doesn't exist [12.20], so you only find out when someone
+# queries the view.
 
 # %% [markdown]
 # ## If you have time: parameter groups
 #
 # (Otherwise, continue with section 3.)
 #
-# **Predict.** A new student's name has 21 characters, and the column is a `varchar(12)`. The old server would reject it.
-# What does Aurora do?
+# **Predict.** A new student's name has 21 characters, and the column is a `varchar(12)`. The old server would reject
+# it. What does Aurora do?
 #
 # - **a** it rejects the name, too
 # - **b** it stores the first 12 characters
@@ -203,8 +205,8 @@ lab.predict("18.3", choice)
 lab.reveal("18.3")
 
 # %% [markdown]
-# There's no `my.cnf` file in which to change `sql_mode`. Settings are in a **parameter group**, and you can't modify the
-# default one [12.22]. This cell creates your own:
+# There's no `my.cnf` file in which to change `sql_mode`. Settings are in a **parameter group**, and you can't modify
+# the default one [12.22]. This cell creates your own:
 
 # %% language="bash" magic_args="--no-raise-error"
 # aws rds create-db-cluster-parameter-group --description "for the school" \
@@ -214,8 +216,8 @@ lab.reveal("18.3")
 # %% [markdown]
 # ### 18.3 Turn on strict mode
 #
-# Set `sql_mode` to `STRICT_TRANS_TABLES` for every client of the writer. Set the value in your group, and then attach the
-# group to the cluster:
+# Set `sql_mode` to `STRICT_TRANS_TABLES` for every client of the writer. Set the value in your group, and then attach
+# the group to the cluster:
 #
 # ```sh
 # aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name ... \
@@ -251,11 +253,11 @@ lab.check("18.3")
 # %% [markdown]
 # ## 3 · Add a reader
 #
-# An ordinary MySQL replica starts from a copy of the data. It then fetches the source's **binlog** (binary log of changes)
-# into its own **relay log**, and repeats every write on its own disk.
+# An ordinary MySQL replica starts from a copy of the data. It then fetches the source's **binlog** (binary log of
+# changes) into its own **relay log**, and replays every write on its own disk.
 #
-# **Predict.** On Aurora, the binlog is off by default [12.18], and you haven't turned it on. What happens on AWS when you
-# add a reader?
+# **Predict.** On Aurora, the binlog is off by default [12.18], and you haven't turned it on. What happens on AWS when
+# you add a reader?
 #
 # - **a** you're told to turn the binlog on first
 # - **b** Aurora turns it on for you
@@ -271,13 +273,13 @@ lab.predict("18.4", choice)
 # %% [markdown]
 # ### 18.4 Add a reader
 #
-# 1. Create the instance `school-b` in another AZ, such as `us-west-2b`. Adapt the second command from 18.1. (If you run the
-#    cell again, that command reports that the instance exists, which is harmless.)
-# 2. Write `query="select ..."` to get `@@aurora_server_id` and `@@innodb_read_only`. That's how a session finds out whether
-#    it's on a reader [12.23].
+# 1. Create the instance `school-b` in another AZ, such as `us-west-2b`. Adapt the second command from 18.1. (If you run
+#    the cell again, that command reports that the instance exists, which is harmless.)
+# 2. Write `query="select ..."` to get `@@aurora_server_id` and `@@innodb_read_only`. That's how a session finds out
+#    whether it's on a reader [12.23].
 #
-# The last line sends your query to the reader endpoint. `--out output` saves the result for the check, and the next cell
-# prints it.
+# The last line sends your query to the reader endpoint. `--out output` saves the result for the check, and the next
+# cell prints it.
 
 # %% exercise="18.4" language="bash" magic_args="--out output"
 # ### BEGIN SOLUTION
@@ -287,7 +289,7 @@ lab.predict("18.4", choice)
 # query="select @@aurora_server_id, @@innodb_read_only"
 # ### END SOLUTION
 # aws rds wait db-instance-available --filters Name=db-cluster-id,Values=school
-# sleep 1  # until DNS has the new reader
+# sleep 1  # wait for DNS to pick up the new reader
 # mysql -h "$READER" -u teacher -v -t -e "$query" 2>&1
 
 # %%
@@ -297,12 +299,12 @@ print(output)
 lab.check("18.4")
 
 # %% [markdown]
-# An Aurora reader has no copy of the data to keep up to date, because it reads the writer's volume [12.23]. The writer sends
-# it InnoDB's redo log, but only to refresh its cache [2.38]. So there's no relay log, and you get the lag from a table, not
-# from `show replica status` [12.23].
+# An Aurora reader has no copy of the data to keep up to date, because it reads the writer's volume [12.23]. The writer
+# sends it InnoDB's redo log, but only to refresh its cache [2.38]. So there's no relay log, and you get the lag from a
+# table, not from `show replica status` [12.23].
 #
-# **The lab differs here.** It runs ordinary MySQL, which can't share a volume. Its reader is an ordinary replica, and its
-# binlog is always on, as the second command shows:
+# **The lab differs here.** It runs ordinary MySQL, which can't share a volume. Its reader is an ordinary replica, and
+# its binlog is always on, as the second command shows:
 
 # %% language="bash"
 # mysql -h "$READER" -u teacher -t -e "select server_id, replica_lag_in_milliseconds
@@ -310,14 +312,14 @@ lab.check("18.4")
 # mysql -h "$READER" -u teacher -E -e "show replica status" | sed -n /Relay_Log_File/p
 
 # %% [markdown]
-# ## 4 · Get through a failover
+# ## 4 · Survive a failover
 #
-# The school's exam application uses the Python driver PyMySQL. It keeps one connection open all day, and reconnects only if
-# that connection is lost.
+# The school's exam application uses the Python driver PyMySQL. It keeps one connection open all day, and reconnects
+# only if that connection is lost.
 #
-# Ten students submit their answers, and each makes up to five attempts. Halfway through, the cluster **fails over**: the
-# reader becomes the writer, and the old writer restarts as a reader [3.13]. For a moment, DNS still points to the old writer
-# [3.16].
+# Ten students submit their answers, and each makes up to five attempts. Halfway through, the cluster **fails over**:
+# the reader becomes the writer, and the old writer restarts as a reader [3.13]. For a moment, DNS still points to the
+# old writer [3.16].
 #
 # **Predict.** The application reconnects at exactly that moment. How long do the students get errors?
 #
@@ -335,8 +337,8 @@ lab.predict("18.5", choice)
 # %% [markdown]
 # ### 18.5 Store all ten answers
 #
-# Run the cell unchanged, and read the errors. (A repeated error is printed only once.) Then fix `submit`, so that all ten
-# answers are stored. Keep using one connection for as long as it works.
+# Run the cell unchanged, and read the errors. (A repeated error is printed only once.) Then fix `submit`, so that all
+# ten answers are stored. Keep using one connection for as long as it works.
 #
 # `scenario.connect()` calls `pymysql.connect` with the cluster endpoint.
 
@@ -370,8 +372,9 @@ scenario.run_exam_with_failover(submit)
 lab.check("18.5")
 
 # %% [markdown]
-# The connection was healthy, but it went to the wrong instance, so a connection pool's `ping` wouldn't have noticed either.
-# AWS's own drivers avoid this problem: they ask the cluster which instance is the writer, instead of relying on DNS [7.13].
+# The connection was healthy, but it went to the wrong instance, so a connection pool's `ping` wouldn't have noticed
+# either. AWS's own drivers avoid this problem: they ask the cluster which instance is the writer, instead of relying on
+# DNS [7.13].
 #
 # ## 5 · Backtrack
 #
@@ -379,7 +382,7 @@ lab.check("18.5")
 
 # %%
 deleted_at = scenario.delete_grades_by_mistake()
-os.environ.update(DELETED_AT=str(int(deleted_at.timestamp())))  # in seconds since 1970
+os.environ.update(DELETED_AT=str(int(deleted_at.timestamp())))  # a Unix timestamp
 
 # %% [markdown]
 # **Predict.** Grades 1 to 9 are gone, and grade 10 was entered afterward. You rewind the cluster to just before the
@@ -400,7 +403,7 @@ lab.predict("18.6", choice)
 # ### 18.6 Rewind the cluster
 #
 # Get grades 1 to 9 back with `aws rds backtrack-db-cluster`. It takes `--db-cluster-identifier`, and a time in
-# `--backtrack-to`. The CLI accepts seconds since 1970, so `$((DELETED_AT - 60))` is a minute before the `delete`. Is that
+# `--backtrack-to`. The CLI accepts a Unix timestamp, so `$((DELETED_AT - 60))` is a minute before the `delete`. Is that
 # the right time? Look at when grade 9 was entered.
 #
 # If you pick the wrong time, try again. Backtrack can also move a cluster **forward** [12.17].
@@ -418,9 +421,9 @@ lab.predict("18.6", choice)
 lab.check("18.6")
 
 # %% [markdown]
-# You keep the same cluster and endpoints. On AWS, a backtrack takes minutes, while a restore can take hours [12.17]. But it
-# closes all connections, and rewinds the **whole cluster** [12.11]. If you need the later changes, too, restore to a new
-# cluster instead, as in lesson 12.
+# You keep the same cluster and endpoints. On AWS, a backtrack takes minutes, while a restore can take hours [12.17].
+# But it closes all connections, and rewinds the **whole cluster** [12.11]. If you need the later changes, too, restore
+# to a new cluster instead, as in lesson 12.
 
 # %% [markdown]
 # ## If you have time: the binlog
@@ -428,8 +431,8 @@ lab.check("18.6")
 # Readers and backups don't need the binlog [12.3]. You only need it if a system **outside** the cluster replicates your
 # changes, such as a search index or a data warehouse. So what does it cost?
 #
-# **Predict.** A row holds a 10 KB essay and its grade. The teacher adds one point. How much does that commit write to the
-# binlog?
+# **Predict.** A row holds a 10 KB essay and its grade. The teacher adds one point. How much does that commit write to
+# the binlog?
 #
 # - **a** a few hundred bytes
 # - **b** about 10 KB
@@ -457,8 +460,8 @@ lab.predict("18.7", choice)
 lab.reveal("18.7")
 
 # %% [markdown]
-# On AWS, those bytes are extra writes on your bill [12.18], and commits get slower [12.3]. AWS puts the overhead at up to
-# 50%, or about 13% with its *enhanced binlog* [12.25].
+# On AWS, those bytes are extra writes on your bill [12.18], and commits get slower [12.3]. AWS puts the overhead at up
+# to 50%, or about 13% with its *enhanced binlog* [12.25].
 #
 # ### 18.7 Turn on the binlog
 #
@@ -555,7 +558,7 @@ lab.progress()
 # <!-- held by test_write_on_reader_fails_with_read_only_error_1290 | test_reader_replicates_commits_and_rejects_writes -->
 # | a failover loses no commit | it takes seconds, and the exam delays the DNS update on purpose | often under 30 s [4.8] |
 # <!-- held by test_replica_promotion_under_load_loses_no_acknowledged_commit | test_alternative_answers_pass_and_print_expected_mysql_output -->
-# | moving the data back and forward | Backtrack is a restore in place | a fee for the changes it keeps [8.7] |
+# | backtracking to an earlier or later time | Backtrack is a restore in place | a fee for the changes it keeps [8.7] |
 # <!-- held by test_backtrack_restores_deleted_rows_on_writer_and_reader | test_backtrack_moves_volume_back_and_forward_within_backup_window -->
 # | the binlog's events, and their sizes | it's on, whatever `binlog_format` says | slower commits once it's on [12.3] |
 # <!-- held by test_alternative_answers_pass_and_print_expected_mysql_output | test_alternative_answers_pass_and_print_expected_mysql_output -->
@@ -563,5 +566,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# The school gained a reader that can take over, and a fast way to undo mistakes. It gave up root access. Amazon RDS also
-# runs plain MySQL. Would that have been enough? Lesson 13 helps you decide.
+# The school gained a reader that can take over, and a fast way to undo mistakes. It gave up root access. Amazon RDS
+# also runs plain MySQL. Would that have been enough? Lesson 13 helps you decide.

@@ -96,7 +96,8 @@ lab.query(cluster_endpoint, "delete from orders")
         "abc",
         "b",
         "The standby has every commit [4.1]. RDS never fails over to a read replica [4.7].",
-        tempting="**a**. It's running, it has the data, and it answers. But RDS never promotes it automatically.",
+        tempting="**a**. It's running, it has the data, and it serves queries. But RDS never promotes it "
+        "automatically.",
         ask="What would you have to check before you let a replica take over?",
         question="An RDS instance has a standby that serves no queries, and a read replica that serves reads. The "
         "primary fails. Which server takes over?",
@@ -114,7 +115,7 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
     aurora_completed = event_times(
         region, "aurora-shop", AURORA_FAILOVER_COMPLETED, aurora_since, "db-cluster"
     )
-    expected = "A failover of each shop, halfway through its orders."
+    expected = "Each shop fails over halfway through its orders."
     if not rds_completed and not aurora_completed:
         raise Mistake("both-refused", "Neither shop has failed over since its first order.", expected)
     if not rds_completed:

@@ -80,7 +80,7 @@ _SET_UP = "zone = shops.set_up()\n"
         "b",
         "A read replica is asynchronous [4.5], so no commit waited for it. In Aurora, each write reaches storage nodes "
         "in several AZs first [1.3], and a reader takes over without losing anything [4.7].",
-        tempting='**a**. "Confirmed" sounds like a promise that every copy keeps.',
+        tempting='**a**. People assume that "confirmed" means every copy has it.',
         ask="Which server confirmed those 100 orders, and what did it know about the replica?",
         question="An RDS instance has a read replica in another AZ, and an Aurora cluster has a reader there. "
         "That AZ fails. Then each database confirms 100 more orders, and the writers' AZ fails, too. The first "

@@ -94,7 +94,8 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
     if missing_night := sorted(night_orders.keys() - replica_orders.keys()):
         raise Mistake(
             "still-missing" if len(missing_night) == len(night_orders) else "partly-copied",
-            f"`{REPLICA}` lacks {len(missing_night)} of orders 301 to 400, starting with order {missing_night[0]}.",
+            f"`{REPLICA}` is missing {len(missing_night)} of orders 301 to 400, starting with order "
+            f"{missing_night[0]}.",
             "None are missing.",
         )
     if missing_morning := [
@@ -102,9 +103,9 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
     ]:
         raise Mistake(
             "no-morning",
-            f"`{REPLICA}` has the night's orders, but lacks {len(missing_morning)} of the morning's, 401 to 410.",
+            f"`{REPLICA}` has the night's orders, but is missing {len(missing_morning)} of the morning's, 401 to 410.",
             "None are missing.",
-            "rds-shop never had those, so you can't copy them. Did a `delete` go too far? Take them again: "
+            "rds-shop never had those, so you can't copy them. Did a `delete` remove too many rows? Take them again: "
             "`lab.take_orders(replica_endpoint, 401, 410)`.",
         )
     mismatched = [order for order, at in night_orders.items() if replica_orders[order] != at]
@@ -112,7 +113,7 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "sold-again",
             f"{len(mismatched)} of the night's orders have a different time in `{REPLICA}` than in `{PRIMARY}`.",
-            "Each order with the time when it was taken.",
+            "Each order keeps its original timestamp.",
         )
     return Passed(
         f"{REPLICA} has every order from the night and the morning; {PRIMARY} has none from the morning."

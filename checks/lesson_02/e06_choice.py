@@ -103,7 +103,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
         mistake_name = "one-too-many" if len(instances) > INSTANCE_COUNT else "one-too-few"
         raise Mistake(
             mistake_name,
-            f"Instances to pay for: {format_names(instances)}.",
+            f"Billable instances: {format_names(instances)}.",
             "Two.",
             "Add a reader outside the writer's AZ with `aurora.add_instance(name, az)`. Before you run your answer "
             "again, put `#` in front of the line that deletes a reader.",

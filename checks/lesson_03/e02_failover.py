@@ -128,7 +128,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "not-tried",
             "Since the failover, nobody has connected to the instance endpoint of tickets-1.",
-            "Ticket 2, tried with the old setting.",
+            "An attempt to sell ticket 2 with the old setting.",
             "Run `sell(2, instance_endpoint('tickets-1'))`, and read the error.",
         )
     return Passed(

@@ -152,7 +152,7 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "no-pause",
             f"`pause` is {pause} s, and a DNS answer is cached for {ttl:g} s.",
-            "A pause after which the old answer has expired.",
+            "A pause that's longer than the DNS TTL.",
         )
     if len(answers) < len(readers) or min(answers.values()) < MIN_READER_SHARE * answers.total():
         raise Mistake(

@@ -148,7 +148,7 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
             "did-not-run",
             f"`report` points to {format_names(report_targets)}, but nobody has connected since {REPORT_READER} "
             "was promoted.",
-            "A report that runs again.",
+            "The report works again.",
             "Run the cell's last line, which queries `report_endpoint`.",
         )
     return Passed(

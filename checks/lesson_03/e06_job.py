@@ -141,7 +141,7 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "not-by-the-reader-endpoint",
             "Nobody has connected to the reader endpoint since the rows were restored.",
-            "The job, run through `reader_endpoint`.",
+            "The job connects through `reader_endpoint`.",
         )
     if "read-only transaction" not in output:
         raise Mistake("not-refused", f"The job's result: {output[:160]}", "PostgreSQL rejects the write.")

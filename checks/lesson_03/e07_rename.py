@@ -29,7 +29,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
     "03.7",
     "Rename the cluster",
     hints=[
-        "The variable `cluster_endpoint` keeps the old name. After the rename, you have to ask the API again.",
+        "The variable `cluster_endpoint` keeps the old name. After the rename, you have to get it from the API again.",
         '`lab.cluster("boxoffice").describe()` returns a dictionary. The new name is under the key `"Endpoint"`.',
         "Almost the whole answer:\n"
         'rds.modify_db_cluster(DBClusterIdentifier="tickets", NewDBClusterIdentifier=..., ApplyImmediately=True)\n'
@@ -62,7 +62,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
         "b",
         "A cluster's endpoints contain its name. Rename the cluster, and they change [3.22].",
         tempting="**c**. The random part of the host name looks like the cluster's permanent id.",
-        ask="In how many places is your database's address written down?",
+        ask="In how many places is your database's host name hard-coded?",
     ),
 )
 def check_rename(region: RegionView, _evidence: Evidence) -> Passed:

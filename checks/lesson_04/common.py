@@ -124,7 +124,7 @@ def verify_random_cases(evidence: Evidence, name: str, function: str, solve: Cal
                 "constant",
                 f"`{function}({', '.join(map(str, arguments))})` returned {result}.",
                 f"{expected}.",
-                "Your function is right for the examples, but not for this random case. It must work for any input.",
+                "Your function works for the examples, but fails on this random case. It must work for any input.",
             )
 
 

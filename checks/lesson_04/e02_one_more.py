@@ -37,8 +37,7 @@ _RESET = (
         "four-were-left": Wrong(
             _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS + _RESTORE_NODE,
             "Four nodes are a write quorum, so the commit didn't have to wait. Start over: "
-            "`lab.restore_storage(WRITER)`, take the AZ "
-            "out, kill `a2`, and send measurement 2 again.",
+            "`lab.restore_storage(WRITER)`, take the AZ down, kill `a2`, and send measurement 2 again.",
             _RESET,
         ),
         "nobody-read": Wrong(

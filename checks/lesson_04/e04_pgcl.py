@@ -18,7 +18,7 @@ def _pgcl_code(expression: str) -> str:
     "Compute the PGCL",
     leaves="",
     hints=[
-        "Write down six positions, largest first. Which of them have been reached by four nodes?",
+        "Write down six positions, largest first. Which of them have four nodes reached?",
         "`sorted(scls, reverse=True)` puts the largest first. Python counts from 0.",
         "Fill in the index of the fourth item: `return sorted(scls, reverse=True)[...]`",
     ],

@@ -127,7 +127,7 @@ def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:
         verify_random_cases(
             evidence, "quorum_trials", "good", lambda *design: all(rule(*design) for rule in _RULES)
         )
-        return Passed(f"{seen} The fewest copies: {min(answer)[0]}, of which a write needs {min(answer)[1]}.")
+        return Passed(f"{seen} Minimum: {min(answer)[0]} copies, with a write quorum of {min(answer)[1]}.")
     for name, omitted_index in {
         "reads-miss-writes": 0,
         "writes-miss-writes": 1,

@@ -46,7 +46,7 @@ while seconds is None:
             _DESTROY_AND_WAIT + "seconds, segment = seconds + 10, 10\n",
             (
                 'Store what `storage.repair_time("b1")` returns, unchanged. The paper\'s '
-                "10 s are for 10 GB on AWS's disks. Your own stopwatch would also count the time "
+                "10 s figure is for 10 GB on AWS's disks. Your own stopwatch would also count the time "
                 "between two polls."
             ),
         ),

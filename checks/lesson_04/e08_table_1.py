@@ -34,7 +34,7 @@ def _ratios_code(
     wrong={
         "upside-down": Wrong(
             _ratios_code(at_database="0.95 / 7.4"),
-            "That ratio is upside down. Divide the larger figure by the smaller one, so that the result is above 1.",
+            "That ratio is inverted. Divide the larger figure by the smaller one, so that the result is above 1.",
         ),
         "divided": Wrong(
             _ratios_code(at_a_node="7.4 / 0.95 / 6"),

@@ -23,7 +23,7 @@ def _price_code(dollars: str) -> str:
     "04.9",
     "Measure the billed storage",
     hints=[
-        "CloudWatch isn't the database: what you load shows up only in its next value.",
+        "CloudWatch lags behind the database: the new data shows up in the next data point.",
         "Wait in a loop: as long as `after` isn't well above `before`, sleep a little and call `used()` again. How "
         "many of the copies are billed? The prediction was about that.",
         "Fill in the rest:\n"
@@ -82,7 +82,7 @@ def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
     if before < MIN_VOLUME_MB:
         raise Mistake(
             "constant",
-            f"`before` is {before:g}, but even an empty cluster's volume has more than {MIN_VOLUME_MB} MB.",
+            f"`before` is {before:g}, but even an empty cluster's volume is larger than {MIN_VOLUME_MB} MB.",
             "The size that CloudWatch reported, in MB.",
         )
     writer = require_writer(require_cluster(region, CLUSTER))

@@ -123,12 +123,12 @@ def latest_outage_failover(region: RegionView) -> PrimaryChange | None:
 
 
 def require_outage_failover(region: RegionView) -> None:
-    """Raise Mistake `not-open` unless Ireland has taken over during an outage of Oregon."""
+    """Raise Mistake `not-open` unless Ireland has taken over during an Oregon outage."""
     require_global_cluster(region)
     if latest_outage_failover(region) is None:
         raise Mistake(
             "not-open",
-            "Ireland hasn't taken over during an outage of Oregon yet.",
+            "Ireland hasn't taken over during an Oregon outage yet.",
             "The failover of section 4.",
             "Do 10.4 first.",
         )

@@ -41,7 +41,7 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
     hints=[
         "Create three things, in this order: the global database, the cluster in Ireland, and its instance.",
         "The second call has three arguments. `GlobalClusterIdentifier` is what makes the new cluster a secondary.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         'rds["oregon"].create_global_cluster(\n'
         '    GlobalClusterIdentifier="tickets", SourceDBClusterIdentifier=...)\n'
         'rds["ireland"].create_db_cluster(\n'

@@ -36,7 +36,7 @@ def _page_code(*lines: str) -> str:
     hints=[
         "The application knows who has just bought a ticket, because `buy` was called for them.",
         "Have `buy` add the fan to a set. Then `my_seats` can choose which host to query.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "buyers = set()\n"
         "... in `buy`, before the sale: buyers.add(fan)\n"
         "... in `my_seats`: GLOBAL if ... else IRELAND_READER",
@@ -49,7 +49,7 @@ def _page_code(*lines: str) -> str:
         ),
         "everybody-waits": Wrong(
             _page_code("time.sleep(1.2)", _READ_FROM_IRELAND),
-            "That's the time of `buy` and `my_seats` together. Neither should wait for replication: the primary has "
+            "That's the combined time for `buy` and `my_seats`. Neither should wait for replication: the primary has "
             "the seat immediately, so read it there. If neither waits, run the cell again.",
         ),
         "everybody-crosses": Wrong(
@@ -108,7 +108,7 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
             raise Mistake(
                 "no-seat-number",
                 f"`buy` returned {str(bought)[:60]}.",
-                "The number of a seat that it has sold.",
+                "The number of the seat that was sold.",
             )
         if displayed is None:
             raise Mistake(

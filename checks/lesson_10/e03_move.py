@@ -38,7 +38,7 @@ _EXPECTED = "A switchover to `ireland`, and one back to `oregon`."
         "The two targets are `IRELAND_ARN` and `OREGON_ARN`.",
         "Look at the first plot. Which client found the new primary? In the second block, give the other one the "
         "same host.",
-        "Nearly all of the second block:\n"
+        "Most of the second block:\n"
         "with shop.keep_selling(bend=..., cork=GLOBAL):\n"
         '    rds["oregon"].switchover_global_cluster(\n'
         '        GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=...)',

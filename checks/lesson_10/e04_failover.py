@@ -43,7 +43,7 @@ try_to_sell(GLOBAL, "Niamh")
     hints=[
         "The error names one more argument. Its name tells you what a failover costs.",
         "Without `AllowDataLoss=True`, a failover is just a switchover [9.7]: it would wait for Oregon.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         'rds["ireland"].failover_global_cluster(\n'
         '    GlobalClusterIdentifier="tickets",\n'
         "    TargetDbClusterIdentifier=IRELAND_ARN,\n"
@@ -89,7 +89,7 @@ try_to_sell(GLOBAL, "Niamh")
     ),
 )
 def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that Ireland became the writer by a failover during an outage of Oregon, and has sold a seat."""
+    """Check that Ireland became the writer by a failover during an Oregon outage, and has sold a seat."""
     global_cluster = require_global_cluster(region)
     expected = "`ireland` is the primary of `tickets`, and Niamh has a seat."
     if "ireland" not in global_members(global_cluster):
@@ -115,7 +115,7 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
         first_step = "Switch back to Oregon, as in 10.3. Then run" if primary != "oregon" else "Run"
         raise Mistake(
             "no-outage",
-            f"`{primary}` is the primary, and Ireland has never taken over during an outage of Oregon.",
+            f"`{primary}` is the primary, and Ireland has never taken over during an Oregon outage.",
             expected,
             f"{first_step} the cell with `sell_until_outage`, which takes Oregon down.",
         )
@@ -142,7 +142,7 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
     reached_instances = count_connections(region, global_cluster["Endpoint"], since).keys()
     if not reached_instances & cluster_region(region, "ireland").instances("ireland"):
         seen += (
-            " But the lab has seen no connection reach Ireland through the global endpoint since then, and that's "
+            " But no connection has reached Ireland through the global endpoint since then, and that's "
             "the only endpoint that follows the primary. Use `GLOBAL` for your next sale."
         )
     return Passed(seen)

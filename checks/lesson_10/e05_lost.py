@@ -13,7 +13,7 @@ _READ_IRELAND_SALES = 'in_ireland = dict(lab.query(GLOBAL, "select seat, fan fro
     hints=[
         "The same seat can be in both dictionaries, with two different fans.",
         "Go through `receipts`, and keep each one whose fan isn't the one Ireland has for that seat.",
-        "Nearly all of it:\nlost = {seat: fan for seat, fan in receipts.items() if in_ireland.get(seat) ...}",
+        "Almost the whole answer:\nlost = {seat: fan for seat, fan in receipts.items() if in_ireland.get(seat) ...}",
     ],
     wrong={
         "by-seat": Wrong(
@@ -54,7 +54,7 @@ _READ_IRELAND_SALES = 'in_ireland = dict(lab.query(GLOBAL, "select seat, fan fro
         tempting="**a**. A commit is supposed to be durable. But these were only stored in Oregon.",
         ask="How many of your own customers' orders would one lost second cost?",
         question="The primary Region of a global database fails, and you fail over to Ireland. "
-        "30 fans have a receipt from this evening. Whose sales does Ireland have?",
+        "30 fans have a receipt from this evening. Which of those sales made it to Ireland?",
     ),
 )
 def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
@@ -79,7 +79,7 @@ def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
             "over to `oregon`, and go back to section 4.",
         )
     seen = f"`lost` has {len(lost)} seats: {format_seats(lost)}."
-    expected = "Every fan who has a receipt, but not that seat in Ireland's `sales`."
+    expected = "Every receipt that has no matching row in Ireland's `sales`."
     resold = {seat for seat, fan in actually_lost.items() if ireland_sales.get(seat, fan) != fan}
     if lost == actually_lost:
         return Passed(

@@ -59,7 +59,7 @@ oregon.wait_until_available()
         "taken.",
         "`on conflict (seat) do nothing` skips them. For the apologies, join `old_sales` and `sales` on the seat, and "
         "keep the rows whose fans differ.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         'lab.query(GLOBAL, "insert into sales select * from old_sales on conflict ...")\n'
         'lab.query(GLOBAL, """insert into sorry select seat, old.fan\n'
         '  from old_sales old join sales using (seat) where ...""")',
@@ -157,7 +157,7 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
         if current_sales[seat][0] in displaced_fans:
             raise build_mistake("other-seats", seen, "Each fan has the seat that's on their ticket.")
         if current_sales[seat][0] in (None, str(seat), old_sales[seat][1]):
-            raise build_mistake("other-columns", seen, "Seat, fan and code, just as before.")
+            raise build_mistake("other-columns", seen, "The original seat, fan and code.")
     if missing := old_sales.keys() - current_sales.keys():
         raise Mistake(
             "empty-seats",
@@ -173,7 +173,7 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
             "new-codes",
             f"{len(changed_codes)} tickets have a different code than the printed one: seats "
             f"{format_seats(changed_codes)}.",
-            "Seat, fan and code, just as before.",
+            "The original seat, fan and code.",
         )
     if wrong_letters := letters - resold.items():
         seat, fan = min(wrong_letters, key=str)

@@ -25,7 +25,7 @@ rds["oregon"].switchover_global_cluster(GlobalClusterIdentifier="tickets", Targe
         "For the price: which item on the list does a headless secondary not need? For the switchover: the error "
         "tells you what's missing.",
         "`headless` is storage plus replicated writes. A primary needs an instance, and Oregon has none.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "headless = 100 * 0.10 + 300 * ...\n"
         "full = headless + 730 * ...\n"
         "oregon.add_instance(...)\n"

@@ -43,7 +43,7 @@ friday.add_instance()
         "Any moment between loan 60 and Pat's mistake works. The source is `library`, and the new cluster is "
         "`library-friday`.",
         "A restored cluster has no instance, so it can't run queries. Add one with `friday.add_instance()`.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "moment = ... - timedelta(seconds=1)\n"
         "rds.restore_db_cluster_to_point_in_time(\n"
         '    DBClusterIdentifier="library-friday", SourceDBClusterIdentifier=..., RestoreToTime=moment)\n'
@@ -80,7 +80,7 @@ friday.add_instance()
         "Every restore creates a new cluster with its own endpoints [11.3]. The old one stays as it is.",
         tempting='**a**. "Restore" sounds like putting something back.',
         ask="What would happen to the 20 new loans, if it did?",
-        question="Kim made 60 loans, Pat deleted them by mistake, and Kim made 20 more. You restore the "
+        question="Kim recorded 60 loans, Pat deleted them by mistake, and Kim made 20 more. You restore the "
         "cluster `library` to the second before Pat's mistake. Where will the 60 loans be?",
     ),
 )

@@ -32,7 +32,7 @@ library.query("insert into loans select * from json_populate_recordset(null::loa
     hints=[
         "Loans 61 to 80 have to stay as they are. The restored cluster has everything that's missing.",
         "Read all three columns from `friday`, and insert each row into `library`.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         'for number, book, at in friday.query("select number, book, at from loans"):\n'
         '    library.query("insert into loans values (%s, %s, %s)", ...)',
     ],
@@ -67,11 +67,12 @@ library.query("insert into loans select * from json_populate_recordset(null::loa
     prediction=Prediction(
         "abc",
         "c",
-        "A restore contains everything up to its moment. Before Pat's mistake, the last 20 are missing. After it, "
+        "A restore contains everything up to the restore time. Before Pat's mistake, the last 20 are missing. "
+        "After it, "
         "the first 60 are.",
-        tempting="**b**. People expect a perfect moment in between.",
+        tempting="**b**. People expect some point in between to have both.",
         ask="Draw the timeline on the board, and have someone look for it.",
-        question="Kim made 60 loans, Pat deleted them by mistake, and Kim made 20 more. Which moment would you "
+        question="Kim recorded 60 loans, Pat deleted them by mistake, and Kim made 20 more. Which moment would you "
         "restore to, to have all 80 loans in one cluster?",
     ),
 )

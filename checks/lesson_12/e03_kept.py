@@ -25,7 +25,7 @@ _RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment")
     hints=[
         "A single call does both: it deletes the cluster, and says what to keep.",
         "`friday.delete(...)` passes its arguments on to `delete_db_cluster`. Which of the two keeps the data?",
-        "Nearly all of it: `friday.delete(FinalDBSnapshotIdentifier=...)`",
+        "Almost the whole answer: `friday.delete(FinalDBSnapshotIdentifier=...)`",
     ],
     wrong={
         "still-there": Wrong(

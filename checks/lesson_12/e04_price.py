@@ -14,7 +14,7 @@ NIGHTS, MONTHS = 365, 12
     hints=[
         "How many snapshots are there after a year, and what size is each one billed at?",
         "Snapshots × GB × dollars per GB-month. That's the price for one month, once they're all there.",
-        "Nearly all of it: `nightly = 365 * ... * 0.021`, and the same with 12.",
+        "Almost the whole answer: `nightly = 365 * ... * 0.021`, and the same with 12.",
     ],
     wrong={
         "increments": Wrong(
@@ -65,5 +65,5 @@ def check_snapshot_price(_region: RegionView, evidence: Evidence) -> Passed:
     if not (MONTHS - 1.5) * snapshot_cost < monthly < (MONTHS + 1.5) * snapshot_cost:
         raise Mistake("other-price", seen, expected, "`monthly` is 12 snapshots × GB × price.")
     return Passed(
-        f"{seen} Monthly snapshots cost a thirtieth as much, and give you a thirtieth as many moments to restore to."
+        f"{seen} Monthly snapshots cost a thirtieth as much, but give you far fewer restore points."
     )

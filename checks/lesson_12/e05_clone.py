@@ -35,7 +35,7 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
     hints=[
         "You create a clone with the same call as a restore. The order matters: clone, measure, update, measure.",
         "The update goes to the clone, with `clone.query(...)`, not to `library`.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "rds.restore_db_cluster_to_point_in_time(\n"
         '    DBClusterIdentifier="library-try", SourceDBClusterIdentifier="library",\n'
         "    RestoreType=..., UseLatestRestorableTime=True)\n"
@@ -88,7 +88,7 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
     prediction=Prediction(
         "abc",
         "a",
-        "Nothing is copied at first. A page is copied when one of the two changes it [11.8].",
+        "Nothing is copied at first. A page is copied when either cluster changes it [11.8].",
         tempting="**b**. A copy is usually as large as the original.",
         ask="What would you try out, if a copy of production cost next to nothing?",
         question="You clone the cluster of a library. What will CloudWatch report for the size of the clone's "

@@ -37,7 +37,7 @@ def _restore_snapshot_code(key_argument: str) -> str:
     hints=[
         "Three calls: a snapshot, a restore from it, and an instance. The key goes into one of them.",
         "The key belongs to the new cluster: `KmsKeyId=key` in `restore_db_cluster_from_snapshot`.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         'rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="library-move", DBClusterIdentifier=...)\n'
         'rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier="library-move")\n'
         "rds.restore_db_cluster_from_snapshot(\n"
@@ -70,8 +70,8 @@ def _restore_snapshot_code(key_argument: str) -> str:
         "You can't change or add a key in place. But you can restore a snapshot under another key [11.13].",
         tempting="**a**. There's a call to modify a cluster, so why not this?",
         ask="What has to happen to the old copies, if you change the key because it was compromised?",
-        question="The cluster `library` is encrypted with a key that AWS owns. How does it get a key that you "
-        "can disable?",
+        question="The cluster `library` is encrypted with a key that AWS owns. How do you switch it to a key that "
+        "you can disable?",
     ),
 )
 def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed:

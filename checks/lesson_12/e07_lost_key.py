@@ -23,7 +23,7 @@ _START_CLUSTER = (
         "Two calls to KMS, and one to RDS. Look at the status after each one.",
         'After `kms.disable_key`, wait with `moved.wait_for_status("inaccessible")`. To recover, enable the '
         "key, and then start the cluster.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "kms.disable_key(KeyId=key)\n"
         "... wait until it is inaccessible\n"
         "kms.enable_key(KeyId=key)\n"

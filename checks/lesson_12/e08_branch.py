@@ -31,7 +31,7 @@ def _create_branch_code(extra_arguments: str) -> str:
     hints=[
         "Two calls: one creates the branch, and the other waits for it.",
         "`TtlSeconds` is the branch's lifetime in seconds. Let Python multiply: days, hours, minutes, seconds.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         'rds.create_branch(BranchName="pr-7", SourceDBClusterIdentifier=..., TtlSeconds=3 * 24 * ...)\n'
         'rds.get_waiter("branch_available").wait(BranchName="pr-7", DBClusterIdentifier=...)',
     ],
@@ -56,7 +56,7 @@ def _create_branch_code(extra_arguments: str) -> str:
     prediction=Prediction(
         "abc",
         "b",
-        "After five minutes without work, a branch pauses. After 24 hours, it deletes itself, unless you choose "
+        "After five idle minutes, a branch pauses. After 24 hours, it deletes itself, unless you choose "
         "another time [17.2] [17.3].",
         tempting="**a**. It's what happens to most test databases.",
         ask="How many forgotten test databases does your company pay for?",

@@ -23,7 +23,7 @@ _DROP_TITLES = _branch_code("drop table if exists titles")
         "What does the error say about the title that it names?",
         "`titles` allows each title once, but `loans` has one row for each loan. Which keyword removes duplicates "
         "from a `select`?",
-        "Nearly all of it: `insert into titles select ... book from loans`",
+        "Almost the whole answer: `insert into titles select ... book from loans`",
     ],
     wrong={
         "on-the-original": Wrong(

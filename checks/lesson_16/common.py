@@ -32,7 +32,7 @@ ERROR_REPORT_SECONDS = 0.5
 """The time that a disconnected program needs to reconnect and record its error."""
 RETRY_ADVICE = "To start over, run the cell that starts the incident, and then your answer."
 PROGRAMS = (*PROGRAM_USERS, MIGRATION_PROGRAM)
-EXPECTED_CAUSE = "Two words: the wait event with the most load, and the program that causes it."
+EXPECTED_CAUSE = "Two strings: the wait event with the most load, and the program that causes it."
 
 START_INCIDENT_2_CODE = "pizzeria.start_incident(2, seed=16)\n"
 WITH_TRANSACTION_CODE = "with session.transaction():"
@@ -126,7 +126,7 @@ def verify_cause(region: RegionView, incident: ActiveIncident, evidence: Evidenc
     if not program:
         raise Mistake(
             "no-such-program",
-            f"{seen} That's neither one of the pizzeria's programs nor the pid of one.",
+            f"{seen} That isn't the name or pid of any of the pizzeria's programs.",
             f"One of these: {format_names(PROGRAMS)}.",
         )
     if program != incident.culprit:

@@ -149,7 +149,7 @@ def _require_takings_match_orders(region: RegionView) -> None:
         raise Mistake(
             "books",
             f"The total in `takings` is {total or 0:,.0f}, but the orders add up to {sold or 0:,.0f}.",
-            "The same amount, at all times.",
+            "The two totals always match.",
         )
 
 

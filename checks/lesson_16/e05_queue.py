@@ -98,7 +98,7 @@ def check_lock_queue_cleared(region: RegionView, evidence: Evidence) -> Passed:
         "select 1 from pg_attribute where attrelid = 'orders'::regclass and attname = 'gift' and not attisdropped",
     )
     if not has_column:
-        raise Mistake("no-column", "`orders` has no column `gift`.", "The column that the migration was for.")
+        raise Mistake("no-column", "`orders` has no column `gift`.", "The column that the migration adds.")
     ((longest,),) = query_writer(region, "select coalesce(max(seconds), 0)::float8 from queues")
     if longest > MAX_QUEUE_SECONDS:
         raise Mistake(

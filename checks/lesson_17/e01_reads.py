@@ -12,13 +12,13 @@ LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
     leaves="",
     hints=[
         "For each read, imagine that its result is one second old. Does anyone lose money?",
-        "A read that only displays something can lag. A read that decides something can't.",
+        "A display-only read can be stale. A read that a write depends on can't.",
         "There are two: one decides whether to accept a bid, and the other decides who has to pay.",
     ],
     wrong={
         "too-many": Wrong(
             'from_writer = "b d e"\n',
-            "Not all of these decide something. If a read only displays something, a little lag "
+            "Not all of these drive a decision. If a read only displays something, a little lag "
             "doesn't matter, so it can go to a reader.",
         ),
         "too-old": Wrong(
@@ -29,7 +29,7 @@ LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
         ),
         "other-way-round": Wrong(
             'from_writer = "a c d"\n',
-            "Each of those can go to a reader. Which reads decide something?",
+            "Each of those can go to a reader. Which reads drive a decision?",
         ),
     },
     variables=("from_writer",),
@@ -58,9 +58,9 @@ def check_reads_from_writer(_region: RegionView, evidence: Evidence) -> Passed:
         )
     seen = f"From the writer: {', '.join(sorted(letters))}."
     if not letters & WRITER_READS:
-        raise Mistake("other-way-round", seen, "The reads that decide something.")
+        raise Mistake("other-way-round", seen, "The reads that drive a decision.")
     if letters - WRITER_READS:
-        raise Mistake("too-many", seen, "Only the reads that decide something.")
+        raise Mistake("too-many", seen, "Only the reads that drive a decision.")
     if letters != WRITER_READS:
-        raise Mistake("too-old", seen, "All reads that decide something.")
+        raise Mistake("too-old", seen, "All reads that drive a decision.")
     return Passed(f"{seen} The others only display something, so a little lag doesn't matter.")

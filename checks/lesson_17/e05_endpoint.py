@@ -101,10 +101,10 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
     if report.on_writer and (not is_reader_type or report.on_writer == report.answered):
         raise Mistake(
             "the-writer-too",
-            f"The writer answered {report.on_writer} of {report.visitors} visitors.",
-            "Only a reader answers visitors.",
+            f"The writer served {report.on_writer} of {report.visitors} visitors.",
+            "Only readers serve visitors.",
             'Delete this endpoint, and create one with `EndpointType="READER"` that excludes only `hammer-3`.',
         )
     return Passed(
-        f"{report.answered} visitors were kept away from `{REPORT_READER}`, and nobody had to wait."
+        f"{report.answered} visitors were routed away from `{REPORT_READER}`, and nobody had to wait."
     )

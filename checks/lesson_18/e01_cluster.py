@@ -74,7 +74,7 @@ def check_mysql_cluster(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "other-password",
             "`teacher` can't log in with the password `chalk-dust-18`.",
-            "That password: the lesson's cells use it.",
+            "The password that the lesson's cells use.",
             RETRY_ADVICE,
         )
     return Passed(

@@ -36,7 +36,7 @@ _LOAD_ALL = _load_dump("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
         "again. When there are no more errors, query the view.",
         "The lines with `SQL_LOG_BIN` and `GTID_PURGED` need privileges that the master user doesn't have. A view "
         "runs as its definer. Without a `DEFINER`, that's the user who creates it.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "grep -v -e SQL_LOG_BIN -e ... -e ... school.sql |\n"
         '  mysql -h "$WRITER" -u teacher school',
     ],
@@ -76,8 +76,8 @@ _LOAD_ALL = _load_dump("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
     prediction=Prediction(
         "abc",
         "c",
-        "Line 4 turns off the binlog for the session, and line 5 sets a global variable. The master user is allowed to "
-        "do neither [12.22], and `mysql` stops at the first error.",
+        "Line 4 turns off the binlog for the session, and line 5 sets a global variable. The master user can't do "
+        "either [12.22], and `mysql` stops at the first error.",
         tempting="**b**. Definers are the best-known problem.",
         ask="Which of your own scripts assume that they run as root?",
         question="You feed a dump to Aurora MySQL as the master user. It begins with `SET @@SESSION.SQL_LOG_BIN=0`, "

@@ -34,7 +34,7 @@ def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLU
         "You add a reader the same way as the writer. Every instance after the first is a reader.",
         "In the command from 18.1, change the instance's identifier and its AZ. In SQL, you select a variable like "
         "a column, without `from`.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "aws rds create-db-instance --db-instance-identifier school-b ... --availability-zone us-west-2b\n"
         'query="select @@aurora_server_id, ..."',
     ],
@@ -80,7 +80,7 @@ def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLU
         "Aurora's readers don't use the binlog at all [12.3].",
         tempting="**b**. In MySQL, there's no replication without it.",
         ask="A big `UPDATE` takes ten minutes on the source. How long does it take on a MySQL replica, and here?",
-        question="The binlog of an Aurora MySQL cluster is off. You ask for a reader. What happens?",
+        question="The binlog of an Aurora MySQL cluster is off. You add a reader. What happens?",
     ),
 )
 def check_mysql_reader(region: RegionView, evidence: Evidence) -> Passed:

@@ -38,7 +38,7 @@ scenario.run_exam_with_failover(submit)
         ),
         "A reader rejects a write with its own error number, and the connection stays open. Treat that error like a "
         "lost connection.",
-        "Nearly all of it:\nif error.args[0] in (2006, 2013, ...):\n    session.connect()\nraise",
+        "Almost the whole answer:\nif error.args[0] in (2006, 2013, ...):\n    session.connect()\nraise",
     ],
     wrong={
         "stays-on-a-reader": Wrong(

@@ -31,9 +31,9 @@ def _backtrack_code(target_time: str) -> str:
     "Rewind the cluster",
     needs=("18.1", "18.2"),
     hints=[
-        "The cell above the prediction printed three times. You want a moment between the first two.",
+        "The cell above the prediction printed three timestamps. You want a moment between the first two.",
         "Grade 9 was entered two seconds before the `delete`, so go back only one second.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "aws rds backtrack-db-cluster --db-cluster-identifier school --backtrack-to $((DELETED_AT - ...))",
     ],
     wrong={
@@ -62,7 +62,7 @@ def _backtrack_code(target_time: str) -> str:
         "didn't exist yet.",
         tempting="**a**. That's what undo means everywhere else.",
         ask="Which of your databases could you rewind in the middle of the day?",
-        question="Somebody deletes grades 1 to 9, of which the last dump has 1 to 8. Then grade 10 is entered. You "
+        question="Somebody deletes grades 1 to 9. The last dump only has 1 to 8. Then grade 10 is entered. You "
         "backtrack the cluster to just before the `delete`. Which grades does it have?",
     ),
 )

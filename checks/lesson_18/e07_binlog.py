@@ -25,8 +25,8 @@ def _set_retention(hours: int) -> str:
     needs=("18.1", "18.2", "18.3"),
     hints=[
         "The first step is one line of SQL. The rest is 18.3 again, except that the cluster already has your group.",
-        "Call the procedure before the reboot, while the writer is still available. Three days are 72 hours.",
-        "Nearly all of it:\n"
+        "Call the procedure before the reboot, while the writer is still available. Three days is 72 hours.",
+        "Almost the whole answer:\n"
         'mysql -h "$WRITER" -u teacher -e "call mysql.rds_set_configuration(...)"\n'
         "aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name school-settings \\\n"
         "  --parameters ParameterName=...,ParameterValue=...,ApplyMethod=pending-reboot\n"
