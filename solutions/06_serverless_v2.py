@@ -21,8 +21,8 @@
 # %% [markdown] picture="06_the_curve.png"
 # ## Pay for the capacity that you use
 #
-# ![Capacity over a day: zero while paused, rising quickly under load, falling in steps, and never above the maximum. The
-# area under the curve is billed](attachment:06_the_curve.png)
+# ![Capacity over a day: zero while paused, rising quickly under load, falling in steps, and never above the maximum.
+# The area under the curve is billed](attachment:06_the_curve.png)
 #
 # A ferry company sells most of its tickets just before each departure. A **provisioned** instance has the same size all
 # day. A **serverless** instance grows and shrinks with its load. Its capacity is measured in **ACUs** (Aurora capacity
@@ -121,8 +121,8 @@ ferry.wait_until_available()
 lab.check("06.1")
 
 # %% [markdown]
-# An instance is serverless if its class is `db.serverless`. Don't use `EngineMode="serverless"`: that was Serverless v1,
-# which AWS has retired [5.1] [5.23].
+# An instance is serverless if its class is `db.serverless`. Don't use `EngineMode="serverless"`: that was Serverless
+# v1, which AWS has retired [5.1] [5.23].
 
 # %%
 # The first line does nothing if you've solved 06.1.
@@ -140,8 +140,8 @@ lab.map()
 # %% [markdown]
 # ## 2 · Scaling under load
 #
-# CloudWatch, AWS's monitoring service, records an instance's ACUs in the metric `ServerlessDatabaseCapacity` [5.21]. This
-# function reads a metric.
+# CloudWatch, AWS's monitoring service, records an instance's ACUs in the metric `ServerlessDatabaseCapacity` [5.21].
+# This function reads a metric.
 
 
 # %%
@@ -160,8 +160,8 @@ def metric_values(instance, metric, since):
 
 
 # %% [markdown]
-# **Predict.** The instance is at its minimum of 0.5 ACUs. A load arrives that needs several times as much. When does the
-# instance scale up?
+# **Predict.** The instance is at its minimum of 0.5 ACUs. Then the load spikes to several times that capacity. When
+# does the instance scale up?
 #
 # - **a** within a second, while the queries are running
 # - **b** over several minutes, in steps of 0.5 ACUs
@@ -248,8 +248,9 @@ lab.reveal("06.3")
 # %% [markdown]
 # ### 06.3 Allow 4,500 connections
 #
-# A new application needs up to 4,500 connections. Set the cheapest range that allows them: the smallest suitable maximum
-# from the table, and the smallest minimum that works with it. Look at `max_connections` before and after you reboot.
+# A new application needs up to 4,500 connections. Set the cheapest range that allows them: the smallest suitable
+# maximum from the table, and the smallest minimum that works with it. Look at `max_connections` before and after you
+# reboot.
 
 # %% exercise="06.3"
 ### BEGIN SOLUTION
@@ -286,8 +287,8 @@ ferry.wait_until_available()
 # A reader's **promotion tier** is its priority in a failover: the lowest tier takes over first. The API's default is
 # tier 1 [4.11].
 #
-# **Predict.** The reader `ferry-2` is in tier 1, and `ferry-3` is in tier 15. Only the writer, `ferry-1`, gets any load.
-# Which instances scale up?
+# **Predict.** The reader `ferry-2` is in tier 1, and `ferry-3` is in tier 15. Only the writer, `ferry-1`, gets any
+# load. Which instances scale up?
 #
 # - **a** only `ferry-1`
 # - **b** all three
@@ -322,7 +323,9 @@ app.wait_for_min_capacity()
 peaks = {}
 ### BEGIN SOLUTION
 rds.modify_db_instance(
-    DBInstanceIdentifier="ferry-3", PromotionTier=15, ApplyImmediately=True
+    DBInstanceIdentifier="ferry-3",
+    PromotionTier=15,
+    ApplyImmediately=True,
 )
 ferry.wait_until_available()
 began = app.run_load()
@@ -338,8 +341,8 @@ lab.check("06.4")
 
 # %% [markdown]
 # A reader in tier 0 or 1 must be ready to take over, so it's always at least as large as the writer [5.8]. With the
-# default tier, an idle reader therefore costs as much as the writer [5.9]. A reader in tiers 2 to 15 scales with its own
-# load. That's cheaper, but it has to scale up after a failover.
+# default tier, an idle reader therefore costs as much as the writer [5.9]. A reader in tiers 2 to 15 scales with its
+# own load. That's cheaper, but it has to scale up after a failover.
 
 # %% [markdown] tags=["instructor"]
 # **06.4.** Ask who would put all readers in tier 15. After a failover, the new writer would start small. On platform
@@ -348,8 +351,8 @@ lab.check("06.4")
 # %% [markdown]
 # ## 5 · Pause and resume
 #
-# With a minimum of 0, an instance pauses after 300 seconds without connections, by default [5.14]. While it's paused, you
-# pay only for storage and backups [5.16].
+# With a minimum of 0, an instance pauses after 300 seconds without connections, by default [5.14]. While it's paused,
+# you pay only for storage and backups [5.16].
 #
 # **Predict.** The cluster is paused. A client tries to log in with a **wrong password**. What happens?
 #
@@ -401,7 +404,8 @@ rds.modify_db_cluster(
 )
 app.wait_until_paused()
 rds.create_db_cluster_snapshot(
-    DBClusterIdentifier="ferry", DBClusterSnapshotIdentifier="night"
+    DBClusterIdentifier="ferry",
+    DBClusterSnapshotIdentifier="night",
 )
 login_result = try_login("wrong")
 ferry.wait_until_available()
@@ -412,8 +416,8 @@ app.print_pause_events()
 lab.check("06.5")
 
 # %% [markdown]
-# A snapshot doesn't resume an instance. Any connection attempt does, because only a running instance can check a password
-# [5.17]. So a frequent health check keeps a cluster from pausing.
+# A snapshot doesn't resume an instance. Any connection attempt does, because only a running instance can check a
+# password [5.17]. So a frequent health check keeps a cluster from pausing.
 #
 # The writer and the tier 1 reader pause and resume together. A reader in tiers 2 to 15, like `ferry-3`, can stay paused
 # [5.19].
@@ -509,8 +513,8 @@ lab.predict("06.7", choice)
 #    app.print_pause_events("ferry-1")
 #    ```
 #
-# 2. `timeout`: which of 5, 10, 20 and 60 seconds is the shortest timeout that lets the **first** attempt succeed on AWS,
-#    after an idle weekend?
+# 2. `timeout`: which of 5, 10, 20 and 60 seconds is the shortest timeout that lets the **first** attempt succeed on
+#    AWS, after an idle weekend?
 
 # %% exercise="06.7"
 timeout = ...
@@ -526,8 +530,8 @@ timeout = 60
 lab.check("06.7")
 
 # %% [markdown]
-# The instance resumes even if the client has given up, so a later attempt succeeds. Give your clients a long timeout and
-# a retry [5.15]. In psycopg, that's `psycopg.connect(..., connect_timeout=60)`.
+# The instance resumes even if the client has given up, so a later attempt succeeds. Give your clients a long timeout
+# and a retry [5.15]. In psycopg, that's `psycopg.connect(..., connect_timeout=60)`.
 #
 # ## 8 · The cost
 #
@@ -560,7 +564,7 @@ hours = app.plot_days(DAYS)  # the ACU-hours of each workload
 hours
 
 # %% [markdown]
-# ### 06.8 Find where serverless is cheaper
+# ### 06.8 Find out when serverless is cheaper
 #
 # `cheaper`: a list with the names of the workloads that cost less per day on serverless than on a `db.r6g.large`. Guess
 # from the plots first, and then calculate.
@@ -577,8 +581,8 @@ lab.check("06.8")
 
 # %% [markdown]
 # For the same memory, serverless costs 3.7 times as much as a `db.r6g.large`. So it's cheaper only if its **average**
-# capacity is below 27% of that instance's size, or 2.2 of 8 ACUs [5.24]. Even an idle instance at 0.5 ACUs costs \$43.80
-# a month (2026-07) [8.58].
+# capacity is below 27% of that instance's size, or 2.2 of 8 ACUs [5.24]. Even an idle instance at 0.5 ACUs costs
+# \$43.80 a month (2026-07) [8.58].
 #
 # Here's the bill for your cluster so far, with hours counted on the lab's clock.
 
@@ -663,5 +667,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# Suppose that your load outgrows the maximum, and nearly all of it is **reads**. More readers would help. Who adds them,
-# how quickly, and what happens to open connections? That's lesson 07.
+# Suppose that your load outgrows the maximum, and nearly all of it is **reads**. More readers would help. Who adds
+# them, how quickly, and what happens to open connections? That's lesson 07.

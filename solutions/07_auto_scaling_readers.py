@@ -139,7 +139,7 @@ scaling.put_scaling_policy(
     TargetTrackingScalingPolicyConfiguration={
         "TargetValue": 2,
         "PredefinedMetricSpecification": {
-            "PredefinedMetricType": "RDSReaderAverageDatabaseConnections"
+            "PredefinedMetricType": "RDSReaderAverageDatabaseConnections",
         },
     },
 )
@@ -229,7 +229,7 @@ lab.predict("07.3", choice)
 
 # %%
 instances = rds.describe_db_instances(
-    Filters=[{"Name": "db-cluster-id", "Values": ["rail"]}]
+    Filters=[{"Name": "db-cluster-id", "Values": ["rail"]}],
 )["DBInstances"]
 for instance in instances:
     print(instance["DBInstanceIdentifier"])
@@ -349,6 +349,7 @@ lab.reveal("07.5")
 #
 # The cell after your answer calls `renew()` until every reader has a connection.
 
+
 # %% exercise="07.5"
 def renew(): ...
 
@@ -425,7 +426,7 @@ scaling.put_scaling_policy(
     TargetTrackingScalingPolicyConfiguration={
         "TargetValue": 2,
         "PredefinedMetricSpecification": {
-            "PredefinedMetricType": "RDSReaderAverageDatabaseConnections"
+            "PredefinedMetricType": "RDSReaderAverageDatabaseConnections",
         },
         "ScaleOutCooldown": 36000,
     },
@@ -511,7 +512,9 @@ lab.predict("07.7", choice)
 
 # %% exercise="07.7"
 activities = scaling.describe_scaling_activities(
-    ServiceNamespace="rds", ResourceId="cluster:rail", IncludeNotScaledActivities=True
+    ServiceNamespace="rds",
+    ResourceId="cluster:rail",
+    IncludeNotScaledActivities=True,
 )["ScalingActivities"]
 not_scaled = [activity for activity in activities if "NotScaledReasons" in activity]
 print(not_scaled[0]["NotScaledReasons"])
@@ -581,7 +584,7 @@ suspended_state = {"DynamicScalingOutSuspended": True}
 tracking = {
     "TargetValue": 0.6,
     "PredefinedMetricSpecification": {
-        "PredefinedMetricType": "RDSReaderAverageCPUUtilization"
+        "PredefinedMetricType": "RDSReaderAverageCPUUtilization",
     },
     "DisableScaleIn": True,
 }

@@ -60,8 +60,8 @@ parcels.add_instance("parcels-2", size="db.r6g.large")
 # | I/O, Standard | 0.20 | **million** | [8.4] |
 # | storage, I/O-Optimized | 0.225 | GB-month | [8.2] |
 #
-# Standard and I/O-Optimized are the two **storage types**. You'll use Standard until part 7. A GB-month is one GB stored
-# for one month, and a month has 730 hours.
+# Standard and I/O-Optimized are the two **storage types**. You'll use Standard until part 7. A GB-month is one GB
+# stored for one month, and a month has 730 hours.
 
 # %%
 MONTH = 730  # hours
@@ -114,8 +114,8 @@ lab.check("09.1")
 # An Aurora instance never writes data pages to storage. It sends only its **log**, the record of each change. You pay
 # for these log writes in units of **4 KB** [8.31].
 #
-# `meter.execute(...)` runs SQL on the writer, and returns the I/Os that it caused. The next cell also prepares two lists
-# of 300 inserts, one for each barcode scan.
+# `meter.execute(...)` runs SQL on the writer, and returns the I/Os that it caused. The next cell also prepares two
+# lists of 300 inserts, one for each barcode scan.
 
 # %%
 print(meter.execute("create table if not exists scan (way text, parcel integer)"))
@@ -161,8 +161,8 @@ print("single:", single, "batch:", batch, "dollars per month:", month)
 lab.check("09.2")
 
 # %% [markdown]
-# Even a 60-byte commit costs a full 4 KB unit. Rows in one transaction share units. On a busy system, concurrent commits
-# can share them, too [8.31].
+# Even a 60-byte commit costs a full 4 KB unit. Rows in one transaction share units. On a busy system, concurrent
+# commits can share them, too [8.31].
 
 # %% [markdown] tags=["instructor"]
 # **09.2.** Ask for the drawback of batching: after a crash, the whole batch has to be repeated.
@@ -196,7 +196,7 @@ lab.predict("09.3", choice)
 
 # %%
 LOOKUP = "select id from parcel where address = 'Lane 17'"
-for attempt in range(3):
+for _ in range(3):
     print(meter.execute(LOOKUP))
 lab.reveal("09.3")
 
@@ -228,8 +228,8 @@ lab.check("09.3")
 # That was one missing index on a 23 MB table. One real team paid \$5,104 a month for I/O alone (2026-07) [8.50].
 #
 # To see your billed I/Os on AWS, look at the cluster's metrics `VolumeReadIOPs` and `VolumeWriteIOPs` in CloudWatch,
-# AWS's monitoring service. Each value is the total for 5 minutes. The instance metric `ReadIOPS` is **not** what you pay
-# for [8.33].
+# AWS's monitoring service. Each value is the total for 5 minutes. The instance metric `ReadIOPS` is **not** what you
+# pay for [8.33].
 #
 # ## 4 · An unused index
 #
@@ -271,8 +271,10 @@ lab.predict("09.4", choice)
 # 4. Measure again, and store the result in `without_index`.
 
 # %% exercise="09.4"
-print(parcels.query("""select indexrelname, idx_scan from pg_stat_user_indexes
-                       where relname = 'parcel'"""))
+print(
+    parcels.query("""select indexrelname, idx_scan from pg_stat_user_indexes
+                       where relname = 'parcel'"""),
+)
 with_index = ...
 without_index = ...
 ### BEGIN SOLUTION
@@ -291,7 +293,8 @@ lab.check("09.4")
 #
 # ## 5 · Storage
 #
-# **Predict.** Nine out of ten parcels have been delivered, so you delete their rows. When does the storage bill go down?
+# **Predict.** Nine out of ten parcels have been delivered, so you delete their rows. When does the storage bill go
+# down?
 #
 # - **a** soon after the `DELETE`
 # - **b** never, because Aurora's storage only grows
@@ -344,8 +347,8 @@ lab.check("09.5")
 #
 # ## 6 · Your bill
 #
-# The next cell shows your cluster's usage so far. Instances are in hours, `volume` is in GB-months, and I/Os are counted
-# individually.
+# The next cell shows your cluster's usage so far. Instances are in hours, `volume` is in GB-months, and I/Os are
+# counted individually.
 
 # %%
 used = meter.usage()
@@ -419,8 +422,8 @@ lab.predict("09.7", choice)
 # %% [markdown]
 # ### 09.7 Calculate the break-even point
 #
-# The next cell describes three clusters, with prices from 2026-07 [8.16] [8.19]. The third is serverless, as in lesson 06
-# [8.3].
+# The next cell describes three clusters, with prices from 2026-07 [8.16] [8.19]. The third is serverless, as in lesson
+# 06 [8.3].
 #
 # Both functions in the answer cell use the rule of thumb. Replace it with the exact calculation:
 #
@@ -529,8 +532,8 @@ lab.check("09.8")
 #   for **Extended Support**.
 # - **Team C** has a serverless writer that averages 6 ACUs, and two idle serverless readers in the default promotion
 #   tier. The minimum is 0.5 ACUs.
-# - **Team D** runs its application and its writer in different Availability Zones (AZs). Each month, 5,000 GB travel in
-#   each direction.
+# - **Team D** runs its application and its writer in different Availability Zones (AZs). They transfer 5,000 GB a month
+#   in each direction.
 
 # %% [markdown]
 # **Predict.** How many ACUs does each of team C's readers use?
@@ -609,7 +612,7 @@ price_plan(WORKLOAD + SERVERLESS + STANDARD)
 #
 # 1. `plan`: the cheapest of the four combinations.
 # 2. `storage_saving`: how many dollars it saves per month, compared with the other storage type.
-# 3. `instance_saving`: how many it saves compared with the other kind of instances.
+# 3. `instance_saving`: how much it saves compared with the other capacity type (provisioned or serverless).
 
 # %% exercise="09.10"
 plan = ...

@@ -24,8 +24,8 @@
 # ![Requirements lead to four steps: design, build, test, and check the bill. An arrow leads from the bill back to the
 # design](attachment:13_one_job.png)
 #
-# First, you choose a database for each of five customers. Then you do a whole project for a sixth, from its requirements
-# to an outage test.
+# First, you choose a database for each of five customers. Then you do a whole project for a sixth, from its
+# requirements to an outage test.
 #
 # The first cell sets the database login for that project.
 
@@ -54,9 +54,9 @@ bikes = lab.cluster("bikes")
 # %% [markdown]
 # ## 1 · Aurora MySQL
 #
-# Aurora has two engines, `aurora-postgresql` and `aurora-mysql` [1.20]. Choose the one that your application was written
-# for. Both have a shared volume, endpoints, readers, failover, Serverless v2 and Global Database [5.2] [12.10]. Lesson 18
-# is about Aurora MySQL.
+# Aurora has two engines, `aurora-postgresql` and `aurora-mysql` [1.20]. Choose the one that your application was
+# written for. Both have a shared volume, endpoints, readers, failover, Serverless v2 and Global Database [5.2] [12.10].
+# Lesson 18 is about Aurora MySQL.
 #
 # A MySQL application can also use RDS for MySQL, which is plain MySQL on an instance with its own disk [4.6].
 
@@ -72,8 +72,8 @@ bikes = lab.cluster("bikes")
 
 # %% [markdown]
 # Backtrack is much faster than a restore [12.17], but it rewinds the whole cluster, including the changes that you want
-# to keep [12.11]. Parallel query bypasses the page cache, so it can increase your I/O costs [12.2]. Aurora MySQL supports
-# only the InnoDB storage engine, so convert any MyISAM tables first [12.12].
+# to keep [12.11]. Parallel query bypasses the page cache, so it can increase your I/O costs [12.2]. Aurora MySQL
+# supports only the InnoDB storage engine, so convert any MyISAM tables first [12.12].
 #
 # ## 2 · Compare the options
 #
@@ -105,7 +105,7 @@ choice = "b"
 lab.predict("13.1", choice)
 
 # %% [markdown]
-# A colleague keeps a table that lists, for each requirement, the candidates that meet it. These five lines are correct:
+# A colleague keeps a table that lists, for each requirement, the candidates that meet it. These five rows are correct:
 
 # %%
 CORRECT_LINES = {
@@ -123,8 +123,8 @@ lab.reveal("13.1")
 # The four lines in the answer cell are wrong or outdated. Add or remove candidates to match these facts:
 #
 # - DSQL has had foreign keys since August 2026 [10.20].
-# - Aurora can pause with either engine [5.2], but not as a Global Database [5.18]. For an idle DSQL cluster, you pay only
-#   for storage [10.34].
+# - Aurora can pause with either engine [5.2], but not as a Global Database [5.18]. For an idle DSQL cluster, you pay
+#   only for storage [10.34].
 # - Only Aurora MySQL has Backtrack [11.10], and not as a Global Database [9.14].
 # - Both engines support Global Database [12.10].
 
@@ -193,8 +193,8 @@ lab.reveal("13.2")
 # %% [markdown]
 # ### 13.2 Find the deciding requirement
 #
-# For each customer, exactly **one** of the three requirements decides: without it, the choice would change. Find it by
-# reasoning, or by calling `choose` with two requirements at a time.
+# For each customer, exactly **one** of the three requirements is the deciding factor: without it, the choice would
+# change. Find it by reasoning, or by calling `choose` with two requirements at a time.
 
 # %% exercise="13.2"
 decides = {"choir": ..., "shop": ..., "school": ..., "radio": ..., "auction": ...}
@@ -211,18 +211,18 @@ decides
 lab.check("13.2")
 
 # %% [markdown]
-# Always ask whether the deciding requirement is really needed. The radio station pays for a second Region because of it.
-# And if the shop also wanted a readable standby, it would get Aurora MySQL.
+# Always ask whether the deciding requirement is really needed. The radio station pays for a second Region because of
+# it. And if the shop also wanted a readable standby, it would get Aurora MySQL.
 
 # %% [markdown] tags=["instructor"]
-# **13.2.** Let them discuss it before they write code. Ask which requirement decided their last project, and who asked
-# for it.
+# **13.2.** Let them discuss it before they write code. Ask which requirement drove the choice in their last project,
+# and who asked for it.
 
 # %% [markdown]
 # ## 4 · Design and build a cluster
 #
-# The sixth customer rents out 800 bikes, and has chosen Aurora PostgreSQL. Each bike sends a report every 20 seconds, and
-# rentals are billed from these reports.
+# The sixth customer rents out 800 bikes, and has chosen Aurora PostgreSQL. Each bike sends a report every 20 seconds,
+# and rentals are billed from these reports.
 #
 # | subject | requirement |
 # |---|---|
@@ -251,8 +251,8 @@ lab.predict("13.3", choice)
 # %% [markdown]
 # ### 13.3 Design the cluster
 #
-# A **plan** describes a cluster in the configuration format TOML, so that the lab can price it. This one already has the
-# data and the load, assuming one log write per report. Change the rest to meet all the requirements.
+# A **plan** describes a cluster in the configuration format TOML, so that the lab can price it. This one already has
+# the data and the load, assuming one log write per report. Change the rest to meet all the requirements.
 
 # %% exercise="13.3"
 plan = """
@@ -313,11 +313,11 @@ lab.check("13.4")
 # %% [markdown]
 # ## 5 · Test an outage
 #
-# `fleet` simulates the bikes. For each report, it calls the application's function `report(number)`, which inserts a row
-# into the table `report`. The report's number is the primary key.
+# `fleet` simulates the bikes. For each report, it calls the application's function `report(number)`, which inserts a
+# row into the table `report`. The report's number is the primary key.
 #
-# Like a real mobile network, `fleet` delivers **every tenth report twice**. If the function raises an error, that report
-# is not sent again.
+# Like a real mobile network, `fleet` delivers **every tenth report twice**. If the function raises an error, that
+# report is not sent again.
 
 # %%
 WRITER = bikes.describe()["Endpoint"]
@@ -373,14 +373,14 @@ lab.check("13.5")
 
 # %% [markdown]
 # Aurora kept every **committed** report, even in the first run. But only the client can retry a report that failed.
-# Retrying is safe, because the report's number is an idempotency key, as in lesson 08. In production, limit the retries,
-# and add a growing, random delay between them.
+# Retrying is safe, because the report's number is an idempotency key, as in lesson 08. In production, limit the
+# retries, and use exponential backoff with jitter.
 #
 # Two optional exercises follow. If you're out of time, skip to **Clean up**.
 
 # %% [markdown] tags=["instructor"]
-# **13.5.** A retry without `on conflict` gets stuck at report 3, the first one that is sent twice. Let them find that in
-# the plot. Ask what happens to a new writer if 800 bikes retry at the same moment.
+# **13.5.** A retry without `on conflict` gets stuck at report 3, the first one that is sent twice. Let them find that
+# in the plot. Ask what happens to a new writer if 800 bikes retry at the same moment.
 
 # %% [markdown]
 # ## 6 · If you have time: undo a mistake
@@ -392,7 +392,8 @@ fleet.delete_by_mistake(report)
 bikes.query("select bike, count(*) from report group by 1 order by 1")
 
 # %% [markdown]
-# **Predict.** On Aurora MySQL, you could use Backtrack. What would happen to the reports that arrived after the mistake?
+# **Predict.** On Aurora MySQL, you could use Backtrack. What would happen to the reports that arrived after the
+# mistake?
 #
 # - **a** they would stay, because only the `delete` is undone
 # - **b** they would be lost
@@ -436,8 +437,8 @@ bikes.query("select bike, count(*) from report group by 1 order by 1")
 lab.check("13.6")
 
 # %% [markdown] tags=["instructor"]
-# **13.6.** Unlike in lesson 12, some old rows are still there, so copying everything fails with a duplicate key. Ask who
-# would have emptied the table first.
+# **13.6.** Unlike in lesson 12, some old rows are still there, so copying everything fails with a duplicate key. Ask
+# who would have emptied the table first.
 
 # %% [markdown]
 # ## 7 · If you have time: check the bill
@@ -493,7 +494,7 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - Choose the simplest database that meets the requirements, and question the one that decides.
+# - Choose the simplest database that meets the requirements, and challenge the deciding requirement.
 # - Features change, so check how old a comparison is [10.20].
 # - Price a design before you build it, and then measure your assumptions.
 # - Ask for a reader in another AZ, and for longer backup retention. Neither is the default [11.1].
@@ -519,7 +520,7 @@ lab.progress()
 # aws rds describe-db-clusters --db-cluster-identifier bikes \
 #   --query 'DBClusters[0].[EarliestRestorableTime,LatestRestorableTime]'
 #
-# # Test a failover while your application is running. This causes a short downtime.
+# # Test a failover while your application is running. This causes a brief outage.
 # aws rds failover-db-cluster --db-cluster-identifier bikes
 # aws rds describe-events --source-type db-cluster --source-identifier bikes
 # ```
@@ -533,7 +534,7 @@ lab.progress()
 # <!-- held by test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not, test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | a restore while the original stays in use | backups in a folder | backups in S3 [11.1] |
 # <!-- held by test_point_in_time_restore_recovers_dropped_table | test_retention_prunes_old_base_backup_its_wal_and_stale_files -->
-# | the log writes of your reports | 4 KB units, counted over the whole log | counted per write [8.31] |
+# | the log writes caused by your reports | 4 KB units, counted over the whole log | counted per write [8.31] |
 # <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_billed_write_ios_are_between_lower_bound_and_exact_count -->
 # | | an instance class is only a name and a price | servers of that size |
 # <!-- held by | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
@@ -543,5 +544,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# Your `report` function opens a new connection for every report. What happens when thousands of clients do that at once,
-# and what changes if they share a connection pool? That's lesson 14.
+# Your `report` function opens a new connection for every report. What happens when thousands of clients do that at
+# once, and what changes if they share a connection pool? That's lesson 14.

@@ -173,5 +173,8 @@ def reject_curve_point(variable: str, value: Any) -> None:
     """Raise Mistake if the value is a list of values or a (time, ACUs) point, instead of one number."""
     if isinstance(value, list | tuple) and len(value) > 1:
         raise Mistake(
-            "a-point", f"`{variable}` is {str(value)[:100]}.", "One number of ACUs.", CURVE_POINT_EXPLANATION
+            "a-point",
+            f"`{variable}` is {str(value)[:100]}.",
+            "A single number, in ACUs.",
+            CURVE_POINT_EXPLANATION,
         )

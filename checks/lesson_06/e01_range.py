@@ -29,7 +29,7 @@ def _create_code(minimum: float, maximum: float) -> str:
         ),
         "gib-for-acus": Wrong(
             _create_code(0.5, 32),
-            "The range is in ACUs of about 2 GiB each, so 32 ACUs are 64 GiB." + _RETRY_ADVICE,
+            "The range is in ACUs of about 2 GiB each, so 32 ACUs is 64 GiB." + _RETRY_ADVICE,
             _DELETE_CLUSTER,
         ),
         "not-the-smallest": Wrong(

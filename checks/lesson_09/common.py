@@ -123,7 +123,7 @@ def table_too_small_mistake(seen: str) -> Mistake:
     """Return the Mistake for a measurement that can't be repeated after 09.5 has shrunk the table."""
     return Mistake(
         "too-small",
-        f"{seen} The table has since been shrunk.",
+        f"{seen} The table has shrunk since then.",
         "Measurements on a table that doesn't fit in the cache.",
         "Load it again with `meter.create_parcel_table()`, and run this part from its beginning.",
     )

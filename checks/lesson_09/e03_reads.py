@@ -57,7 +57,8 @@ def _other_index_code(columns: str) -> str:
         ),
         "other-name": Wrong(
             _other_index_code("address"),
-            "It's the right index, but the next part needs its name. Use `alter index ... rename to parcel_address`.",
+            "It's the right index, but the next part expects the name `parcel_address`. Use `alter index ... "
+            "rename to parcel_address`.",
             _DROP_INDEXES,
         ),
         "whole-index": Wrong(

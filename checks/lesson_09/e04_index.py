@@ -134,7 +134,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
                 "swapped",
                 seen,
                 expected,
-                "The two results look swapped. The larger one belongs to the index.",
+                "The two results look swapped. The larger one should be `with_index`.",
             )
         raise Mistake("dropped-first", seen, expected)
     return Passed(

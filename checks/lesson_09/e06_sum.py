@@ -64,7 +64,7 @@ def _bill_code(
         ),
         "a-million-each": Wrong(
             _bill_code(ios='(used["page reads"] + used["log writes"]) * 0.20'),
-            "That's the price of a million I/Os for each single I/O. Use `IO` instead.",
+            "You're applying the per-million price to each I/O. Use `IO` instead.",
         ),
         "reads-only": Wrong(
             _bill_code(ios='used["page reads"] * IO'),

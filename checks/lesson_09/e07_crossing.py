@@ -166,7 +166,8 @@ def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
         f"{float(comparison.share):.1%} ({comparison.largest_term})" for comparison in comparisons
     )
     return Passed(
-        f"{crossings[0] / 1e9:.3f} billion I/Os for the first cluster. I/O shares, each with its largest surcharge: "
+        f"{crossings[0] / 1e9:.3f} billion I/Os for the first cluster. I/O share of each bill, and its largest "
+        "extra cost: "
         f"{summary}."
     )
 

@@ -5,8 +5,8 @@ from ..common import read_number_dict, variable_name
 from .common import CORRECT, MONTH_HOURS, classify_amount, format_dollars, unit_price
 
 ADVICE_BY_TEAM = {
-    "A": "How many GB do all the snapshots have together? Their price is already for a month.",
-    "B": f"How many vCPUs do both instances have together? Each is billed for {MONTH_HOURS} hours.",
+    "A": "What's the total size of the snapshots, in GB? The price is already per month.",
+    "B": f"How many vCPUs do the two instances have in total? Each is billed for {MONTH_HOURS} hours.",
     "C": f"How many fewer ACUs would the two readers use together? Each is billed for {MONTH_HOURS} hours.",
     "D": "How many GB are transferred in a month, counting both directions? Each GB is billed once.",
 }

@@ -182,7 +182,7 @@ def _validate_requirements(usage: ClusterUsage) -> None:
     if missing:
         raise Mistake(
             "left-out",
-            f"Not as requested: {', '.join(missing)}.",
+            f"Doesn't match the requirements: {', '.join(missing)}.",
             "Everything the parcel service needs.",
         )
     full_month = [item for item in usage.instances if item.spans[0].end in (None, MONTH_HOURS)]

@@ -77,7 +77,7 @@ def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
             raise Mistake(
                 "no-line",
                 f"In `can`, the line {requirement!r} is {'missing' if line is None else repr(line)[:100]}.",
-                "A dictionary with a line of names for each requirement.",
+                "A dictionary that maps each requirement to a string of names.",
                 "Keep `can = CORRECT_LINES | {…}` as it was, and change only the names on its four lines.",
             )
         candidates[requirement] = parse_candidates(line)

@@ -44,7 +44,7 @@ def _decision_loop_code(condition: str, value: str) -> str:
     wrong={
         "a-candidate": Wrong(
             "decides = {customer: choose(needs) for customer, needs in CUSTOMERS.items()}\n",
-            "That's the database that the customer gets. Name the requirement without which the choice would change.",
+            "That's the database that the customer gets. Name the requirement that changes the choice if you drop it.",
         ),
         "the-other-way": Wrong(
             _decision_loop_code("choose(others) == choose(needs)", "need"),
@@ -69,7 +69,7 @@ def _decision_loop_code(condition: str, value: str) -> str:
         "abc",
         "a",
         "RDS for MySQL meets all of the shop's requirements, and it's simpler than Aurora.",
-        tempting="**b**. After twelve lessons of Aurora, Aurora looks like the answer.",
+        tempting="**b**. After twelve lessons on Aurora, Aurora looks like the answer.",
         ask="When did you last choose the simpler tool, and how did that work out?",
         question="A shop's software works only with MySQL. It needs foreign keys, and transactions with 10,000 "
         "rows. What's the simplest choice?",

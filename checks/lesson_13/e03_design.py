@@ -133,7 +133,7 @@ def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "one-day",
             f"`backup_retention_days` is {usage.retention_days}.",
-            f"A restore to any second of the last {RETENTION_DAYS} days.",
+            f"Point-in-time restore for the last {RETENTION_DAYS} days.",
         )
     seen = f"{format_instances(sizes)}: {format_money(cost)} a month."
     if cost > BUDGET_DOLLARS:

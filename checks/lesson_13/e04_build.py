@@ -130,7 +130,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
         )
     if not region.has_master_password(CLUSTER, PASSWORD):
         raise Mistake(
-            "other-password", "The master user has another password.", f"The password `{PASSWORD}`."
+            "other-password", "The master user has a different password.", f"The password `{PASSWORD}`."
         )
     instances = region.instances(CLUSTER)
     sizes = Counter(str(item["DBInstanceClass"]) for item in instances.values())
@@ -186,7 +186,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
             "All instances are available.",
             "Run `bikes.wait_until_available()`, then check again.",
         )
-    return Passed(f"{seen} Backups go back {cluster['BackupRetentionPeriod']} days. As planned.")
+    return Passed(f"{seen} Backups go back {cluster['BackupRetentionPeriod']} days, as planned.")
 
 
 def _lowest_planned_acus(usage: ClusterUsage) -> float:

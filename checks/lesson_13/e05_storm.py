@@ -109,14 +109,14 @@ def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
     if len(writers) < 2:
         raise Mistake(
             "one-machine",
-            f"{seen} All were recorded by {format_names(writers)}. The longest time without a report was "
+            f"{seen} All were recorded by {format_names(writers)}. The longest gap between reports was "
             f"{downtime:.1f} s.",
             expected,
         )
     if downtime > MAX_DOWNTIME_SECONDS:
         raise Mistake(
             "too-long",
-            f"{seen} The longest time without a report was {downtime:.0f} s.",
+            f"{seen} The longest gap between reports was {downtime:.0f} s.",
             f"Recovery within {MAX_DOWNTIME_SECONDS} s.",
             "Keep the pause between attempts short.",
         )

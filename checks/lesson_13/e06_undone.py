@@ -87,7 +87,7 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
     if not (ride_typos := typos_during(typos, ride)):
         raise Mistake(
             "no-night",
-            "The mistaken `delete` hasn't been run yet.",
+            "The accidental `delete` hasn't been run yet.",
             "Deleted rows to recover.",
             "Run the first cell of part 6.",
         )

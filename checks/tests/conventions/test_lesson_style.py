@@ -22,7 +22,9 @@ from support.course.lesson_sources import load_source
 PLACES = find_places()
 SHELL_ESCAPE = re.compile(r"^\s*(?:\w+ = )?!\w.*", re.MULTILINE)
 ADVANCED_PYTHON = re.compile(r"\blambda\b|\bpartial\(|\*\*[A-Za-z_{]")
-OLD_METHOD = re.compile(rf"\.(?:{'|'.join(RENAMED_METHODS.keys() - {'add', 'remove'})}|wait_for|later|mend)\(")
+OLD_METHOD = re.compile(
+    rf"\.(?:{'|'.join(RENAMED_METHODS.keys() - {'add', 'remove'})}|wait_for|later|mend)\("
+)
 LAST_BASIC_LESSON = "09"
 
 pytestmark = [pytest.mark.house, pytest.mark.parametrize("number", PLACES.lesson_numbers())]
