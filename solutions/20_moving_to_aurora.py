@@ -173,7 +173,7 @@ choice = "b"
 lab.predict("20.3", choice)
 
 # %%
-os.environ.update(OLD=old_host, TRIAL=trial_host)
+os.environ.update(OLD=old_host, TRIAL=trial_host, PGCONNECT_TIMEOUT="10")
 
 # %% language="bash"
 # psql --host="$TRIAL" --command="create role agency"
@@ -196,8 +196,8 @@ lab.reveal("20.3")
 
 # %% exercise="20.3" language="bash"
 # ### BEGIN SOLUTION
-# pg_restore --host="$TRIAL" --dbname=shop --clean --if-exists --single-transaction \
-#   --no-owner shop.dump
+# pg_restore --no-owner --host="$TRIAL" --dbname=shop --clean --if-exists \
+#   --single-transaction shop.dump
 # ### END SOLUTION
 
 # %% check="20.3"
