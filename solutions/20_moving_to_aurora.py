@@ -261,7 +261,7 @@ rds.create_db_cluster(
     DBClusterIdentifier="shop-new",
     Engine="aurora-postgresql",
     ReplicationSourceIdentifier=old["DBInstanceArn"],
-    DBSubnetGroupName="shop-aurora",
+    DBSubnetGroupName="shop-aurora",  # a replica doesn't inherit its source's network
     VpcSecurityGroupIds=[group_id],
 )
 new.add_instance()
@@ -327,8 +327,8 @@ with shop.measure("replica and promotion"):
     ### BEGIN SOLUTION
     shop.pause()
     wait_for_replica()
-    rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")
-    rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")
+    rds.promote_read_replica_db_cluster(DBClusterIdentifier=new.name)
+    rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=new.name)
     shop.resume(new_host)
     ### END SOLUTION
 
