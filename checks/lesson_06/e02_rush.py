@@ -56,7 +56,8 @@ _REPEAT_ADVICE = "Use `began` from the latest load, and read the metric after `a
         "An instance scales while queries are running [5.6], by up to 16 ACUs within a second [5.5].",
         tempting="**b**. Other kinds of scaling start a new server, which takes minutes.",
         ask="What would a user notice during the first second?",
-        question="A serverless instance is at its minimum of 0.5 ACUs. Then the load spikes to several times that capacity. When does the instance scale up?",
+        question="A serverless instance is at its minimum of 0.5 ACUs. Then the load spikes to several "
+        "times that capacity. When does the instance scale up?",
     ),
 )
 def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:

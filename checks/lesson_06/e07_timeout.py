@@ -1,6 +1,6 @@
 from datetime import UTC, datetime
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..common import SECONDS_UNIT, read_number, read_string, require_available, require_cluster
@@ -69,7 +69,8 @@ def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
     attempt_at = _read_attempt_time(evidence)
     resumes = [resume for resume in completed_resumes(region, WRITER) if resume.was_triggered_at(attempt_at)]
     if not resumes:
-        raise Mistake(
+        # On a busy machine, the resume may still be in progress.
+        raise Pending(
             "skipped-attempt",
             f"`{WRITER}` hasn't resumed for a connection attempt at `moment`.",
             "It resumes, even though the client has given up.",

@@ -171,7 +171,7 @@ def test_unsorted_result_card_suggests_sorting() -> None:
 @pytest.mark.parametrize(
     ("slip", "expected"),
     [
-        ({"faster": 1 / 35.1}, "upside down"),
+        ({"faster": 1 / 35.1}, "inverted"),
         ({"faster": 3510}, "Aurora's transactions"),
         ({"at_database": 8}, "one decimal"),
         ({"most": 19}, "With 20 copies"),

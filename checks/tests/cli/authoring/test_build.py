@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-import json
 from pathlib import Path
 
 import click.testing
@@ -76,9 +75,16 @@ def test_learner_notebook_has_no_solutions_and_only_reference_outputs(
     built = build_learner_notebook(source, lesson)
     text = notebooks.dumps(built)
     assert "SOLUTION" not in text
+    sources = {cell.id: cell.source for cell in built.cells}
+    shown = ""
     for cell in source.cells:
-        for line in _solution_lines(cell):
-            assert json.dumps(line)[1:-1] not in text
+        lines = _solution_lines(cell)
+        assert [line for line in lines if line in sources[cell.id]] == []
+        if cell.role == "answer" and len(lines) > 1:
+            # A task may give some lines as starter code, but it has to leave something to do.
+            solution = cell.source.partition("### BEGIN SOLUTION")[2].partition("### END SOLUTION")[0]
+            assert "".join(solution.split()) not in shown, cell.exercise
+        shown += "".join(sources.get(cell.id, "").split())
     for cell in built.cells:
         if cell.cell_type == "code":
             assert len(cell.outputs) == (notebooks.cell_mark(cell)["role"] == "check")
@@ -116,7 +122,7 @@ def _solution_lines(cell: SourceCell) -> list[str]:
     begin, end = lines.index("### BEGIN SOLUTION"), lines.index("### END SOLUTION")
     # If the exercise is to fix a script, the solution repeats the script's correct lines, which the learner is given
     # too. Those don't count as part of the solution.
-    given = {*lines[:begin], *lines[end:]}
+    given = "\n".join([*lines[:begin], *lines[end:]])
     # Short lines, such as a bracket, also occur in other cells.
     return [line for line in lines[begin + 1 : end] if len(line) > 30 and line not in given]
 
