@@ -27,8 +27,8 @@
 # the cluster, and **psql** runs SQL.
 #
 # A cell that starts with `%%bash` holds shell commands, exactly as you'd type them in a terminal. There's one rule for
-# variables: **the lesson sets them in Python with `os.environ`, and you use them as `"$NAME"`.** A variable that you set
-# in a `%%bash` cell lasts only for that cell.
+# variables: **the lesson sets them in Python with `os.environ`, and you use them as `"$NAME"`.** A variable that you
+# set in a `%%bash` cell lasts only for that cell.
 #
 # Run the next cell. It sets the login, which psql reads from these variables.
 
@@ -37,7 +37,7 @@
 # |---|---|---|---|---|---|---|---|---|---|---|
 # | minutes | 8 | 6 | 9 | 5 | 5 | 7 | 5 | 7 | 6 | 5 |
 #
-# The most common slip is a missing backslash at the end of a line, or a space after it.
+# The most common mistake is a missing backslash at the end of a line, or a space after it.
 
 # %%
 import os
@@ -56,8 +56,8 @@ lab.map()
 # A cluster is one **volume**, which holds the data, plus **instances**, which run the queries [1.1]. You create the
 # cluster first, and add the instances afterward.
 #
-# **Predict.** A new cluster has no instance yet. Does it already have **endpoints**, the host names that clients connect
-# to?
+# **Predict.** A new cluster has no instance yet. Does it already have **endpoints**, the host names that clients
+# connect to?
 #
 # - **a** yes, one for the writer and one for the readers
 # - **b** only one, for the writer
@@ -83,7 +83,8 @@ lab.predict("05.1", choice)
 # aws rds wait db-cluster-available --db-cluster-identifier library
 # ```
 #
-# The first command returns at once, and prints the new cluster as JSON. The second one waits until the cluster is ready.
+# The first command returns at once, and prints the new cluster as JSON. The second one waits until the cluster is
+# ready.
 
 # %% exercise="05.1" language="bash"
 # ### BEGIN SOLUTION
@@ -157,9 +158,9 @@ os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
 os.environ.update(DNS_TTL=str(lab.dns_ttl()))
 
 # %% [markdown]
-# In psql, `-h` names the host, and `-c` runs one statement. Connections are encrypted with **TLS**, also called SSL. The
-# lab sets psql's `sslmode` to `verify-full`, so psql also checks that the server's certificate is trusted and matches the
-# host name [3.28]. Use that mode at work too.
+# In psql, `-h` names the host, and `-c` runs one statement. Connections are encrypted with **TLS**, also called SSL.
+# The lab sets psql's `sslmode` to `verify-full`, so psql also checks that the server's certificate is trusted and
+# matches the host name [3.28]. Use that mode at work too.
 #
 # **Predict.** The first command below turns encryption off. What happens?
 #
@@ -182,10 +183,11 @@ lab.predict("05.3", choice)
 lab.reveal("05.3")
 
 # %% [markdown]
-# ### 05.3 A table with rows
+# ### 05.3 Create a table and insert rows
 #
-# To run several statements, put them between `<<'SQL'` and `SQL`. Create this table, and insert at least three books.
-# The default of `written_by` is an Aurora function that returns the name of the current instance.
+# To run several statements, put them between `<<'SQL'` and `SQL`. Create this table, and insert at least three books,
+# such as `('Emma', 1815)`. The default of `written_by` is an Aurora function that returns the name of the current
+# instance.
 #
 # ```sh
 # psql -h "$WRITER" <<'SQL'
@@ -239,7 +241,7 @@ lab.predict("05.4", choice)
 #
 # Use the commands from 05.2 to add `library-2` in `us-west-2b`, and `library-3` in `us-west-2c`. Wait for both. AWS
 # recommends at least one reader of the same class in another AZ, so that it can take over if the writer's AZ fails
-# [4.16].
+# [4.16]. On the map below, you can ignore "tier" (lesson 08) and "quorum" (lesson 04).
 
 # %% exercise="05.4" language="bash"
 # ### BEGIN SOLUTION
@@ -280,7 +282,8 @@ lab.predict("05.5", choice)
 # %% [markdown]
 # ### 05.5 Try to insert on a reader
 #
-# Through `"$READER"`, insert the book `Ulysses`. The option `-v VERBOSITY=verbose` makes psql show error codes.
+# Through `"$READER"`, insert the book `Ulysses` (1922). Put the title in single quotes. The option
+# `-v VERBOSITY=verbose` makes psql show error codes.
 #
 # ```sh
 # psql -h ... -v VERBOSITY=verbose -c "insert into books (title, year) values (...)"
@@ -308,7 +311,7 @@ lab.check("05.5")
 #   -c "select aurora_db_instance_identifier()"
 
 # %% [markdown]
-# **Predict.** Now you open ten connections to the reader endpoint, one right after the other. Which reader answers?
+# **Predict.** Now you open many connections to the reader endpoint, one right after the other. Which reader answers?
 #
 # - **a** the two readers take turns
 # - **b** the same reader, several times in a row
@@ -333,7 +336,8 @@ lab.predict("05.6", choice)
 # ```
 #
 # 1. Run it, and look at the order of the names.
-# 2. Add the line `sleep "$DNS_TTL"` above `done`, and run it again.
+# 2. Your computer remembers an endpoint's address for `$DNS_TTL` seconds. Add the line `sleep "$DNS_TTL"` above `done`,
+#    and run the loop again. Does the name change more often?
 # 3. Add a second loop for `"$WRITER"`, without the `sleep`.
 
 # %% exercise="05.6" language="bash"
@@ -351,9 +355,9 @@ lab.predict("05.6", choice)
 lab.check("05.6")
 
 # %% [markdown]
-# The reader endpoint balances **connections, not queries** [3.9]. It uses **DNS**, the system that translates a host name
-# to an address: each lookup returns one reader, at random [3.10]. Your computer reuses that address for 5 seconds, its
-# **TTL** (time to live) [3.16]. The lab's clock runs faster, so `$DNS_TTL` is shorter.
+# The reader endpoint balances **connections, not queries** [3.9]. It uses **DNS**, the system that translates a host
+# name to an address: each lookup returns one reader, at random [3.10]. Your computer reuses that address for 5 seconds,
+# its **TTL** (time to live) [3.16]. The lab's clock runs faster, so `$DNS_TTL` is shorter.
 
 # %% [markdown]
 # ## If you have time: a custom endpoint
@@ -402,8 +406,8 @@ lab.predict("05.8", choice)
 # %% [markdown]
 # ### 05.8 Fail over, and write again
 #
-# Make `library-2` the writer with these commands. The `sleep` lets the old writer's address expire. Then add a psql
-# command that inserts the book `After the failover` through `"$WRITER"`.
+# Make `library-2` the writer with these commands. The `sleep` waits for the cached address to expire. Then add a
+# psql command that inserts the book `After the failover` through `"$WRITER"`.
 #
 # ```sh
 # aws rds failover-db-cluster --db-cluster-identifier library \

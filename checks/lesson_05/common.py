@@ -37,7 +37,7 @@ def query_value(region: RegionView, host: str, query: str) -> str:
         raise Mistake(
             "login-failed",
             f"The check couldn't log in as {LOGIN.user}. The server said: {error}",
-            "The lesson's login, `$PGUSER` and `$PGPASSWORD`, works.",
+            "A successful login with `$PGUSER` and `$PGPASSWORD`.",
             "The check uses the login from the lesson's first cell. If you changed that user or its password, change "
             "it back.",
         ) from error

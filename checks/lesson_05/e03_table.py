@@ -21,7 +21,7 @@ _DROP_BOOKS = psql_code("drop table books;")
 
 @exercise(
     "05.3",
-    "A table with rows",
+    "Create a table and insert rows",
     hints=[
         "Copy the whole block, including the last line, `SQL`. Only the values of the `insert` are missing.",
         "Each book is a title in single quotes and a year, in parentheses. Separate the books with commas.",
@@ -72,7 +72,8 @@ _DROP_BOOKS = psql_code("drop table books;")
         ),
         "too-few-rows": Wrong(
             psql_code(_CREATE_BOOKS + "\ninsert into books (title, year) values ('Momo', 1973);"),
-            "One `insert` can add several rows: `values (...), (...), (...)`.",
+            "If psql printed `ERROR`, your `insert` stored nothing. Put each title in single quotes, and each book in "
+            "its own parentheses: `values ('Momo', 1973), ('Dune', 1965), ...`.",
             _DROP_BOOKS,
         ),
         "written-by-hand": Wrong(

@@ -72,7 +72,9 @@ def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
     classes = {instance["DBInstanceClass"] for instance in instances.values()}
     if len(classes) > 1:
         raise Mistake(
-            "other-class", f"The classes are {format_names(classes)}.", "The writer's class for all of them."
+            "other-class",
+            f"The classes are {format_names(classes)}.",
+            "All instances have the same class as the writer.",
         )
     for name in sorted(READERS):
         require_available_status(instances[name]["DBInstanceStatus"], f"`{name}`")

@@ -31,7 +31,7 @@ _INSERT = f"insert into books (title, year) values ('{TITLE}', 1922)"
     wrong={
         "skipped": Wrong(
             bash_cell(psql("READER", INSTANCE_QUERY), f'echo "ERROR:  25006: {READ_ONLY_ERROR}"\n'),
-            'Send the insert with `psql -h "$READER"`, and read what your answer cell prints.',
+            'Send the insert with `psql -h "$READER"`, including the `$`, and read what your answer cell prints.',
         ),
         "through-the-writer": Wrong(
             bash_cell(psql("WRITER", _INSERT)),

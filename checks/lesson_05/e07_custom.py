@@ -31,7 +31,7 @@ def _create_endpoint(endpoint_type: str, members: str) -> str:
         ),
         "list-of-exceptions": Wrong(
             bash_cell(_create_endpoint("READER", "--excluded-members library-2")),
-            f"With a list of exceptions, every reader that you add later joins the endpoint [3.15]. {_RECREATE}",
+            f"With an exclusion list, every reader that you add later joins the endpoint [3.15]. {_RECREATE}",
             bash_cell(_DELETE_ENDPOINT),
         ),
         "other-members": Wrong(

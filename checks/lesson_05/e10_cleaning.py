@@ -48,7 +48,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
             raise Mistake(
                 "no-cluster",
                 f"There's no cluster `{CLUSTER}`, and the event log doesn't show that a `library-2` was deleted.",
-                "The cluster from 05.1 to 05.9, deleted.",
+                "The cluster from 05.1 to 05.9 has been deleted.",
                 "Do the earlier exercises first.",
             )
         return Passed(f"`{CLUSTER}` and its instances have been deleted.")
