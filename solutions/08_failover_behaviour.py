@@ -24,9 +24,9 @@
 # ![Downtime has four steps. Aurora detects the failure and promotes a reader. Then the client finds the new writer and
 # retries](attachment:08_downtime.png)
 #
-# You run a toll bridge, and each car's payment is a row in Aurora. When the writer fails, Aurora **promotes** a reader:
-# it makes it the new writer. This **failover** often takes less than 30 seconds [4.8]. What do your clients see in the
-# meantime? Can a payment be lost, or stored twice?
+# You run a toll bridge: cars pay to cross it, and each payment is a row in Aurora. When the writer fails, Aurora
+# **promotes** a reader: it makes it the new writer. This **failover** often takes less than 30 seconds [4.8]. What do
+# your clients see in the meantime? Can a payment be lost, or stored twice?
 #
 # Run the next cell. It creates the cluster `toll`, and sets the login for all connections.
 
@@ -91,8 +91,8 @@ lab.reveal("08.1")
 # %% [markdown]
 # ### 08.1 Change the promotion order
 #
-# `toll-3` is too small to be the writer. Move it to the last tier, and fail over again. Copy these lines into the answer
-# cell, and replace each `...`:
+# `toll-3` is too small to be the writer. Move it to the last tier, 15, and fail over again. Copy these lines into the
+# answer cell, and replace each `...`:
 #
 # ```python
 # rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=..., ApplyImmediately=True)
@@ -121,14 +121,14 @@ lab.check("08.1")
 # attempts, it ignores the tiers [4.10]. So any reader can end up as the writer.
 
 # %% [markdown] tags=["instructor"]
-# **08.1.** Most people pick the largest reader. Ask who has checked the tiers of their own clusters. They're usually all
-# 1, so size decides. A reader that's smaller than the writer belongs in tier 15.
+# **08.1.** Most people pick the largest reader. Ask who has checked the tiers of their own clusters. They're usually
+# all 1, so size decides. A reader that's smaller than the writer belongs in tier 15.
 
 # %% [markdown]
 # ## 2 · Measure the downtime
 #
 # **Downtime** is how long a client can't write. `bridge.measure` starts a client that keeps inserting payments through
-# the cluster endpoint, and reconnects after each error. Meanwhile, the indented line runs:
+# the cluster endpoint, and reconnects after each error. Meanwhile, the body of the `with` block runs:
 #
 # ```python
 # with bridge.measure("planned"):
@@ -167,8 +167,8 @@ bridge.plot("planned", "killed")
 lab.check("08.2")
 
 # %% [markdown]
-# **Every** failover breaks the connections to the writer, even a planned one [3.19]. New connections then fail until the
-# cluster endpoint points to the new writer. Notice that no error message says "failover".
+# **Every** failover breaks the connections to the writer, even a planned one [3.19]. New connections then fail until
+# the cluster endpoint points to the new writer. Notice that no error message says "failover".
 
 # %% [markdown] tags=["instructor"]
 # **08.2.** The times vary by machine, and are much shorter than on AWS. The sequence is the same: the open connection
@@ -241,9 +241,9 @@ lab.check("08.3")
 # %% [markdown]
 # ## 3 · Client settings
 #
-# DNS translates a host name, such as the cluster endpoint, to an address. Aurora changes that address during a failover.
-# Some clients, such as Java programs, keep addresses in a **DNS cache**. The next cell measures a client that keeps them
-# for 8 seconds.
+# DNS translates a host name, such as the cluster endpoint, to an address. Aurora changes that address during a
+# failover. Some clients, such as Java programs, keep addresses in a **DNS cache**. The next cell measures a client that
+# keeps them for 8 seconds.
 #
 # **Predict.** The lab promotes a reader in a second or two. How long is this client down?
 #
@@ -267,8 +267,8 @@ lab.reveal("08.4")
 # %% [markdown]
 # ### 08.4 Fix the client's settings
 #
-# Change the dictionary `settings` in the answer cell so that it has these four entries. The first one exists only in the
-# lab. The others are standard PostgreSQL connection parameters.
+# Change the dictionary `settings` in the answer cell so that it has these four entries. The first one exists only in
+# the lab. The others are standard PostgreSQL connection parameters.
 #
 # | key | value | why |
 # |---|---|---|
@@ -421,8 +421,8 @@ toll.wait_until_available()
 # %% [markdown]
 # ## 4 · Did the commit succeed?
 #
-# A client sends `COMMIT`, and the writer crashes before it replies. The next cell makes that happen to four cars, 601 to
-# 604, which it inserts into the table `ticket`.
+# A client sends `COMMIT`, and the writer crashes before it replies. The next cell makes that happen to four cars, 601
+# to 604, which it inserts into the table `ticket`.
 #
 # **Predict.** All four commits end with an error. How many of the cars are in the table afterward?
 #
@@ -446,7 +446,7 @@ toll.query("select car from ticket order by car")
 #
 # Each of the four cars must be in `ticket` **exactly once**.
 #
-# 1. Set `stored` to the list of cars whose commit succeeded, such as `[1, 2]`.
+# 1. Set `stored` to a list of the cars (their numbers) whose commit succeeded.
 # 2. Insert each of the other cars: `toll.query("insert into ticket (car) values (...)")`.
 #
 # To start over, run the cell above again.
@@ -467,11 +467,11 @@ lab.check("08.6")
 # **unknown**. If you always retry, some cars pay twice. If you never retry, some don't pay at all. Part 6 solves this.
 
 # %% [markdown] tags=["instructor"]
-# **08.6.** This is the main point of the lesson: the same error, with different outcomes. Ask what the programs at
-# people's work do after such an error.
+# **08.6.** This is the main point of the lesson: the same error, with different outcomes. Ask how their own
+# applications handle this error.
 
 # %% [markdown]
-# ## If you have time: payments without a number
+# ## If you have time: payments without an ID
 #
 # (Otherwise, skip to part 5.) In 08.6, the car's number identified a payment. Here, a payment has only a customer and a
 # price, and two customers cross the bridge twice.
@@ -571,8 +571,8 @@ lab.predict("08.8", choice)
 # %% [markdown]
 # ### 08.8 Recover from an AZ outage
 #
-# The answer cell deletes the readers, and takes the AZ down. Inside the `with` block, create the instance `toll-4` in an
-# AZ that still works: `us-west-2b` or `us-west-2c`. Keep the indentation:
+# The answer cell deletes the readers, and takes the AZ down. Inside the `with` block, create the instance `toll-4` in
+# an AZ that still works: `us-west-2b` or `us-west-2c`. Keep the indentation:
 #
 # ```python
 #     rds.create_db_instance(
@@ -604,13 +604,14 @@ lab.check("08.8")
 # %% [markdown]
 # The data was safe, because it's stored in three AZs [1.2]. But without a reader, Aurora only recreates the writer **in
 # the same AZ**, typically in less than 10 minutes. If that AZ is down, someone has to step in [4.12]. Your script did
-# that at once, but a person needs much longer. So in production, keep a reader of the same size in another AZ [4.16].
+# that immediately, but a person would take much longer. So in production, keep a reader of the same size in another AZ
+# [4.16].
 
 # %% [markdown]
 # ## 6 · Retry safely
 #
-# The program in 08.9 stores payments number 1, 2, 3, and so on. Its first line, `%%drill`, runs it in a **drill**: a test
-# that first cuts its connection, and then crashes the writer during a commit.
+# The program in 08.9 stores payments numbered 1, 2, 3, and so on. Its first line, `%%drill`, runs it in a **drill**: a
+# test that first cuts its connection, and then crashes the writer during a commit.
 #
 # **Predict.** The program has no error handling. What happens when its connection is cut?
 #
@@ -752,8 +753,9 @@ for name, tier in TIERS.items():
     real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
 
 # %% [markdown]
-# Fail over twice without a target. The first failover should go to instance 3, because of its tier [4.9]. Which instance
-# is next? You're outside the account's network, so these cells only call the API, and don't connect to the database.
+# Fail over twice without a target. The first failover should go to instance 3, because of its tier [4.9]. Which
+# instance is next? You're outside the account's network, so these cells only call the API, and don't connect to the
+# database.
 
 
 # %% tags=["real-aws"]
@@ -792,7 +794,8 @@ lab.aws.remove_everything()
 # ## Summary
 #
 # - Aurora promotes the reader with the lowest tier number, and then the largest one.
-# - Every failover breaks the connections to the writer. Clients must reconnect, and must not cache its address for long.
+# - Every failover breaks the connections to the writer. Clients must reconnect, and must not cache its address for
+#   long.
 # - After a connection error, a commit may or may not be stored. Retry it with an idempotency key.
 # - Keep a reader in another AZ. Without one, an AZ outage lasts until you act.
 

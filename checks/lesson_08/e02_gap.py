@@ -99,6 +99,6 @@ def _require_measured_downtimes(answers: dict[str, float], gates: dict[str, Gate
             raise Mistake(
                 "other-number",
                 f"`longest` says {answers[name]:g} s for `{name}`, but the table shows {gate.longest_gap:.2f} s.",
-                "The longest time without a payment.",
+                "The longest gap between payments.",
                 f"`{name}.gap` has that number.",
             )

@@ -104,7 +104,7 @@ def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "other-az",
             f"The new writers are right, but {mismatch} isn't.",
-            "The same AZ or another one, as the log says.",
+            "Same-AZ or cross-AZ, matching the event log.",
         )
     if answer != expected and answer == expected[: len(answer)]:
         raise Mistake(

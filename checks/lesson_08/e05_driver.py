@@ -99,7 +99,7 @@ def check_failover_driver(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "gate-lost",
             f"Cars without a gate: {len(without_gate)}, starting with {without_gate[0]}.",
-            "All of them at `north`.",
+            "Every row has the gate `north`.",
         )
     if len(writers) < 2:
         raise Mistake(

@@ -117,7 +117,7 @@ def check_idempotent_retry(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "not-broken",
             f"{len(failovers)} failovers since the day started.",
-            "A day with two failovers.",
+            "A run with two failovers.",
             "Run the whole answer cell, including its last line.",
         )
     if missing and (

@@ -71,7 +71,7 @@ def _outage_code(action: str, start: str = _START) -> str:
         "Aurora recreates the instance only in the same AZ. If that AZ is down, you have to create one elsewhere. "
         "The data is still there [4.12].",
         tempting="**a**. The data is in three AZs, so the instance could start in any of them.",
-        ask="Who at your company could create an instance at night, and would know that they have to?",
+        ask="Who at your company would know to create an instance at night, and have the access to do it?",
         question="An Aurora cluster has only one instance, and the whole AZ of that instance fails. What does "
         "Aurora do?",
     ),
