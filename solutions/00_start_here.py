@@ -20,12 +20,13 @@
 # %% [markdown] picture="00_the_lab.png"
 # ## Aurora on your computer
 #
-# ![This notebook calls the RDS API with boto3, and sends SQL to an endpoint. Behind them is an Aurora cluster: instances
-# that share one volume](attachment:00_the_lab.png)
+# ![This notebook calls the RDS API with boto3, and sends SQL to an endpoint. Behind them is an Aurora cluster:
+# instances that share one volume](attachment:00_the_lab.png)
 #
 # **Amazon Aurora** is a PostgreSQL or MySQL database that AWS runs for you. It is part of **RDS**, AWS's Relational
 # Database Service. AWS runs its services in **Regions**, such as Oregon. The **lab** simulates a Region on this
-# computer, with real PostgreSQL servers. It costs nothing, and it's safe to break things.
+# computer, with real PostgreSQL servers. You manage them through the RDS **API**, a service that takes requests from
+# programs. The lab costs nothing, and it's safe to break things.
 
 # %% [markdown]
 # This page is a **notebook**: a list of text and code **cells**. A Python process, the **kernel**, runs the code and
@@ -139,8 +140,8 @@ lab.check("00.2")
 # %% [markdown]
 # ## 3 · Add an instance
 #
-# A cluster has a **cluster volume**, which stores the data, and **instances**: database servers that run your SQL [1.1].
-# The API creates a cluster without any instances [1.26].
+# A cluster has a **cluster volume**, which stores the data, and **instances**: database servers that run your SQL
+# [1.1]. The API creates a cluster without any instances [1.26].
 #
 # A number like [1.26] is a source, not an exercise. Click it, or run `lab.fact("1.26")`, to see where the statement
 # comes from. Click a word with a dotted underline to see its definition.
@@ -174,7 +175,8 @@ lab.reveal("00.3")
 # ### 00.3 Add an instance
 #
 # Add an instance named `first-1` to your cluster. Give it the **instance class** (the server size) `db.t4g.medium`,
-# which is small and cheap. Copy this code into the next cell, and fill in the blanks:
+# which is small and cheap. Copy this code into the next cell, above `lab.map()`. Replace all four `...` with names in
+# quotes:
 #
 # ```python
 # rds.create_db_instance(
@@ -250,7 +252,8 @@ lab.predict("00.5", choice)
 # %% [markdown]
 # ### 00.5 Query the reader endpoint
 #
-# Use `lab.query` to run `select aurora_db_instance_identifier()` on `reader_endpoint`. Store the result in `who`.
+# Use `lab.query` to run `select aurora_db_instance_identifier()` on the reader endpoint. Its host name is in the
+# variable `reader_endpoint`, so write that without quotes. Store the result in `who`.
 
 # %% exercise="00.5"
 who = ...
@@ -286,8 +289,8 @@ except rds.exceptions.ClientError as error:
 lab.reveal("00.6")
 
 # %% [markdown]
-# A **final snapshot** is a last backup, taken when you delete a cluster [1.36]. **Don't skip it in production:** without
-# a backup, the data is gone for good.
+# A **final snapshot** is a last backup, taken when you delete a cluster [1.36]. **Don't skip it in production:**
+# without a backup, the data is gone for good.
 #
 # ### 00.6 Delete both
 #
@@ -317,9 +320,9 @@ lab.check("00.6")
 lab.progress()
 
 # %% [markdown]
-# ## For later: grades and problems
+# ## Grading and troubleshooting
 #
-# A grader runs your notebook from the top, in an empty lab. To see what you would get, click **Points** in the toolbar.
+# A grader runs your notebook from the top, in an empty lab. To preview your score, click **Points** in the toolbar.
 #
 # | problem | what to do |
 # |---|---|

@@ -33,7 +33,7 @@ def require_instance(region: RegionView) -> Document:
             "no-instance",
             f"`{CLUSTER}` has no DB instance.",
             f"The DB instance `{INSTANCE}` in it.",
-            "Run your answer to 00.3. If it ends with an error, read the message.",
+            "Run your answer to 00.3. If it ends with an error, read the message. In Python, a name needs quotes.",
         )
     if INSTANCE not in instances:
         raise Mistake(

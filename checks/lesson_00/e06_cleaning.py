@@ -57,7 +57,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
         if not region.events(CLUSTER):
             raise Mistake(
                 "never-there",
-                f"The lab has never had a cluster `{CLUSTER}`.",
+                f"You haven't created a cluster `{CLUSTER}`.",
                 "A cluster that you created and then deleted.",
                 "Start with 00.2.",
             )
@@ -93,7 +93,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
     if remaining:
         raise Mistake(
             "instance-left",
-            f"Still there, in `{CLUSTER}`: `{', '.join(sorted(remaining))}`.",
+            f"Instances still in `{CLUSTER}`: `{', '.join(sorted(remaining))}`.",
             "Neither the instance nor the cluster.",
         )
     if cluster["DeletionProtection"]:
