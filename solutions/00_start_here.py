@@ -322,7 +322,8 @@ lab.progress()
 # %% [markdown]
 # ## Grading and troubleshooting
 #
-# A grader runs your notebook from the top, in an empty lab. To preview your score, click **Points** in the toolbar.
+# A grader runs your notebook from the top, in an empty lab. So if you put `#` in front of a line to skip it, remove the
+# `#` afterward. To preview your score, click **Points** in the toolbar.
 #
 # | problem | what to do |
 # |---|---|

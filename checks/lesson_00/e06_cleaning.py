@@ -29,7 +29,8 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
         "cluster-left": Wrong(
             delete_instances_code("first-1"),
             "The instance is gone, but the cluster still stores its data. Add the `rds.delete_db_cluster` call, with "
-            "`SkipFinalSnapshot=True`. To run the cell again, put `#` in front of the lines that delete the instance.",
+            "`SkipFinalSnapshot=True`. To run the cell again, put `#` in front of the lines that delete the "
+            "instance. Remove it afterward, because a grader needs those lines.",
             create_instances_code("first-1"),
         ),
         "stopped": Wrong(
