@@ -24,12 +24,12 @@
 # ![Left: a primary and a standby, each with its own copy of the data. Right: a writer and two readers on one cluster
 # volume](attachment:01_two_ways.png)
 #
-# A bakery keeps its orders in a database. In the classic setup (left), one server, the **primary**, runs the queries and
-# stores the data. A spare server, the **standby**, needs its own copy.
+# A bakery keeps its orders in a database. In the classic setup (left), one server, the **primary**, runs the queries
+# and stores the data. A spare server, the **standby**, needs its own copy.
 #
 # Aurora (right) separates **compute**, the instances that run queries, from **storage**. Its volume spans three
-# **Availability Zones** (AZs) [1.2]. An AZ is a group of data centers that can fail without affecting the Region's other
-# AZs.
+# **Availability Zones** (AZs) [1.2]. An AZ is a group of data centers that can fail without affecting the Region's
+# other AZs.
 #
 # The next cell creates a cluster with one instance, in the AZ `us-west-2a`. The helper `add_instance` makes the calls
 # that you wrote in lesson 00.
@@ -82,8 +82,8 @@ lab.query(
 # ## 1 · Crash the database
 #
 # `lab.take_orders` is the bakery's client program. It inserts one order at a time, and waits until the database
-# **confirms** it, which means that the commit succeeded. If the connection breaks, it reconnects and retries that order.
-# It returns its longest wait in seconds, which is the **downtime** that a customer sees.
+# **confirms** it, which means that the commit succeeded. If the connection breaks, it reconnects and retries that
+# order. It returns its longest wait in seconds, which is the **downtime** that a customer sees.
 #
 # **Predict.** While orders are coming in, your only instance crashes without warning. How many confirmed orders are
 # missing afterward?
@@ -102,9 +102,10 @@ lab.predict("01.1", choice)
 # %% [markdown]
 # ### 01.1 Crash the instance
 #
-# 1. Take orders 1 to 200, and store the result in `wait`. The `fault` crashes the instance halfway through:
+# 1. Take orders 1 to 200, and store the result in `wait`. The argument `fault` crashes the instance halfway through:
 #    `lab.take_orders(cluster_endpoint, 1, 200, fault="instance bakery-1")`.
-# 2. With `lab.query`, calculate how many of the 200 orders are **not** in the table. Store the result in `missing`.
+# 2. With `lab.query`, calculate how many of the 200 orders are **not** in the table. It returns rows, not a number, so
+#    subtract inside the SQL: `select 200 - ...`. Store the result in `missing`.
 
 # %% exercise="01.1"
 lab.query(cluster_endpoint, "delete from orders where id <= 200")  # in case you retry
@@ -183,7 +184,7 @@ for name in ("BackupRetentionPeriod", "LatestRestorableTime", "PreferredMaintena
 
 # %% [markdown]
 # Aurora is a **managed** service. AWS restarts a crashed instance [4.14], and applies updates in a weekly **maintenance
-# window**. It also backs up the cluster continuously. You can restore any second of the **retention period**, up to
+# window**. It also backs up the cluster continuously. You can restore to any point in the **retention period**, up to
 # `LatestRestorableTime` [11.2].
 #
 # **Predict.** The bakery's owner wants to save money. Can she turn off backups by setting the retention period to 0?
@@ -211,7 +212,7 @@ lab.reveal("01.3")
 #
 # The owner now wants to keep backups for **seven days**. Maintenance should happen on **Mondays from 03:00 to 04:00**
 # (UTC), when the shop is closed. Call `rds.modify_db_cluster` as above, with `BackupRetentionPeriod` and
-# `PreferredMaintenanceWindow`. A window looks like `"Sat:07:00-Sat:07:30"`.
+# `PreferredMaintenanceWindow`. A window looks like `"Sat:07:00-Sat:07:30"`, with three letters for the day.
 
 # %% exercise="01.3"
 ### BEGIN SOLUTION
@@ -246,7 +247,7 @@ lab.predict("01.4", choice)
 # %% [markdown]
 # ### 01.4 Replace the instance
 #
-# 1. Delete the instance: `bakery.delete_instances("bakery-1")`.
+# 1. Finish 01.1 first, which needs `bakery-1`. Then delete that instance: `bakery.delete_instances("bakery-1")`.
 # 2. Add `bakery-2` in the AZ `us-west-2b`, with `bakery.add_instance(name, az)`.
 # 3. Query the orders: `select taken_by, count(*) from orders group by 1`.
 
@@ -289,7 +290,7 @@ lab.predict("01.5", choice)
 # %% [markdown]
 # ### 01.5 Count the copies
 #
-# 1. Run the query in `count_copies`, and store the result in `before`.
+# 1. Run the query `count_copies` with `lab.query`, and store the result in `before`.
 # 2. Add two readers with `bakery.add_instance`: `bakery-3` in `us-west-2c`, and `bakery-4` in `us-west-2a`.
 # 3. Run the query again, and store the result in `after`.
 
@@ -315,7 +316,8 @@ lab.check("01.5")
 # ## 6 · One writer, many readers
 #
 # Besides the cluster's two endpoints, each instance has its own **instance endpoint** [3.3]. A colleague wants to use
-# all three instances, so his script sends orders to each of them in turn. It sends all its reads to the cluster endpoint.
+# all three instances, so his script sends orders to each of them in turn. It sends all its reads to the cluster
+# endpoint.
 #
 # **Predict.** How many of the script's 30 orders are stored?
 #
@@ -389,8 +391,8 @@ lab.predict("01.7", choice)
 # %% [markdown]
 # ### 01.7 Measure a failover
 #
-# 1. As in 01.1, take orders 501 to 700, and crash the writer halfway through. The cell's second line prints
-#    the writer's name. Store the result in `gap`.
+# 1. As in 01.1, take orders 501 to 700, and crash the writer halfway through. Store the result in `gap`. To see the
+#    writer's name, first run the cell as it is.
 # 2. Calculate how many of these 200 orders are not in the table. Store the result in `missing`.
 
 # %% exercise="01.7"
@@ -485,7 +487,7 @@ lab.check("01.8")
 # **Predict.** What do you have to migrate before the report can use Serverless v2?
 #
 # - **a** the data, to a serverless cluster
-# - **b** the report's program, to another API
+# - **b** the reporting application, to another API
 # - **c** nothing
 
 # %% predict="01.9"
@@ -586,5 +588,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# RDS also offers ordinary PostgreSQL, with a standby in another AZ. It has automatic restarts, backups and failover too.
-# So what does Aurora add? In lesson 02, you'll run the same tests on both.
+# RDS also offers ordinary PostgreSQL, with a standby in another AZ. It has automatic restarts, backups and failover
+# too. So what does Aurora add? In lesson 02, you'll run the same tests on both.

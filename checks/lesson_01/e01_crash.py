@@ -65,7 +65,7 @@ bakery.query("insert into orders select generate_series(1, 200)")
         ),
         "other-count": Wrong(
             _ORDERS_WITH_CRASH + query_code("select count(*) from orders where id <= 200", "missing"),
-            "Count the orders up to number 200, and subtract that count from 200.",
+            "Count the orders up to number 200, and subtract that count from 200 inside the SQL: `select 200 - ...`.",
             _TRUNCATE_ORDERS,
         ),
         "constant": Wrong(
@@ -78,8 +78,8 @@ bakery.query("insert into orders select generate_series(1, 200)")
     prediction=Prediction(
         "abc",
         "c",
-        "Aurora confirms a write only after the cluster volume has stored it [1.3]. No confirmed order existed only "
-        "on the instance that crashed.",
+        "Aurora confirms a write only after the cluster volume has stored it [1.3]. So the instance that crashed "
+        "never had the only copy.",
         tempting="**b**. Anyone who has lost a file in a power outage expects to lose the last second.",
         ask='What does "confirmed" have to mean before you can rely on it?',
     ),

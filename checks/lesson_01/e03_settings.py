@@ -27,7 +27,8 @@ _RESET_SETTINGS = modify_cluster_code(
     wrong={
         "still-one-day": Wrong(
             modify_cluster_code(_MONDAY_WINDOW),
-            "One day is the default [11.1]. Set `BackupRetentionPeriod`.",
+            "One day is the default [11.1]. Set `BackupRetentionPeriod`. If the API rejects one argument, it "
+            "changes nothing, so fix any error first.",
             _RESET_SETTINGS,
         ),
         "other-days": Wrong(
@@ -37,16 +38,16 @@ _RESET_SETTINGS = modify_cluster_code(
         ),
         "other-window": Wrong(
             modify_cluster_code("BackupRetentionPeriod=7"),
-            "The retention period is correct. Now set `PreferredMaintenanceWindow` too. If the API says that two "
-            "windows overlap, also change `PreferredBackupWindow`.",
+            "The retention period is correct. Now set `PreferredMaintenanceWindow` to the expected window. If the "
+            "API says that two windows overlap, also change `PreferredBackupWindow`.",
             _RESET_SETTINGS,
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
-        "In Aurora, automated backups are always on: you can keep them for 1 to 35 days, but not 0. RDS "
-        "allows 0 [11.1].",
+        "In Aurora, automated backups are always on: you can keep them for 1 to 35 days, but not 0. RDS's other "
+        "engines allow 0 [11.1].",
         tempting="**a**. On RDS, people do it for test databases.",
         ask="Have you ever needed a backup of a database that seemed unimportant?",
         question="The owner of a shop that runs on Aurora wants to save money. Can she turn automated backups "

@@ -43,7 +43,7 @@ while bakery.query("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
     wrong={
         "still-there": Wrong(
             _ADD_BAKERY_2,
-            "The experiment needs a moment without any instance. Delete bakery-1, and any other instance, before "
+            "The cluster has to have no instances at some point. Delete bakery-1, and any other instance, before "
             "you add bakery-2.",
             _DELETE_BAKERY_2,
         ),
@@ -113,7 +113,7 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
     if deletion_times and creation_times and creation_times[-1] < deletion_times[-1]:
         raise Mistake(
             "never-empty",
-            "`bakery-2` was there before `bakery-1` was gone, so it took over.",
+            "`bakery-2` was created before `bakery-1` was deleted, so it took over.",
             "A cluster that had no instances at all for a moment.",
         )
     orders = require_all_orders(
@@ -125,5 +125,6 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
         )
     taken_by = sorted({order.taken_by for order in orders.values()})
     return Passed(
-        f"{writer} in {zone} shows {len(orders)} orders. They were taken by {format_names(taken_by)}, which is gone."
+        f"{writer} in {instances[writer]['AvailabilityZone']} shows {len(orders)} orders. They were taken by "
+        f"{format_names(taken_by)}, which is gone."
     )

@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, read_number, require_available_writer, require_cluster
@@ -45,6 +45,12 @@ _DELETE_READERS = 'bakery.delete_instances("bakery-3", "bakery-4")\n'
             "Those are the numbers of instances. To count storage nodes, run the query in `count_copies`.",
             _DELETE_READERS,
         ),
+        "query-text": Wrong(
+            _ADD_READERS + f'before = after = "{_COUNT_NODES_QUERY}"\n',
+            "Run the query with `lab.query(cluster_endpoint, count_copies)`. The readers already exist, so put `#` in "
+            "front of the lines that add them. Remove it afterward, because a grader needs those lines.",
+            _DELETE_READERS,
+        ),
         "constant": Wrong(
             _ADD_READERS + "before, after = 6, 6\n",
             "Get `after` from the database. Put `#` in front of the lines that add the readers, and run the query in "
@@ -70,7 +76,7 @@ def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
     writer = require_available_writer(region, cluster)
     instances = region.instances(CLUSTER)
     if len(instances) == 1:
-        raise Mistake("no-reader", f"`{writer}` is the only instance.", "Two readers as well.")
+        raise Mistake("no-reader", f"`{writer}` is the only instance.", "A writer and two readers.")
     if absent := READER_ZONES.keys() - instances.keys():
         raise Mistake(
             "one-reader" if len(absent) == 1 else "other-names",
@@ -90,6 +96,9 @@ def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
     nodes = region.sql(
         writer, "select availability_zone from aurora_lab_storage_nodes()", database=LOGIN.database
     )
+    for name in ("before", "after"):
+        if "aurora_lab_storage_nodes" in str(need(evidence, name)):
+            raise Mistake("query-text", f"`{name}` holds the text of the query.", "The query's result.")
     before, after = read_number(evidence, "before"), read_number(evidence, "after")
     if (before, after) == (1, 3):
         raise Mistake("counted-instances", "`before` is 1 and `after` is 3.", "The number of storage nodes.")

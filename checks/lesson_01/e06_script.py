@@ -172,7 +172,7 @@ def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
             "no-reader-left",
             f"The reader endpoint pointed to {writer}, the writer.",
             "A cluster with readers.",
-            "Add the readers of 01.5, and run this cell again.",
+            "Add the readers from 01.5, and run this cell again.",
         )
     return Passed(
         f"{writer} took all {len(orders)} orders. The reader endpoint sent the reads to readers: "

@@ -112,7 +112,7 @@ def check_az_outage(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "too-cheap",
             f"Instances: {seen or 'none'}.",
-            "The fewest that keep the shop open when an AZ fails.",
+            "The minimum number of instances that survives an AZ outage.",
         )
     if len(set(zones.values())) < 2:
         raise Mistake("in-one-az", f"{seen}.", "Instances in different AZs.")

@@ -111,7 +111,7 @@ def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
     ):
         raise Mistake(
             "skipped-query",
-            f"Nobody has connected to {report_instance['Endpoint']['Address']}.",
+            f"No client has connected to {report_instance['Endpoint']['Address']}.",
             "A query on bakery-report itself.",
         )
     writer = require_available_writer(region, cluster)
