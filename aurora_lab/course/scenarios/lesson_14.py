@@ -176,7 +176,9 @@ class FlowerShopScenario(Scenario):
         if errors:
             print_line(f"{name}: {_format_error_counts(errors)}")
             return
-        rows = self.cluster.query("select count(distinct backend) from visits where name = %s", name) or []
+        rows: list[tuple[Any, ...]] = (
+            self.cluster.query("select count(distinct backend) from visits where name = %s", name) or []
+        )
         print_line(f"{name}: {CLIENTS} clients used {rows[0][0]} database connections.")
 
     def count_live_connections(self, sessions: Sequence[Any]) -> int:

@@ -190,7 +190,9 @@ class AuctionScenario(Scenario):
                     bid(lot, bidder, opening_price(lot) + difference)
                 readers.append(_serving_instance(first_row_values(catalog())))
                 self.cluster.query("insert into rounds (lot) values (%s)", lot)
-        stored = self.cluster.query("select lot, price from bids where lot >= %s", first) or []
+        stored: list[tuple[Any, ...]] = (
+            self.cluster.query("select lot, price from bids where lot >= %s", first) or []
+        )
         too_low = sum(price < opening_price(lot) for lot, price in stored)
         self.cluster.query("delete from pages where evening = 'catalog'")
         for instance in readers:
