@@ -268,7 +268,8 @@ lab.reveal("08.4")
 # ### 08.4 Fix the client's settings
 #
 # Change the dictionary `settings` in the answer cell so that it has these four entries. The first one exists only in
-# the lab. The others are standard PostgreSQL connection parameters.
+# the lab. The others are standard PostgreSQL connection parameters. `WRITER` and `READER` are variables, so don't put
+# them in quotes.
 #
 # | key | value | why |
 # |---|---|---|

@@ -76,7 +76,7 @@ def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
     writer = require_writer(require_cluster(region, CLUSTER))
     promoted = [item.new_writer for item in completed_failovers(region)]
     tiers = {name: int(item["PromotionTier"]) for name, item in region.instances(CLUSTER).items()}
-    tier_list = ", ".join(f"{name} {tier}" for name, tier in sorted(tiers.items()))
+    tier_list = ", ".join(f"{name}: {tier}" for name, tier in sorted(tiers.items()))
     if SMALL_READER not in promoted:
         raise Mistake(
             "no-failover",
