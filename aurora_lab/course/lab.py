@@ -62,6 +62,14 @@ CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "
 MISTAKES_WITHOUT_HINT = ("no-cluster", "not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
 """Mistakes that aren't about the exercise itself, so no hint is offered for them."""
 CHECK_OR_HINT_CELL = re.compile(r"\s*lab\.(check|hint)\([^()]*\)\s*")
+COMMENTED_CALL = re.compile(
+    r"""^\s*#\s*(?:(?:\w+ = )?\w+(?:\.\w+|\["\w+"\])+\(|aws \w+ [\w-]+ )""", re.MULTILINE
+)
+"""Learners comment out a call that can't run twice, and a grader then doesn't run it at all."""
+COMMENTED_CALL_NOTICE = (
+    "Your last cell has a call with `#` in front of it. A grader starts with an empty lab, so remove the `#` if your "
+    "answer needs that call. You don't have to run the cell again."
+)
 
 
 class CheckFailedError(Exception):
@@ -116,6 +124,7 @@ class Lab(LabHelpers, MySqlHelpers):
         self._metadata: dict[str, dict[str, Any]] = {}
         self._last_error = ""
         """How the learner's last cell failed, or "" if it didn't."""
+        self._last_cell = ""
         self._maps = LiveMapManager(self._fetch_map_state)
         self._map_has_log_positions = False
         self._map_home = home
@@ -415,6 +424,7 @@ class Lab(LabHelpers, MySqlHelpers):
         if result and not CHECK_OR_HINT_CELL.fullmatch(result.info.raw_cell):
             error = result.error_before_exec or result.error_in_exec
             self._last_error = describe_error(error) if error else ""
+            self._last_cell = result.info.raw_cell
 
     def _fetch_map_state(self) -> LiveState:
         state = client.fetch_live_state(self._map_home, FETCH_TIMEOUT_SECONDS)
@@ -455,6 +465,8 @@ class Lab(LabHelpers, MySqlHelpers):
         entry = record.entry(metadata["id"])
         if metadata["why"] and not entry.get("revealed"):
             rows += _prediction_rows(metadata, entry.get("prediction"))
+        if COMMENTED_CALL.search(self._last_cell):
+            rows.append(("Before grading", COMMENTED_CALL_NOTICE))
         rows += self._lesson_progress_rows(metadata["id"].partition(".")[0])
         return Card(
             Status.PASS, format_passed_title(metadata["id"], metadata["title"]), tuple(rows), passed=True

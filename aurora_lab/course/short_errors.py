@@ -17,7 +17,8 @@ NOTEBOOK_MODULE = "__main__"
 """The module in which a notebook's cells run."""
 RAN_BEFORE_ADVICE = (
     "The resource already exists, and this line has run before. The rest of the cell was not run. To run it, put `#` "
-    "in front of the call that creates the resource, and run the cell again."
+    "in front of the call that creates the resource, and run the cell again. Then remove the `#`, because a grader "
+    "needs that call."
 )
 EXISTED_BEFORE_ADVICE = (
     "The resource already exists, and the rest of the cell was not run. If you are continuing after a kernel restart, "

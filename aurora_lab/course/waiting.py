@@ -21,7 +21,7 @@ PROGRESS_POLL_SECONDS = 1.0
 """How often to probe for progress. It is less frequent, because a probe costs the region some work."""
 PERMANENT_CONNECT_ERROR = re.compile(
     r"invalid \w+ value|invalid integer value|could not match \d+ |password authentication failed|no password supplied"
-    r'|(database|role) "[^"]*" does not exist'
+    r'|(database|role) "[^"]*" does not exist|does not match host name'
 )
 """libpq gives a failed connection no SQLSTATE, so only the message tells a wrong setting from a server that is down."""
 

@@ -203,6 +203,23 @@ def test_set_up_does_nothing_while_notebook_is_graded(notebook: FakeNotebook, tm
     assert "nothing to set up" in repr(notebook.lab.set_up("99.1", delete_clusters=True))
 
 
+@pytest.mark.parametrize(
+    ("cell", "is_noticed"),
+    [
+        ("# rds.create_db_instance(\n#     Engine=engine)\nx = 3", True),
+        ("%%bash\n#aws rds failover-db-cluster --db-cluster-identifier shop", True),
+        ("# Your answer goes here.\nx = 3  # see rds.describe_events()", False),
+    ],
+)
+def test_passed_check_warns_that_a_grader_skips_commented_calls(
+    notebook: FakeNotebook, cell: str, is_noticed: bool
+) -> None:
+    notebook.variables["x"] = 3
+    result = SimpleNamespace(info=SimpleNamespace(raw_cell=cell), error_before_exec=None, error_in_exec=None)
+    notebook.lab._remember_error(result)
+    assert ("Before grading" in dict(notebook.lab.check("99.1").rows)) == is_noticed
+
+
 def test_failed_check_mentions_error_until_another_cell_succeeds(notebook: FakeNotebook) -> None:
     def run(source: str, error: Exception | None = None) -> str:
         info = SimpleNamespace(raw_cell=source)
