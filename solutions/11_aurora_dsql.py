@@ -25,9 +25,9 @@
 # ![Left, Aurora: Ann in Portland and Ben in Boston both use one writer, which locks the seat. Right, DSQL: each writes
 # in the nearest Region, at the same time](attachment:11_who_decides.png)
 #
-# Ann sells concert tickets in Portland, and Ben sells them in Boston. Aurora has one writer, so it's always far from one
-# of them. **Aurora DSQL** is a separate service [10.1]. It has no writer and no instances, and it accepts writes in two
-# Regions at once [10.32]. So what happens when Ann and Ben sell the same seat?
+# Ann sells concert tickets in Portland, and Ben sells them in Boston. Aurora has one writer, so it's always far from
+# one of them. **Aurora DSQL** is a separate service [10.1]. It has no writer and no instances, and it accepts writes in
+# two Regions at once [10.32]. So what happens when Ann and Ben sell the same seat?
 #
 # You'll find out on one cluster in one Region. Two Regions behave the same way, as the optional last section shows.
 
@@ -36,7 +36,7 @@
 # |---|---|---|---|---|---|---|---|
 # | minutes | 11 | 7 | 11 | 8 | 8 | 6 | 7 |
 #
-# Conflicts are the subject, so give 11.2 to 11.5 their time. The section on two Regions works well as a demo.
+# Conflicts are the main topic, so don't rush 11.2 to 11.5. The section on two Regions works well as a demo.
 
 # %%
 import random
@@ -76,8 +76,8 @@ HOST
 
 # %% [markdown]
 # Instead of a password, you use an **authentication token**: a string signed with your AWS credentials, which is valid
-# for 15 minutes [10.30]. A connection can last an hour, and a transaction 5 minutes [10.11] [10.13]. The lab's clock runs
-# fast, so this cell slows it to real time. (If you stop before the cleanup, run `lab.clock(10)`.)
+# for 15 minutes [10.30]. A connection can last an hour, and a transaction 5 minutes [10.11] [10.13]. The lab's clock
+# runs fast, so this cell slows it to real time. (If you stop before the cleanup, run `lab.clock(10)`.)
 #
 # This lesson is about transactions, so it uses psycopg sessions. A session starts a transaction with its first
 # statement. `with connect() as session:` commits at the end of the block.
@@ -235,12 +235,12 @@ commit("Ann", ann)
 lab.check("11.2")
 
 # %% [markdown] picture="11_at_commit.png"
-# ![Two timelines. Ann begins and writes. Ben begins, writes and commits. When Ann commits, her row has changed since she
-# began, so she gets OC000](attachment:11_at_commit.png)
+# ![Two timelines. Ann begins and writes. Ben begins, writes and commits. When Ann commits, her row has changed since
+# she began, so she gets OC000](attachment:11_at_commit.png)
 #
 # A transaction reads a **snapshot**: the data as it was when the transaction began. At `commit`, DSQL checks whether
-# another transaction has changed any of the rows that yours changed. If so, yours is rolled back with the error `OC000`.
-# The first to **commit** wins [10.10].
+# another transaction has changed any of the rows that yours changed. If so, yours is rolled back with the error
+# `OC000`. The first to **commit** wins [10.10].
 #
 # This is called **optimistic concurrency control**. It assumes that conflicts are rare. What if they aren't?
 #
@@ -272,8 +272,8 @@ def sell(session, sale, customer):
 
 
 # %% [markdown]
-# **Predict.** Eight clients sell to 24 customers at the same time, and there are 50 free seats. `sell` makes one attempt.
-# How many customers get a ticket?
+# **Predict.** Eight clients sell to 24 customers at the same time, and there are 50 free seats. `sell` makes one
+# attempt. How many customers get a ticket?
 #
 # - **a** nearly all of them: there are twice as many seats
 # - **b** about 12
@@ -326,14 +326,14 @@ trial = tickets.test_retries(sell, first_free_seat)
 lab.check("11.3")
 
 # %% [markdown] tags=["instructor"]
-# **11.3.** The classic mistake is to retry only the `commit`. That succeeds, because there's nothing left to commit, and
-# the customer has no seat. Ask what else happens inside such a transaction at work. An email or a call to another
+# **11.3.** The classic mistake is to retry only the `commit`. That succeeds, because there's nothing left to commit,
+# and the customer has no seat. Ask what else happens inside such a transaction at work. An email or a call to another
 # service would be repeated, too.
 
 # %% [markdown]
-# A retry repeats the whole transaction, including the **read**, because the seat may be gone. So keep anything that must
-# not happen twice, such as sending an email, outside the loop. AWS also recommends a **backoff**: a short pause before
-# the next attempt [10.10].
+# A retry repeats the whole transaction, including the **read**, because the seat may be gone. So keep anything that
+# must not happen twice, such as sending an email, outside the loop. AWS also recommends a **backoff**: a short pause
+# before the next attempt [10.10].
 #
 # ## 4 · Avoid hot rows
 #
@@ -385,11 +385,11 @@ lab.reveal("11.4")
 # %% [markdown]
 # ### 11.4 Remove the hot row
 #
-# The counter is a **hot row**: every transaction changes it. Keep the screen, but get rid of the conflicts. Use only the
-# existing tables.
+# The counter is a **hot row**: every transaction changes it. Keep the screen, but get rid of the conflicts. Use only
+# the existing tables.
 #
 # 1. Complete `new_sale`, so that a sale rarely needs a second attempt, even with eight clients.
-# 2. Complete the view. Its column `total` must be the number of tickets sold, however many that is.
+# 2. Complete the view. It must return one row, whose `bigint` column `total` is the current number of tickets sold.
 
 # %% exercise="11.4"
 VIEW = "create or replace view lobby as select ... as total from ..."
@@ -424,8 +424,8 @@ lab.check("11.4")
 #
 # ## 5 · Write skew
 #
-# Tonight, Ann and Ben are the security guards. The rule is that at least one of them stays on duty. Before leaving, each
-# counts the guards, and then updates only their own row, all in one transaction.
+# Tonight, Ann and Ben are the security guards. The rule is that at least one of them stays on duty. Before leaving,
+# each counts the guards, and then updates only their own row, all in one transaction.
 
 # %%
 run("create table if not exists guard (name text primary key, on_duty boolean)")
@@ -455,8 +455,8 @@ tickets.let_guards_leave(may_leave)
 lab.reveal("11.5")
 
 # %% [markdown]
-# Each transaction changed a row that the other had only **read**, so DSQL saw no conflict. This is called **write skew**
-# [10.7].
+# Each transaction changed a row that the other had only **read**, so DSQL saw no conflict. This is called **write
+# skew** [10.7].
 #
 # ### 11.5 Keep one guard on duty
 #
@@ -484,8 +484,9 @@ tickets.let_guards_leave(may_leave)
 lab.check("11.5")
 
 # %% [markdown]
-# In PostgreSQL, `for update` takes a lock, and others wait. In DSQL, nobody waits: one of the commits fails instead. Look
-# for write skew wherever a rule spans several rows, such as "at least one" or "never below zero across all accounts".
+# In PostgreSQL, `for update` takes a lock, and others wait. In DSQL, nobody waits: one of the commits fails instead.
+# Look for write skew wherever a rule spans several rows, such as "at least one" or "never below zero across all
+# accounts".
 #
 # ## 6 · Load data
 #
@@ -549,9 +550,9 @@ lab.check("11.6")
 # A batched load can fail halfway. At work, make it safe to run again, for example with
 # `insert ... on conflict do nothing`.
 #
-# Check your schema, too. DSQL has no triggers, extensions, temporary tables or `truncate` [10.21]. It added foreign keys,
-# sequences, JSONB and PL/pgSQL in 2026, so older articles list those as missing [10.20]. (The lab's DSQL doesn't run
-# PL/pgSQL.)
+# Check your schema, too. DSQL has no triggers, extensions, temporary tables or `truncate` [10.21]. It added foreign
+# keys, sequences, JSONB and PL/pgSQL in 2026, so older articles list those as missing [10.20]. (The lab's DSQL doesn't
+# run PL/pgSQL.)
 #
 # ## 7 · What does it cost?
 #
@@ -565,8 +566,8 @@ lab.check("11.6")
 # | write | 0.0000488 per byte | 1,024 bytes |
 
 # %% [markdown]
-# **A million** DPUs cost 8 dollars, and the first 100,000 each month are free (us-east-1, 2026-09) [8.21]. Assume that one
-# sale uses 5 ms of compute, reads 600 bytes and writes 300.
+# **A million** DPUs cost 8 dollars, and the first 100,000 each month are free (us-east-1, 2026-09) [8.21]. Assume that
+# one sale uses 5 ms of compute, reads 600 bytes and writes 300.
 #
 # **Predict.** The shop sells 50,000 tickets a month. What do these sales cost?
 #
@@ -586,7 +587,7 @@ lab.predict("11.7", choice)
 #
 # A `db.r6g.large` costs 0.26 dollars an hour (us-east-1, 2026-07) [8.16], and a month has 730 hours.
 #
-# 1. Set `dpus` to the DPUs of one sale.
+# 1. Set `dpus` to the number of DPUs that one sale uses.
 # 2. Set `sales` to the number of sales a month at which DSQL costs as much as that instance. Ignore the free tier and
 #    storage.
 
@@ -613,15 +614,15 @@ lab.check("11.7")
 # | | transactions longer than 5 minutes [10.11] |
 
 # %% [markdown] tags=["instructor"]
-# **11.7.** The discussion is worth more than the arithmetic. Have everyone name a system at work, and the row of the table
-# that decides the choice. Failed attempts do work, too, so a hot row costs money on DSQL.
+# **11.7.** The discussion is worth more than the arithmetic. Have everyone name a system at work, and the row of the
+# table that decides the choice. Failed attempts also consume DPUs, so a hot row costs money on DSQL.
 
 # %% [markdown]
 # ## If you have time: two Regions
 #
-# Ann gets a cluster in Oregon, and Ben gets one in Virginia. The two become one database once each lists the other as its
-# peer [10.35]. A third Region, the **witness**, stores the transaction log, but has no endpoint [10.32]. The farther
-# apart the peers are, the longer each `commit` takes [10.36].
+# Ann gets a cluster in Oregon, and Ben gets one in Virginia. The two become one database once each lists the other as
+# its peer [10.35]. A third Region, the **witness**, stores the transaction log, but has no endpoint [10.32]. The
+# farther apart the peers are, the longer each `commit` takes [10.36].
 
 # %%
 virginia = boto3.client("dsql", region_name="us-east-1")
@@ -747,8 +748,8 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# A second Region protects you from an outage, but not from a mistake. A `delete` without a `where` is committed like any
-# other statement, and both Regions see it immediately.
+# A second Region protects you from an outage, but not from a mistake. A `delete` without a `where` is committed like
+# any other statement, and both Regions see it immediately.
 #
 # A backup can give you a new cluster with the data from just before the mistake. But that cluster doesn't have the
 # tickets that you've sold since. How do you get the old rows back, and keep the new ones?

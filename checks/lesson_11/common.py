@@ -58,8 +58,8 @@ def query_dsql(region: RegionView, query: str, explanation: str = "") -> list[tu
             raise
         raise Mistake(
             "no-table",
-            f"The cluster says: {error}.",
-            "The table that this exercise is about.",
+            f"The cluster returned an error: {error}.",
+            "This exercise's table exists.",
             explanation or "Run the cells above that create it.",
         ) from error
 

@@ -16,7 +16,7 @@ _CREATE_INDEX = 'run("create index async on seat (buyer)")\n'
     hints=[
         "Each statement needs its own transaction, so call `run` three times. Read the error from the last one.",
         "DSQL builds an index in the background, and you have to say so with the keyword `async`.",
-        'Nearly all of it:\nrun(CREATE_TABLE)\nrun(...)\nrun("create index async on ...")',
+        'Almost the whole answer:\nrun(CREATE_TABLE)\nrun(...)\nrun("create index async on ...")',
     ],
     wrong={
         "no-table": Wrong(

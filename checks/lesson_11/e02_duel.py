@@ -14,7 +14,7 @@ _RESERVE_SEAT = 'ann, ben = connect(), connect()\nreserve_seat("Ann", ann)\nrese
     hints=[
         "It doesn't matter who wrote first. What does?",
         "`commit(name, session)` ends a transaction and prints the result. You need it twice.",
-        'Nearly all of it: `commit("Ben", ...)`, then the same for Ann.',
+        'Almost the whole answer: `commit("Ben", ...)`, then the same for Ann.',
     ],
     wrong={
         "ann-won": Wrong(
@@ -61,7 +61,7 @@ def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
     conflicts = [item for item in overlapping if item.outcome == CONFLICT]
     if ben is None or not overlapping:
         raise Mistake(
-            "one-after-another", f"{seen} No transaction that overlapped with his has ended.", expected
+            "one-after-another", f"{seen} No concurrent transaction has committed or rolled back.", expected
         )
     if not conflicts:
         raise Mistake("ann-gave-up", f"{seen} The other transaction was {overlapping[-1].outcome}.", expected)

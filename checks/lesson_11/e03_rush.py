@@ -20,7 +20,7 @@ run("""create table payment (id uuid primary key default gen_random_uuid(),
         "After `OC000`, the whole transaction has been rolled back. So which lines have to run again?",
         "Put a loop around **both** lines, `sale(...)` and `session.commit()`. Return when both have succeeded, and "
         "catch only `SerializationFailure`.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "while True:\n"
         "    try:\n"
         "        ...                       # the sale, and its commit\n"
@@ -42,8 +42,8 @@ def sell(session, sale, customer):
 """
             + _TEST_RETRIES,
             "`sell` must not return until the sale is committed. After `OC000`, the transaction is gone, so a second "
-            "`commit` on its own succeeds and stores nothing. Repeat both the sale and `session.commit()`, and don't "
-            "limit the number of attempts.",
+            "`commit` on its own succeeds and stores nothing. Repeat both the sale and `session.commit()`. If you "
+            "limit the attempts, allow plenty, and raise the error after the last one.",
         ),
         "went-away": Wrong(
             "def sell(session, sale, customer):\n    sale(session, customer)\n    session.commit()\n"
@@ -163,7 +163,7 @@ def _verify_rival_trials(region: RegionView, trial_count: int) -> str:
         if payment_counts[customer] != 1 or customer not in seated_customers:
             raise Mistake(
                 "not-each-time",
-                f"The concurrent run went well. But when another client took the seat first, `{customer}` paid "
+                f"The concurrent test passed. But when another client took the seat first, `{customer}` paid "
                 f"{payment_counts[customer]} times: see `lab.replay({seed})`.",
                 "Each customer pays once, for a seat of their own, however many conflicts there are.",
                 "After `OC000`, repeat both the sale and its `commit`, until they succeed.",

@@ -1,3 +1,5 @@
+import re
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
@@ -10,9 +12,8 @@ ROWS_PER_SALE = 2
 SAMPLE_SIZES = (7, 13)
 RELATIONS_QUERY = """select quote_ident(relname), case relkind when 'v' then pg_get_viewdef(oid) end from pg_class
   where relnamespace = 'public'::regnamespace and relkind in ('r', 'v')"""
-READING_FUNCTIONS_QUERY = (
-    "select proname::text from pg_proc where pronamespace = 'public'::regnamespace and prosrc ~* '\\mfrom\\M'"
-)
+FUNCTIONS_QUERY = """select quote_ident(proname), prosrc, pronargs = 0 from pg_proc
+  where pronamespace = 'public'::regnamespace"""
 
 
 def _answer(view: str, sale: str = "any_free_seat") -> str:
@@ -26,7 +27,7 @@ def _answer(view: str, sale: str = "any_free_seat") -> str:
     hints=[
         "Which row does every sale update? And which row does every sale **insert** anyway?",
         "`any_free_seat` only books a seat and records a payment. There is one payment for each ticket sold.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         'VIEW = "create or replace view lobby as select count(*) as total from ..."\n'
         "def new_sale(session, customer):\n"
         "    any_free_seat(...)",
@@ -75,8 +76,8 @@ def _answer(view: str, sale: str = "any_free_seat") -> str:
 def check_no_hot_row(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the view follows the number of tickets sold, and that the latest sales had few conflicts."""
     sales = latest_sales(region)
-    ((total, sold),) = query_dsql(
-        region, "select (select sum(total)::int from lobby), (select count(*)::int from payment)"
+    ((total, view_rows, sold),) = query_dsql(
+        region, "select sum(total)::int, count(*)::int, (select count(*)::int from payment) from lobby"
     )
     committed = [item for item in sales if item.outcome == COMMITTED]
     attempts = len(sales) / max(1, len(committed))
@@ -86,6 +87,14 @@ def check_no_hot_row(region: RegionView, _evidence: Evidence) -> Passed:
         # Each run resets the counter to 0, so a nonzero value means that the sales still update it.
         ((counter_value,),) = query_dsql(region, "select coalesce(sum(sold), 0)::int from counter")
         raise Mistake("still-meet" if counter_value else "same-seat", seen, expected)
+    if view_rows > 1:
+        raise Mistake(
+            "many-rows",
+            f"The view returns {view_rows} rows.",
+            "One row, with the number of tickets sold.",
+            "Add the rows up in the view. If your cell printed an error, the old view is still in place. `total` has "
+            "to stay a `bigint`, so a sum needs a cast: `sum(...)::bigint`.",
+        )
     if total != sold:
         raise Mistake("other-number" if total else "screen-stands-still", seen, expected)
     if max_concurrency(sales) < 2:
@@ -105,10 +114,12 @@ def check_no_hot_row(region: RegionView, _evidence: Evidence) -> Passed:
 
 def _find_wrong_total(region: RegionView, total: int, *, sales_keep_count: bool) -> str:
     """Evaluate the view on fewer sales. Return a sentence about a wrong result, or "" if it follows the sales."""
-    relations: dict[str, str | None] = dict(query_dsql(region, RELATIONS_QUERY))
-    definitions = " ".join(filter(None, relations.values()))
-    if any(f"{name}(" in definitions for (name,) in query_dsql(region, READING_FUNCTIONS_QUERY)):
-        return ""  # a function's body always reads the stored tables, so its input can't be varied
+    functions = query_dsql(region, FUNCTIONS_QUERY)
+    relations = {
+        name: view and _inline_functions(view, functions)
+        for name, view in query_dsql(region, RELATIONS_QUERY)
+    }
+    _require_no_reading_function(relations, functions)
     totals = {size: _total_with_sales(region, relations, size) for size in SAMPLE_SIZES}
     if sales_keep_count and total not in totals.values():
         return ""  # the view reads the sales' own count, which the sample lacks
@@ -116,6 +127,36 @@ def _find_wrong_total(region: RegionView, total: int, *, sales_keep_count: bool)
         if sample_total != size:
             return f"But with only {size} of these sales, the view would show {sample_total or 0}."
     return ""
+
+
+def _inline_functions(view: str, functions: list[tuple[str, str, bool]]) -> str:
+    """Replace calls of one-query functions without parameters with subqueries.
+
+    A function's body always reads the stored tables, but a subquery reads the sample of `_total_with_sales`.
+    """
+    for _ in functions:  # one pass for each level of nested calls
+        for name, source, has_no_parameters in functions:
+            body = re.sub(r"(?i)\bpublic\.", "", source).strip().rstrip(";")
+            if has_no_parameters and body and ";" not in body:
+                view = f"({body}\n)".join(re.split(rf"(?i)(?<![\w.]){re.escape(name)}\s*\(\s*\)", view))
+    return view
+
+
+def _require_no_reading_function(
+    relations: dict[str, str | None], functions: list[tuple[str, str, bool]]
+) -> None:
+    """Raise Mistake `opaque-function` if `lobby` still calls a function that may read a table."""
+    definition = relations.get("lobby") or ""
+    for name, source, _ in functions:
+        # The source is empty if the function was defined with RETURN or BEGIN ATOMIC.
+        may_read = not source or re.search(r"(?i)\bfrom\b", source)
+        if may_read and re.search(rf"(?i)(?<!\w){re.escape(name)}\s*\(", definition):
+            raise Mistake(
+                "opaque-function",
+                f"The view calls your function `{name}`.",
+                "A view that the check can test with fewer sales.",
+                "Your answer may be right, but the check can't test this function. Put its query in the view itself.",
+            )
 
 
 def _total_with_sales(region: RegionView, relations: dict[str, str | None], size: int) -> int | None:

@@ -24,7 +24,7 @@ def _answer(*lines: str) -> str:
     hints=[
         "Which rows does the decision depend on? DSQL has to check those rows at `commit`.",
         "Select the guards who are on duty. Two words at the end of the query make DSQL check those rows.",
-        "Nearly all of it: the query is `select name from guard where on_duty for ...`",
+        "Almost the whole answer: the query is `select name from guard where on_duty for ...`",
     ],
     wrong={
         "own-row": Wrong(
@@ -48,7 +48,7 @@ def _answer(*lines: str) -> str:
         "both-stay": Wrong(
             _answer('session.execute("select count(*) from guard where on_duty for update")', "return True"),
             "Neither guard signed off. Your answer cell's output shows whether `may_leave` raised an error or returned "
-            "False. It has to return True while both guards are on duty.",
+            "False. It has to return True while both guards are on duty, so `len(rows) > 1` needs both of their rows.",
         ),
         "constant": Wrong(
             _answer('return me == "Ann"'),

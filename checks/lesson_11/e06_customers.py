@@ -20,7 +20,7 @@ _DELETE_CUSTOMERS = "".join(
         "Use several transactions, each with part of the list. How many rows can each one have?",
         "`range(0, len(customers), 2500)` counts 0, 2500, 5000, 7500. Take 2,500 customers, starting at each of "
         "these positions.",
-        "Nearly all of it:\n"
+        "Almost the whole answer:\n"
         "for start in range(0, len(customers), 2500):\n"
         "    with connect() as session:\n"
         "        load(session, customers[start : ...])",

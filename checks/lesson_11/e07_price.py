@@ -23,7 +23,7 @@ BREAK_EVEN_SALES = INSTANCE_HOUR_PRICE * MONTH_HOURS / DPU_PRICE / DPUS_PER_SALE
         "A sale reads and writes less than the billing minimum.",
         "`dpus`: 0.005 for the time, 2,048 bytes read, 1,024 bytes written. `sales`: what the instance costs a month, "
         "divided by what one sale costs.",
-        "Nearly all of it:\ndpus = 0.005 + 2048 * 0.00000183 + 1024 * ...\nsales = 0.26 * 730 / (dpus * ...)",
+        "Almost the whole answer:\ndpus = 0.005 + 2048 * 0.00000183 + 1024 * ...\nsales = 0.26 * 730 / (dpus * ...)",
     ],
     wrong={
         "no-minimum": Wrong(
@@ -68,6 +68,10 @@ def check_dsql_break_even(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("no-minimum", seen, expected)
     if abs(dpus - DPUS_WITHOUT_READ_MINIMUM) < min(abs(dpus - DPUS_PER_SALE), DPUS_WITHOUT_READ_MINIMUM / 50):
         raise Mistake("no-read-minimum", seen, expected)
+    if _is_close(dpus, DPUS_PER_SALE - 0.005 + 5):
+        raise Mistake(
+            "milliseconds", seen, expected, "Compute costs 1 DPU per **second**, and 5 ms is 0.005 seconds."
+        )
     if not _is_close(dpus, DPUS_PER_SALE):
         raise Mistake(
             "other-dpus",

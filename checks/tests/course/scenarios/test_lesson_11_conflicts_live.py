@@ -146,10 +146,23 @@ def test_lobby_check_accepts_only_views_that_follow_the_sales(shop: TicketShop, 
         "24::bigint as total": "constant",
         "max(24::bigint) as total from payment": "constant",
         "count(*) - 26 as total from seat": "constant",
+        "count_payments() as total": "",
+        "total from count_payments() total": "",
+        "fixed_total() as total": "constant",
+        "count_above(0) as total": "opaque-function",
+        "1::bigint as total from payment": "many-rows",
     }
     check, mistakes = load_lesson(find_places().checks_path("11"))["11.4"].check, dict.fromkeys(expected, "")
     with shop.connect(autocommit=True) as session:
         session.execute("update counter set sold = 1")  # the right sum, whether or not the sales keep it
+        for signature, body in {
+            "count_payments()": "select count(*) from public.payment;",
+            "fixed_total()": "select max(24::bigint) from payment",
+            "count_above(int)": "select count(*) from payment where seat > $1",
+        }.items():
+            session.execute(
+                f"create or replace function {signature} returns bigint language sql as '{body}'".encode()
+            )
         for view in expected:
             session.execute(f"create or replace view lobby as select {view}".encode())
             try:
