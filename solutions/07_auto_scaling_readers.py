@@ -24,9 +24,9 @@
 # ![A loop: readers report their connections; two alarms compare the average with a target; a policy adds or removes
 # readers](attachment:07_the_loop.png)
 #
-# A railroad's timetable app reads from Aurora. It's busy in the morning, and idle at night. **Application Auto Scaling**
-# is the AWS service that adds readers (**scale-out**) and removes them (**scale-in**), to keep the average of a metric
-# near a **target** [6.1] [6.4].
+# A railroad's timetable app reads from Aurora. It's busy in the morning, and idle at night. **Application Auto
+# Scaling** is the AWS service that adds readers (**scale-out**) and removes them (**scale-in**), to keep the average of
+# a metric near a **target** [6.1] [6.4].
 #
 # The first cell sets the database login, and creates a cluster with a writer and no readers.
 
@@ -56,7 +56,8 @@ rail.add_instance("rail-1", size="db.t4g.large")
 READER = rail.describe()["ReaderEndpoint"]
 
 # %% [markdown]
-# `app` simulates the timetable app, which keeps a **connection pool**: a list of open connections to the reader endpoint.
+# `app` simulates the timetable app, which keeps a **connection pool**: a list of open connections to the reader
+# endpoint.
 #
 # - `app.set_connections(8)` opens or closes connections until there are 8.
 # - `app.count_connections()` counts them by instance.
@@ -155,6 +156,9 @@ lab.check("07.1")
 # %% [markdown]
 # The metric is an average over the **readers**. Without a reader, the alarms have no data, so the policy never acts
 # [6.5], and you get no error. Load on the writer never triggers scaling [6.6]. At work, keep at least one reader.
+#
+# The limits work without any alarm. If you set the minimum above the current number of readers, auto scaling starts
+# adding the missing ones immediately [6.15], and you pay for them.
 
 # %% [markdown] tags=["instructor"]
 # **07.1.** Ask how they would notice this on AWS: an alarm stays in INSUFFICIENT_DATA. Any cluster with a minimum of 0
@@ -163,8 +167,8 @@ lab.check("07.1")
 # %% [markdown]
 # ## 2 · Scale out
 #
-# Auto scaling aims for enough readers to bring the average down to the target. We found no formula from AWS, so the lab
-# uses this one:
+# Auto scaling aims for enough readers to bring the average down to the target. We couldn't find a published AWS
+# formula, so the lab uses this one:
 #
 # > desired readers = readers × average ÷ target, rounded up
 #
@@ -208,8 +212,8 @@ lab.check("07.2")
 
 # %% [markdown]
 # The average covers **all** readers, including yours [6.4]. Two readers had 4 connections each, so the desired number
-# was 2 × 4 ÷ 2 = 4. On AWS, a new reader takes minutes to become available [6.11]. Until then, the existing readers carry
-# the whole load.
+# was 2 × 4 ÷ 2 = 4. On AWS, a new reader takes minutes to become available [6.11]. Until then, the existing readers
+# carry the whole load.
 #
 # ## 3 · The new readers
 #
@@ -315,9 +319,13 @@ lab.check("07.4")
 
 # %% [markdown]
 # Scale-out is fast, scale-in is slow, and nothing happens between the two thresholds. That keeps the number of readers
-# stable. These values were observed by users: the high alarm's on Aurora, and the low alarm's on other services. AWS
+# stable. These values come from user reports: Aurora for the high alarm, and other services for the low alarm. AWS
 # doesn't guarantee them, and tells you not to edit the alarms [6.10].
 #
+# A new alarm starts in `INSUFFICIENT_DATA` [19.7], even if the cluster has readers. The low alarm can stay there for
+# 15 minutes, while it collects its data points. If it stays much longer, check that there is a reader.
+
+# %% [markdown]
 # ## 5 · Connections after a scale-out
 #
 # **Predict.** There are four readers, and the average is 2. Where are the app's 8 connections?
@@ -339,10 +347,10 @@ renewal = {}  # will hold the result of 07.5
 lab.reveal("07.5")
 
 # %% [markdown]
-# ### 07.5 Renew the connections
+# ### 07.5 Recycle the connections
 #
-# Only the client can move a connection, by reconnecting [6.11]. If it closed all connections at once, the app would have
-# downtime. So write `renew()`, which replaces **one** connection:
+# Only the client can move a connection, by reconnecting [6.11]. If it closed all connections at once, the app would
+# have downtime. So write `renew()`, which replaces **one** connection:
 #
 # 1. Remove the oldest connection from the list with `app.pool.pop(0)`, and close it.
 # 2. Open a new one with `psycopg.connect(host=READER, autocommit=True)`, and append it to `app.pool`.
@@ -371,11 +379,11 @@ app.count_connections()
 lab.check("07.5")
 
 # %% [markdown]
-# Two readers had all the connections, and the average still looked fine. If your pool never closes a connection, you pay
-# for new readers that get no traffic.
+# Two readers had all the connections, and the average still looked fine. If your pool never closes a connection, you
+# pay for new readers that get no traffic.
 #
-# Most pools can do what `renew()` does: set a maximum connection lifetime, such as `max_lifetime` in psycopg's pool. The
-# reader endpoint then spreads the new connections over all readers [3.10].
+# Most pools can do what `renew()` does: set a maximum connection lifetime, such as `max_lifetime` in psycopg's pool.
+# The reader endpoint then spreads the new connections over all readers [3.10].
 
 # %% [markdown] tags=["instructor"]
 # **07.5.** Ask how long a connection lives in the pool of their own application.
@@ -383,8 +391,8 @@ lab.check("07.5")
 # %% [markdown]
 # ## 6 · Cooldown
 #
-# After a scale-out, a policy waits for the new readers to take effect. This **cooldown** is 300 seconds by default [6.9].
-# The next cell opens two more connections, so auto scaling adds a fifth reader.
+# After a scale-out, a policy waits for the new readers to take effect. This **cooldown** is 300 seconds by default
+# [6.9]. The next cell opens two more connections, so auto scaling adds a fifth reader.
 
 # %%
 app.set_connections(10)
@@ -440,8 +448,8 @@ print(minutes, "minutes")
 lab.check("07.6")
 
 # %% [markdown]
-# A cooldown doesn't block a scale-out to **more** readers than the previous one [6.9]. If the load keeps growing, so
-# does the number of readers.
+# A cooldown doesn't block a scale-out if the new desired count is **higher** than the last one [6.9]. If the load keeps
+# growing, so does the number of readers.
 #
 # ## 7 · Scale in
 #
@@ -472,8 +480,8 @@ for connection in app.pool:
         print("ERROR:", str(error).splitlines()[0])
 
 # %% [markdown]
-# It does. **Scale-in doesn't wait for clients to disconnect.** It deletes the reader, and the client gets an error on its
-# next query. On AWS, the reader leaves the reader endpoint immediately, and running statements get three minutes to
+# It does. **Scale-in doesn't wait for clients to disconnect.** It deletes the reader, and the client gets an error on
+# its next query. On AWS, the reader leaves the reader endpoint immediately, and running statements get three minutes to
 # finish [3.21].
 #
 # So have your pool test a connection before using it, and retry failed reads on a new connection. Run long reports on a
@@ -540,7 +548,7 @@ lab.check("07.7")
 # %% [markdown]
 # Auto scaling **removes only the readers that it added** [6.8]. You pay for the others until you delete them.
 #
-# | reason for no scale-in | where to look |
+# | why it isn't scaling in | where to look |
 # |---|---|
 # | the minimum has been reached | `NotScaledReasons` |
 # | the low alarm hasn't fired yet [6.10] | `describe_alarms` |
@@ -629,8 +637,8 @@ lab.check("07.8")
 #
 # ## Clean up
 #
-# Deregister the target first, so that auto scaling adds no more readers. `rail.delete()` skips the final snapshot. Don't
-# do that in production.
+# Deregister the target first, so that auto scaling adds no more readers. `rail.delete()` skips the final snapshot.
+# Don't do that in production.
 
 # %%
 app.set_connections(0)
@@ -668,10 +676,10 @@ lab.progress()
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
 #
-# # Keep 1 to 6 readers at about 60% CPU.
+# # Keep 2 to 6 readers at about 60% CPU. There is only one, so this adds a reader now.
 # aws application-autoscaling register-scalable-target --service-namespace rds \
 #   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount \
-#   --min-capacity 1 --max-capacity 6
+#   --min-capacity 2 --max-capacity 6
 # aws application-autoscaling put-scaling-policy --service-namespace rds \
 #   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount \
 #   --policy-name cpu --policy-type TargetTrackingScaling \
@@ -682,7 +690,15 @@ lab.progress()
 #     "ScaleInCooldown": 300
 #   }'
 #
-# # Find out what it does, and why.
+# # Wait until the new reader exists, and then until it's available.
+# instances() {
+#   aws rds describe-db-instances --filters Name=db-cluster-id,Values=rail \
+#     --query 'DBInstances[].DBInstanceIdentifier' --output text
+# }
+# until instances | grep -q application-autoscaling-; do sleep 10; done
+# aws rds wait db-instance-available --filters Name=db-cluster-id,Values=rail
+#
+# # See what auto scaling is doing, and why.
 # aws cloudwatch describe-alarms --alarm-name-prefix TargetTracking-cluster:rail- \
 #   --query 'MetricAlarms[].[AlarmName,Threshold,StateValue]' --output table
 # aws application-autoscaling describe-scaling-activities --service-namespace rds \
@@ -695,6 +711,13 @@ lab.progress()
 #   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount --policy-name cpu
 # aws application-autoscaling deregister-scalable-target --service-namespace rds \
 #   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount
+#
+# # Only for a test cluster: delete it with all its data. In production, take a final snapshot.
+# for name in $(instances | tr '\t' '\n' | grep -vx rail-1) rail-1; do
+#   aws rds delete-db-instance --db-instance-identifier "$name"
+#   aws rds wait db-instance-deleted --db-instance-identifier "$name"
+# done
+# aws rds delete-db-cluster --db-cluster-identifier rail --skip-final-snapshot
 # ```
 
 # %% [markdown]

@@ -15,7 +15,7 @@ _RECONNECT_ALL = "app.set_connections(0)\napp.set_connections(8)\n"
 
 @exercise(
     "07.5",
-    "Renew the connections",
+    "Recycle the connections",
     hints=[
         "A client looks up the reader endpoint only when it connects. So `renew()` has to close one connection, "
         "and open another.",
@@ -92,7 +92,7 @@ def check_rebalanced_connections(region: RegionView, evidence: Evidence) -> Pass
             "one-is-empty" if any(sessions[name] for name in auto_scaled_readers(readers)) else "still-there",
             seen,
             "A connection on every reader, including the new ones.",
-            "Open connections never move. Keep renewing them until every reader has one.",
+            "Open connections never move. Keep recycling them until every reader has one.",
         )
     return Passed(seen)
 

@@ -17,7 +17,8 @@ from .common import (
 COOLDOWN_SECONDS = 36_000
 """Ten hours."""
 RESTART_ADVICE = (
-    "To start over, put the policy without a cooldown, and run `app.set_connections(8)` and `app.watch(4)`. Then "
+    "To start over, call `put_scaling_policy` without a cooldown, and run `app.set_connections(8)` and "
+    "`app.watch(4)`. Then "
     "run the cells of part 6 again."
 )
 PEAK_READERS = 6
@@ -76,8 +77,8 @@ the cell's time limit.
         "abc",
         "b",
         "A cooldown doesn't block a scale-out to more readers than the previous one [6.9]. The only delay is the "
-        "alarm's.",
-        tempting="**a**. People take the cooldown for a fixed delay.",
+        "alarm's evaluation period.",
+        tempting="**a**. People assume that the cooldown is a fixed delay.",
         ask="Why should a growing load override the cooldown?",
         question="Auto scaling has just added a reader, and its scale-out cooldown is **ten hours**. The load keeps "
         "growing. When is another reader added?",

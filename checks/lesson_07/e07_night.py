@@ -52,7 +52,7 @@ _LEFT = "left = sorted(rail.readers())\n"
     prediction=Prediction(
         "abc",
         "c",
-        "Auto scaling removes only the readers that it added [6.8]. Your two stay.",
+        "Auto scaling removes only the readers that it added [6.8]. The two that you added aren't removed.",
         tempting="**a**. The minimum is 0, and there is no load.",
         ask="Would you want auto scaling to delete a server that you created yourself?",
         question="You added two readers manually, and auto scaling added more. Its minimum is 0, and nobody is "

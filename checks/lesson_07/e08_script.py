@@ -74,7 +74,8 @@ def check_cpu_policy(region: RegionView, _evidence: Evidence) -> Passed:
         region,
         CPU_METRIC,
         "no-cpu-policy",
-        "Run the settings and the calls. Fix each error that is printed, until both calls succeed.",
+        "Run the settings cell, and then the cell with the API calls. Fix each error that is printed, until both "
+        "calls succeed.",
     )
     limits = (target["MinCapacity"], target["MaxCapacity"])
     suspended = [name for name, value in target["SuspendedState"].items() if value]
