@@ -604,14 +604,16 @@ lab.progress()
 #   --db-cluster-identifier "$cluster" --db-instance-class db.t4g.medium
 # aws rds wait db-instance-available --db-instance-identifier "$cluster-1"
 #
-# # 1. Choose the target version.
+# # 1. Choose a target in the next major version. If it prints None, do a minor upgrade first.
 # describe() {
 #   aws rds describe-db-clusters --db-cluster-identifier "${1}" --query "DBClusters[0].${2}" --output text
 # }
 # old=$(describe "$cluster" EngineVersion)
+# next=$(( ${old%%.*} + 1 ))
 # new=$(aws rds describe-db-engine-versions --engine aurora-postgresql --engine-version "$old" \
-#   --query 'DBEngineVersions[0].ValidUpgradeTarget[?IsMajorVersionUpgrade] | [-1].EngineVersion' \
+#   --query "DBEngineVersions[0].ValidUpgradeTarget[?starts_with(EngineVersion, '$next.')] | [-1].EngineVersion" \
 #   --output text)
+# echo "From $old to $new"
 #
 # # 2. Turn on logical replication. The reboot causes downtime.
 # for major in "${old%%.*}" "${new%%.*}"; do
@@ -653,7 +655,11 @@ lab.progress()
 # while [ "$(deployment Status)" = SWITCHOVER_IN_PROGRESS ]; do sleep 10; done
 # deployment '[Status, StatusDetails]'
 #
-# # 6. Once you trust the new version, delete the deployment and the old cluster.
+# # 6. Verify that the cluster endpoint leads to the new version, and accepts writes (off).
+# describe "$cluster" EngineVersion
+# psql -h "$(describe "$cluster" Endpoint)" -c "show server_version" -c "show transaction_read_only"
+#
+# # 7. Once you trust the new version, delete the deployment, the old cluster and its parameter group.
 # aws rds delete-blue-green-deployment --blue-green-deployment-identifier "$id"
 # while deployment Status 2> /dev/null; do sleep 10; done
 # for instance in $(describe "$cluster-old1" 'DBClusterMembers[].DBInstanceIdentifier'); do
@@ -662,7 +668,17 @@ lab.progress()
 # done
 # aws rds delete-db-cluster --db-cluster-identifier "$cluster-old1" \
 #   --final-db-snapshot-identifier "$cluster-before-upgrade"
+# aws rds wait db-cluster-deleted --db-cluster-identifier "$cluster-old1"
+# aws rds delete-db-cluster-parameter-group --db-cluster-parameter-group-name "$cluster-logical-${old%%.*}"
+#
+# # 8. List the manual snapshots that are left.
+# aws rds describe-db-cluster-snapshots --snapshot-type manual --output text \
+#   --query "DBClusterSnapshots[?contains(DBClusterIdentifier, '$cluster')].DBClusterSnapshotIdentifier"
 # ```
+#
+# The list has your final snapshot, and any `preupgrade-` snapshot that Aurora took before a major upgrade [16.6]. Manual
+# snapshots outlive their cluster, and cost money [11.5]. When you no longer need one, run
+# `aws rds delete-db-cluster-snapshot`.
 #
 # After the switchover, run `alter extension NAME update` for each extension that this query finds:
 #

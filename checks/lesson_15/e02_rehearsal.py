@@ -44,12 +44,19 @@ rehearsal.wait_until_available()
         "jobs-lost": Wrong(
             'rehearsal.query("alter table nightly drop column call")\n',
             "The nightly jobs no longer know which function to call. To start over, run `rehearsal.delete()`, and "
-            "then the cell that creates the clone. This time, only change the column's type.",
+            "then the cell that creates the clone. This time, change the column's type to `text`, which keeps "
+            "the names.",
             """
 rehearsal.query("alter table nightly add call regproc")
 rehearsal.query(
     "update nightly set call = case job when 'count' then 'count_parcels' else 'forget_scans' end::regproc")
 """,
+        ),
+        "another-reg-type": Wrong(
+            'rehearsal.query("alter table nightly alter call type regprocedure using call::oid")\n',
+            "That type also stores object IDs, so the precheck still fails. Change the column back with "
+            "`alter table nightly alter call type regproc`, and then to `text`.",
+            'rehearsal.query("alter table nightly alter call type regproc")\n',
         ),
         "fixed-elsewhere": Wrong(
             f'depot.query("{_TO_TEXT}")\n',
@@ -78,11 +85,15 @@ def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the clone has the new major version, and still has its nightly jobs."""
     cluster = require_available(require_cluster(region, REHEARSAL))
     column_type, jobs = _read_nightly_jobs(region, REHEARSAL)
+    if column_type == "regprocedure":
+        raise Mistake(
+            "another-reg-type", "The column `call` has the type `regprocedure`.", "A type that stores names."
+        )
     if any(not jobs.get(job, "").endswith(function) for job, function in FUNCTION_BY_JOB.items()):
         raise Mistake(
             "jobs-lost",
             f"In the table `nightly`, the jobs call: {format_names(f'{job}: {call}' for job, call in jobs.items())}.",
-            "Both jobs, each with its function.",
+            "Both jobs still have their function names.",
         )
     version = cluster["EngineVersion"]
     if major_version(version) < latest_major_version(region):

@@ -47,7 +47,7 @@ tonight = rehearsed = reboot = []  # notebooks of earlier releases plot them
 """,
     hints=[
         'The identifier is `deployment["BlueGreenDeploymentIdentifier"]`.',
-        "Deleting takes a while, so wait for it. Then copy the call of `rds.create_blue_green_deployment` from above.",
+        "Deleting takes a while, so wait for it. Then copy the `rds.create_blue_green_deployment` call from above.",
         "Fill in the blanks:\n"
         "rds.delete_blue_green_deployment(\n"
         '    BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"], DeleteTarget=True)\n'

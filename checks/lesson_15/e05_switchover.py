@@ -37,11 +37,12 @@ from .common import (
         ),
         "one-database": Wrong(
             'green.query("analyze")\n',
-            "The database `depot` is done. As in the rehearsal, `customs` needs its statistics, too.",
+            "The database `depot` is done. As in the rehearsal, `customs` needs its statistics, too. Connect to "
+            "it with `autocommit=True`.",
         ),
         "not-switched": Wrong(
             analyze_databases_code(GREEN_HOST_CODE, BOTH_DATABASES_CODE),
-            "The green cluster has its statistics. Now call `rds.switchover_blue_green_deployment`, and wait for it "
+            "The green cluster has been analyzed. Now call `rds.switchover_blue_green_deployment`, and wait for it "
             "to finish.",
         ),
     },
@@ -75,7 +76,7 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
             "too-late" if switched else "not-analyzed" if CLUSTER in missing else "one-database",
             f"`{green_name}` has no statistics for these tables: {seen}.",
             "Statistics for every table.",
-            f"The green cluster has taken over without statistics. It's called `{CLUSTER}` now, and its queries "
+            f"The green cluster took over with statistics missing. It's called `{CLUSTER}` now, and its queries "
             "are slow until you run `analyze` in both of its databases. "
             f'The host is `{CLUSTER}.describe()["Endpoint"]`.',
         )

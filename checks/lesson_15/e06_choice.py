@@ -56,8 +56,8 @@ _CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True"
         ),
         "working-day": Wrong(
             _modify_tacoma_code("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
-            "The upgrade is scheduled, but during Tacoma's working hours. Move the window to Sunday, and "
-            "remember that it is in UTC.",
+            "The upgrade is scheduled, but during Tacoma's working hours. The window is in UTC, which is 8 hours "
+            "ahead of Tacoma, or 7 in summer. Noon on Sunday in Tacoma is about `sun:20:00`.",
             _CANCEL_UPGRADE,
         ),
     },
@@ -81,7 +81,7 @@ def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "right-now",
             f"`{TACOMA}` is being upgraded, or has already been upgraded.",
-            "An upgrade that waits for the weekend.",
+            "An upgrade scheduled for the weekend.",
             "An upgrade starts at once with `ApplyImmediately=True`, or if the window is open. To try again, run "
             '`lab.cluster("tacoma").delete()`, and then the cell that creates it.',
         )
