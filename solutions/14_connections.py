@@ -65,8 +65,8 @@ lab.map()
 # ## 1 · Connections that can't write
 #
 # Opening a connection takes time and memory [7.40], so programs keep a few open in a **connection pool**, and reuse
-# them. This is the shop's pool. `run_rush` calls `sell` for 42 customers, seven at a time. If a call fails, that order is
-# lost.
+# them. This is the shop's pool. `run_rush` calls `sell` for 42 customers, seven at a time. If a call fails, that order
+# is lost.
 
 
 # %%
@@ -86,8 +86,8 @@ pool = open_pool()
 clients.run_rush(sell, "Monday")
 
 # %% [markdown]
-# On Tuesday, the cluster fails over. The shop's server has a common flaw: it caches DNS answers for longer than Aurora's
-# 5 seconds [3.16]. So for a while, the cluster endpoint still resolves to the old writer.
+# On Tuesday, the cluster fails over. The shop's server has a common flaw: it caches DNS answers for longer than
+# Aurora's 5 seconds [3.16]. So for a while, the cluster endpoint still resolves to the old writer.
 #
 # Then the cache expires. The cluster is healthy, and every connection that the pool has opened since the failover
 # answers `select 1`.
@@ -224,8 +224,8 @@ lab.check("14.3")
 # %% [markdown]
 # ## 2 · A proxy that doesn't help
 #
-# The shop has 20 branches. Each has a client that stays connected all day, and is mostly idle. **RDS Proxy** is made for
-# this: clients connect to the proxy, and borrow a database connection for **one transaction at a time** [7.40].
+# The shop has 20 branches. Each has a client that stays connected all day, and is mostly idle. **RDS Proxy** is made
+# for this: clients connect to the proxy, and borrow a database connection for **one transaction at a time** [7.40].
 #
 # A proxy reads its database login from a secret in **Secrets Manager**, AWS's store for passwords. It also needs an IAM
 # role that lets it read the secret, and subnets in the cluster's network.
@@ -365,8 +365,8 @@ lab.check("14.5")
 # Stored passwords can leak. With **IAM database authentication**, a client signs a **token** with its AWS credentials,
 # and uses that as its password. A token is valid for 15 minutes [7.44].
 #
-# The next cell sets this up for the user `reporter`, and connects. It also speeds up the lab's clock, so that 20 minutes
-# take 12 seconds.
+# The next cell sets this up for the user `reporter`, and connects. It also speeds up the lab's clock, so that 20
+# minutes take 12 seconds.
 
 # %%
 lab.clock(100)
@@ -415,7 +415,7 @@ except psycopg.OperationalError as error:
 lab.reveal("14.6")
 
 # %% [markdown]
-# ### 14.6 Connect at any time
+# ### 14.6 Handle token expiration
 #
 # `login()` returns the arguments for `psycopg.connect`. Change it so that it works at any time of day. `log_in_twice`
 # tests it: it connects, waits 20 minutes, and connects again.
@@ -439,8 +439,8 @@ reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
 lab.check("14.6")
 
 # %% [markdown]
-# Tokens are signed locally, without a call to AWS, so create one for **every** connection. A pool can do that, too: since
-# psycopg_pool 3.3, `ConnectionPool(kwargs=login)` calls `login` for each connection that it opens.
+# Tokens are signed locally, without a call to AWS, so create one for **every** connection. A pool can do that, too:
+# since psycopg_pool 3.3, `ConnectionPool(kwargs=login)` calls `login` for each connection that it opens.
 
 # %% [markdown]
 # ## 4 · A password that rotates
@@ -476,8 +476,8 @@ def rotate_password():
 print(read_secret())
 
 # %% [markdown]
-# **Predict.** The checkout program reads the secret once, when it starts. Later, RDS rotates the password. When does the
-# program notice?
+# **Predict.** The checkout program reads the secret once, when it starts. Later, RDS rotates the password. When does
+# the program notice?
 #
 # - **a** immediately, because its connections are closed
 # - **b** the next time it opens a connection, which may be days later
@@ -572,7 +572,7 @@ lab.check("14.8")
 # **Predict.** What will the accounting program do after the failover?
 #
 # - **a** continue as soon as DNS is correct
-# - **b** never store another bill
+# - **b** keep retrying, and never store a bill again
 # - **c** exit with an error
 
 # %% predict="14.9"
@@ -585,8 +585,8 @@ lab.predict("14.9", choice)
 # %% [markdown]
 # ### 14.9 Pass the drill
 #
-# Run the cell unchanged, and read the drill's report. Then fix the program so that it keeps going, and stores every bill
-# exactly once. `create_engine` passes the dictionary `connect_args` on to `psycopg.connect`.
+# Run the cell unchanged, and read the drill's report. Then fix the program so that it keeps going, and stores every
+# bill exactly once. `create_engine` passes the dictionary `connect_args` on to `psycopg.connect`.
 
 # %% exercise="14.9"
 # %%drill florist old-names
@@ -649,9 +649,9 @@ lab.progress()
 # first one, and name a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
 # `aurora-lab aws plan 14 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists those resources; run it again to delete them.
-# Without this notebook, run `aurora-lab aws teardown 14 --profile my-profile --region us-east-1`, with your profile
-# and Region.
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists those resources; run it again to delete
+# them. Without this notebook, run `aurora-lab aws teardown 14 --profile my-profile --region us-east-1`, with your
+# profile and Region.
 #
 # From home, you can't connect to a cluster in a private network, but you can query it through the Data API.
 # That requires more permissions than `AmazonRDSFullAccess` grants [8.48].
@@ -682,9 +682,10 @@ real.create_db_instance(
 real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"{mine}-1")
 
 # %% [markdown]
-# The next cell runs a query, rotates the password, and runs the query again. (Secrets Manager charges for the secret, too: a few cents.)
+# The next cell runs a query, rotates the password, and runs the query again. (Secrets Manager charges for the secret,
+# too: a few cents.)
 #
-# A rotation shows in `MasterUserSecret.SecretStatus` [7.45], which no waiter checks. So the cell waits until the
+# A rotation shows up in `MasterUserSecret.SecretStatus` [7.45], which no waiter checks. So the cell waits until the
 # secret has a new version and is `active` again.
 
 
@@ -723,8 +724,10 @@ lab.aws.remove_everything()
 # %% [markdown]
 # ## Commands for work
 #
-# These commands need an existing cluster, and an IAM role that lets the proxy read its secret. On AWS, a user also needs
-# an IAM policy that allows `rds-db:connect` to log in with a token.
+# These commands need an existing cluster, and an IAM role that lets the proxy read its secret. On AWS, a user also
+# needs an IAM policy that allows `rds-db:connect` to log in with a token.
+#
+# The first change replaces the master password, so clients that use the old one can no longer connect.
 #
 # ```sh
 # cluster=florist

@@ -62,7 +62,7 @@ def latest_rush(region: RegionView, name: str) -> Rush:
     if new_writer is None:
         raise Mistake(
             "no-failover",
-            f"The orders of `{name}` were sent without a failover.",
+            f"The orders in the run `{name}` were sent without a failover.",
             "A failover, and then the orders.",
         )
     customers = int(last) - int(first) + 1
@@ -85,11 +85,13 @@ def verify_no_orders_lost(region: RegionView, name: str) -> Passed:
     """Pass if the latest rush of this name followed a failover and lost no order. Otherwise raise Mistake."""
     rush = latest_rush(region, name)
     if rush.missing == rush.customers:
-        raise Mistake("all-lost", f"All {rush.customers} orders of `{name}` were lost.", "No lost orders.")
+        raise Mistake(
+            "all-lost", f"All {rush.customers} orders in the run `{name}` were lost.", "No lost orders."
+        )
     if rush.missing:
         raise Mistake(
             "some-lost",
-            f"{rush.missing} of {rush.customers} orders of `{name}` were lost.",
+            f"{rush.missing} of {rush.customers} orders in the run `{name}` were lost.",
             "No lost orders.",
         )
     return Passed(

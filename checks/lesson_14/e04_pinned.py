@@ -24,7 +24,7 @@ PROXY = FlowerShopScenario(florist).create_proxy()
 florist.query("insert into visits (name) values ('shared')")
 """,
     hints=[
-        "The log names the statement. Who else could run that statement, once for each database connection?",
+        "The log shows the statement. Can the proxy run it instead, once per database connection?",
         "Pass the statement as the `InitQuery`. Then `START` can be empty.",
         "Fill in the blank:\n"
         "rds.modify_db_proxy_target_group(\n"
@@ -108,7 +108,7 @@ def check_proxy_shares_connections(region: RegionView, _evidence: Evidence) -> P
         raise Mistake(
             "no-zone",
             f"The clients' time zone was {format_names(map(str, zones))}.",
-            f"{TIME_ZONE}, for each of them.",
+            f"{TIME_ZONE} for every client.",
         )
     return Passed(f"{clients} clients shared {backends} database connections, all in {TIME_ZONE}.")
 

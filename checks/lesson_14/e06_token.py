@@ -22,7 +22,7 @@ reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
 
 @exercise(
     "14.6",
-    "Connect at any time",
+    "Handle token expiration",
     hints=[
         "When is the token created, and when is it used?",
         '`rds.generate_db_auth_token(WRITER, PORT, "reporter")` creates a new token. Call it inside `login()`.',
