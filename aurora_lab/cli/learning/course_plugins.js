@@ -130,7 +130,7 @@ class LessonPage {
         this.#linkCitations(prose);
         this.#linkTerms(prose, sectionSoFar(cells, index));
       }
-      if (markOf(cell).role !== "check") return;
+      if (markOf(cell).role !== "check" && !sourceOf(cell).includes("lab.reveal(")) return;
       for (const card of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML")) {
         if (this.#isNew(card)) this.#linkCitations(card);
       }
