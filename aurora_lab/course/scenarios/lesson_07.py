@@ -236,7 +236,9 @@ def _plot_readers(samples: list[ReaderSample], target: float | None) -> None:
     if counts[0] != counts[-1]:
         direction = "scale-out" if counts[-1] > counts[0] else "scale-in"
         text = f"{direction}: {counts[0]} to {counts[-1]} readers"
-        plot_style.annotate(top, text, minutes[counts.index(counts[-1])], counts[-1], offset=(-30, -26))
+        changed_at = minutes[counts.index(counts[-1])]
+        offset = (-30 if changed_at > minutes[-1] / 3 else 30, -26)
+        plot_style.annotate(top, text, changed_at, counts[-1], offset=offset)
     bottom.step(
         minutes,
         averages,
