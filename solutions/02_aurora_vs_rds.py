@@ -9,7 +9,7 @@
 #     objectives:
 #       - explain the difference between an RDS standby, an RDS read replica and an Aurora reader
 #       - fail over an RDS instance and an Aurora cluster, and measure the downtime
-#       - show which kind of promotion can lose confirmed rows
+#       - show which kind of promotion can lose committed rows
 #       - choose between RDS and Aurora for a given set of requirements
 #     when_late: In 02.5, do only step 1. Nothing later depends on the rest.
 #   kernelspec:
@@ -473,7 +473,7 @@ lab.check("02.6")
 # | data | a synchronous copy [4.1] | an asynchronous copy [4.5] | the shared volume [4.7] |
 # | serves reads | no | yes | yes |
 # | takes over | automatically | only if you promote it | automatically |
-# | confirmed rows lost | none | any that it hasn't received | none |
+# | committed rows lost | none | any that it hasn't received | none |
 #
 # RDS has one more option, which the lab doesn't simulate. A **Multi-AZ DB cluster** has a writer and two readable
 # standbys [4.3]. Despite its name, it isn't Aurora [4.4], and you pay for three copies of the storage [4.17].
@@ -580,7 +580,7 @@ lab.aws.remove_everything()
 # ## Summary
 #
 # - An RDS standby takes over without losing data, but serves no reads [4.1].
-# - An RDS read replica serves reads, but promoting it is manual, and can lose confirmed rows [4.5].
+# - An RDS read replica serves reads, but promoting it is manual and can lose committed rows [4.5].
 # - An Aurora reader does both jobs, because it shares the writer's volume [4.7].
 # - To test a failover, reboot an RDS instance with `ForceFailover`, or call `failover_db_cluster` for Aurora.
 

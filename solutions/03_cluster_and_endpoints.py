@@ -573,7 +573,7 @@ print(address(cluster["Endpoint"]), "the cluster endpoint")
 print(address(cluster["ReaderEndpoint"]), "the reader endpoint")
 
 # %% [markdown]
-# Then fail over, and see how long the old answer lasts. Typically, it changes in under 30 s [3.18].
+# Then fail over, and see how long DNS keeps returning the old address. Typically, it changes in under 30 s [3.18].
 
 # %% tags=["real-aws"]
 # %%real_aws

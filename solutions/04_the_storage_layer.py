@@ -24,8 +24,8 @@
 # gets the log, too](attachment:04_six_nodes.png)
 #
 # A weather service stores measurements in Aurora. The writer records each change in the **log**, and sends the log to
-# six **storage nodes**. A commit is confirmed once four of them have it: that's the **write quorum**. Three, the **read
-# quorum**, are enough to recover it [1.4].
+# six **storage nodes**. A commit is acknowledged once four of them have it: that's the **write quorum**. Three, the
+# **read quorum**, are enough to recover it [1.4].
 #
 # On AWS, you never see these nodes. In the lab, you can make them fail. The first cell creates a writer in `us-west-2a`
 # and a reader in `us-west-2b`. The third AZ has only storage nodes.
@@ -171,7 +171,7 @@ lab.restore_storage(WRITER)
 # %% [markdown]
 # ## If you have time: a slow node
 #
-# (Otherwise, skip to part 3.) Nodes are slow more often than they fail. Inside `with lab.slow_storage_node("b1",
+# (Otherwise, skip to part 3.) Slow nodes are more common than failed ones. Inside `with lab.slow_storage_node("b1",
 # "weather"):`, the node `b1` keeps pausing for half a second. `storage.time_commits(name)` commits rows for three
 # seconds, and times each commit.
 #
@@ -377,8 +377,8 @@ print("VCL:", vcls, " VDL:", vdls)
 lab.check("04.5")
 
 # %% [markdown]
-# If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25]. Aurora confirms a commit once
-# the VDL has reached it [2.29].
+# If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25]. Aurora acknowledges a commit
+# once the VDL has reached it [2.29].
 #
 # ## 5 · Why six copies?
 #
@@ -628,7 +628,7 @@ lab.check("04.9")
 # %% [markdown]
 # ## Clean up
 #
-# This deletes the cluster without a final snapshot (a last backup). Don't skip that snapshot in production.
+# This deletes the cluster without a final snapshot. Don't skip that snapshot in production.
 
 # %%
 lab.restore_storage(WRITER)
@@ -640,7 +640,7 @@ lab.progress()
 #
 # - A commit needs four of six storage nodes, so writes survive an AZ outage.
 # - With three nodes left, commits wait, but no data is lost.
-# - A commit is confirmed once the VDL has reached it. The SCLs determine the PGCLs, which determine the VCL and then
+# - A commit is acknowledged once the VDL has reached it. The SCLs determine the PGCLs, which determine the VCL and then
 #   the VDL.
 # - Storage nodes repair each other, and small segments keep repairs short.
 # - You pay for one copy.

@@ -19,7 +19,7 @@
 # ---
 
 # %% [markdown] picture="06_the_curve.png"
-# ## Pay for the capacity that you use
+# ## Pay for the capacity you use
 #
 # ![Capacity over a day: zero while paused, rising quickly under load, falling in steps, and never above the maximum.
 # The area under the curve is billed](attachment:06_the_curve.png)
@@ -64,9 +64,9 @@ print("One lab minute takes", MINUTE, "seconds.")
 # You set a minimum and a maximum for the **cluster**, in steps of 0.5 ACUs. Each of its serverless instances scales
 # within that range [5.1]. An idle instance can also **pause**.
 #
-# **Predict.** You ask for a range of 0.5 to 32 ACUs, and for a pause after 600 idle seconds. What happens?
+# **Predict.** You ask for a range of 0.5 to 32 ACUs, and for auto-pause after 600 seconds of inactivity. What happens?
 #
-# - **a** the cluster is created, and pauses after 10 idle minutes
+# - **a** the cluster is created, and pauses after 10 minutes of inactivity
 # - **b** the cluster is created, and the pause setting is ignored
 # - **c** the call is rejected
 
@@ -651,7 +651,7 @@ lab.progress()
 # <!-- held by test_invalid_serverless_capacity_range_is_rejected | test_invalid_serverless_capacity_range_is_rejected -->
 # | measured CPU, memory and connections | the size of each scaling step | unpublished step sizes |
 # <!-- held by test_capacity_follows_load_and_tier_1_reader_follows_writer, test_required_acus_is_maximum_of_cpu_memory_and_connection_demand | test_scale_up_step_depends_on_platform_version, test_idle_instance_scales_down_in_half_acu_steps_to_minimum -->
-# | resource limits in containers | otherwise, ACUs limit nothing | the cache is resized [5.13] |
+# | resource limits in containers | without containers, ACU limits aren't enforced | the cache is resized [5.13] |
 # <!-- held by test_resource_limits_apply_only_to_running_containers | test_resource_limits_apply_only_to_running_containers -->
 # | `max_connections` changes at a reboot | | |
 # <!-- held by test_new_capacity_range_applies_at_once_but_max_connections_needs_reboot | -->

@@ -155,7 +155,7 @@ lab.check("07.1")
 
 # %% [markdown]
 # The metric is an average over the **readers**. Without a reader, the alarms have no data, so the policy never acts
-# [6.5], and you get no error. Load on the writer never triggers scaling [6.6]. At work, keep at least one reader.
+# [6.5], and you get no error. Load on the writer never triggers scaling [6.6]. In production, keep at least one reader.
 #
 # The limits work without any alarm. If you set the minimum above the current number of readers, auto scaling starts
 # adding the missing ones immediately [6.15], and you pay for them.
@@ -347,7 +347,7 @@ renewal = {}  # will hold the result of 07.5
 lab.reveal("07.5")
 
 # %% [markdown]
-# ### 07.5 Recycle the connections
+# ### 07.5 Renew the connections
 #
 # Only the client can move a connection, by reconnecting [6.11]. If it closed all connections at once, the app would
 # have downtime. So write `renew()`, which replaces **one** connection:
@@ -386,7 +386,7 @@ lab.check("07.5")
 # The reader endpoint then spreads the new connections over all readers [3.10].
 
 # %% [markdown] tags=["instructor"]
-# **07.5.** Ask how long a connection lives in the pool of their own application.
+# **07.5.** Ask what the connection lifetime is in their own application's pool.
 
 # %% [markdown]
 # ## 6 · Cooldown

@@ -165,7 +165,7 @@ lab.check("09.2")
 # commits can share them, too [8.31].
 
 # %% [markdown] tags=["instructor"]
-# **09.2.** Ask for the drawback of batching: after a crash, the whole batch has to be repeated.
+# **09.2.** Ask about the drawback of batching: after a crash, the whole batch has to be retried.
 
 # %% [markdown]
 # ## 3 · Read I/Os
@@ -586,7 +586,7 @@ lab.check("09.9")
 # The lab can price a cluster before you build it. You describe it in a **plan**, in the configuration format TOML.
 #
 # The parcel service needs a writer and a reader. Each needs 16 GiB from 8:00 to 18:00, and 2 GiB at night. That's a
-# `db.r6g.large`, or a serverless instance that moves between 8 ACUs and 1 [5.24].
+# `db.r6g.large`, or a serverless instance that scales between 1 and 8 ACUs [5.24].
 
 # %%
 WORKLOAD = """

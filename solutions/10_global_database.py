@@ -462,7 +462,7 @@ saturday = lab.cluster("saturday", region="us-west-2")
 saturday.add_instance()
 
 # %%
-shop.copy_old_sales(saturday.describe()["Endpoint"])  # at work, use pg_dump or \copy
+shop.copy_old_sales(saturday.describe()["Endpoint"])  # in production, use pg_dump or \copy
 lab.query(GLOBAL, "select seat, fan, code from old_sales order by seat desc limit 3")
 
 # %% [markdown]
@@ -629,7 +629,7 @@ lab.progress()
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | a secondary that replicates, and rejects writes | the distance is a delay, which `aurora-lab lag --global` sets | a lag of typically under a second [9.2] |
+# | a secondary that replicates, and rejects writes | cross-Region latency, set with `aurora-lab lag --global` | lag that's typically under a second [9.2] |
 # <!-- held by test_secondary_replicates_reports_lag_and_rejects_writes | test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot -->
 # | a switchover loses no data | both Regions are on this machine | up to 10 secondary Regions [9.1] |
 # <!-- held by test_region_killed_during_switchover_loses_no_acknowledged_write | test_secondary_replicates_reports_lag_and_rejects_writes -->

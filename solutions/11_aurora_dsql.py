@@ -415,8 +415,8 @@ run("select total from lobby")
 lab.check("11.4")
 
 # %% [markdown] tags=["instructor"]
-# **11.4.** Ask for hot rows in their own systems: a balance, an inventory count, the next invoice number. Spreading the
-# counter over many rows, and summing them in the view, is also a correct answer.
+# **11.4.** Ask for examples of hot rows in their own systems: a balance, an inventory count, the next invoice number.
+# Spreading the counter over many rows, and summing them in the view, is also a correct answer.
 
 # %% [markdown]
 # On Aurora, a hot row causes a lock queue. On DSQL, it causes wasted work. Where you can, **insert a row instead of
@@ -547,7 +547,7 @@ run("select count(*) from customer")
 lab.check("11.6")
 
 # %% [markdown]
-# A batched load can fail halfway. At work, make it safe to run again, for example with
+# A batched load can fail halfway. In production, make it idempotent, for example with
 # `insert ... on conflict do nothing`.
 #
 # Check your schema, too. DSQL has no triggers, extensions, temporary tables or `truncate` [10.21]. It added foreign
@@ -614,8 +614,8 @@ lab.check("11.7")
 # | | transactions longer than 5 minutes [10.11] |
 
 # %% [markdown] tags=["instructor"]
-# **11.7.** The discussion is worth more than the arithmetic. Have everyone name a system at work, and the row of the
-# table that decides the choice. Failed attempts also consume DPUs, so a hot row costs money on DSQL.
+# **11.7.** The discussion matters more than the arithmetic. Have everyone name a system at work, and say which row of
+# the table is the deciding factor. Failed attempts also consume DPUs, so a hot row costs money on DSQL.
 
 # %% [markdown]
 # ## If you have time: two Regions

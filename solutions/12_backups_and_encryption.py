@@ -258,7 +258,7 @@ lab.predict("12.4", choice)
 # [8.36].
 #
 # 1. Set `nightly` to the cost in dollars **per month** of a year's nightly snapshots.
-# 2. Set `monthly` to the same cost if you take only one snapshot a month.
+# 2. Set `monthly` to the equivalent cost if you take only one snapshot a month.
 
 # %% exercise="12.4"
 nightly = ...
@@ -273,8 +273,8 @@ print("Dollars a month:", nightly, "or", monthly)
 lab.check("12.4")
 
 # %% [markdown]
-# For the recent past, use the automated backup, which can go back up to 35 days [11.1]. Use snapshots for what you have
-# to keep longer.
+# For recent restore points, use the automated backup, which can go back up to 35 days [11.1]. Use snapshots for what
+# you have to keep longer.
 #
 # ## 5 · Clones
 #
@@ -545,7 +545,7 @@ lab.check("12.9")
 #
 # | | use it for | lifetime |
 # |---|---|---|
-# | **branch** | a short test, such as one for each pull request | by itself, after 1 hour to 90 days [17.2] |
+# | **branch** | a short test, such as one for each pull request | expires automatically after 1 hour to 90 days [17.2] |
 # | **clone** | a copy that needs readers or backups, or has to handle production load | when you delete it |
 # | **blue/green deployment** | a change to production itself (lesson 15) | when you switch over |
 
@@ -660,9 +660,9 @@ lab.progress()
 # <!-- held by test_copied_and_final_snapshots_restore_after_cluster_is_deleted | test_retention_period_is_measured_on_lab_clock -->
 # | a clone that's independent of its source | its files are copied; only pages that differ are counted | shared pages [11.8] |
 # <!-- held by test_clone_is_independent_and_volume_size_counts_only_its_changes | test_clone_is_independent_and_volume_size_counts_only_its_changes -->
-# | a branch that pauses, and deletes itself | its days pass faster, too | the preview, in three Regions [17.1] |
+# | a branch that pauses, and deletes itself | its TTL also runs on the lab's faster clock | the preview, in three Regions [17.1] |
 # <!-- held by test_idle_branch_pauses_and_connection_resumes_it | test_branch_is_writable_copy_and_is_deleted_after_ttl -->
-# | a cluster without its key is down | encryption is only recorded: the disk is readable | AES-256 [11.15] |
+# | a cluster without its key is down | encryption is only a metadata flag: the files aren't encrypted | AES-256 [11.15] |
 # <!-- held by test_cluster_with_disabled_key_is_inaccessible_until_key_is_enabled | test_storage_encrypted_is_reported_but_data_files_stay_plaintext -->
 
 # %% [markdown]

@@ -24,7 +24,7 @@
 # ![Requirements lead to four steps: design, build, test, and check the bill. An arrow leads from the bill back to the
 # design](attachment:13_one_job.png)
 #
-# First, you choose a database for each of five customers. Then you do a whole project for a sixth, from its
+# First, you choose a database for each of five customers. Then you take a sixth customer's project end to end, from its
 # requirements to an outage test.
 #
 # The first cell sets the database login for that project.
@@ -496,8 +496,8 @@ lab.progress()
 #
 # - Choose the simplest database that meets the requirements, and challenge the deciding requirement.
 # - Features change, so check how old a comparison is [10.20].
-# - Price a design before you build it, and then measure your assumptions.
-# - Ask for a reader in another AZ, and for longer backup retention. Neither is the default [11.1].
+# - Price a design before you build it, and then validate your assumptions with measurements.
+# - Add a reader in another AZ, and increase the backup retention period. Neither is the default [11.1].
 # - Aurora keeps committed data through a failover. The client has to retry everything else.
 
 # %% [markdown]
@@ -536,7 +536,7 @@ lab.progress()
 # <!-- held by test_point_in_time_restore_recovers_dropped_table | test_retention_prunes_old_base_backup_its_wal_and_stale_files -->
 # | the log writes caused by your reports | 4 KB units, counted over the whole log | counted per write [8.31] |
 # <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_billed_write_ios_are_between_lower_bound_and_exact_count -->
-# | | an instance class is only a name and a price | servers of that size |
+# | | the instance class affects only the price | servers of that size |
 # <!-- held by | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 # | the calculation of plans and bills | prices from the fact table | your Region's current prices [8.25] |
 # <!-- held by test_bill_equals_sum_of_bills_of_its_subperiods | test_every_price_and_its_date_appear_in_cited_fact -->

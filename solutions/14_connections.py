@@ -96,7 +96,7 @@ clients.run_rush(sell, "Monday")
 #
 # - **a** none, because everything has recovered
 # - **b** all of them
-# - **c** some of them, and more later on
+# - **c** some of them, and the failures continue
 
 # %% predict="14.1"
 choice = "?"
@@ -360,7 +360,7 @@ lab.check("14.5")
 # cluster from pausing [5.18].
 
 # %% [markdown]
-# ## 3 · A token that expires
+# ## 3 · Token expiration
 #
 # Stored passwords can leak. With **IAM database authentication**, a client signs a **token** with its AWS credentials,
 # and uses that as its password. A token is valid for 15 minutes [7.44].
@@ -417,8 +417,8 @@ lab.reveal("14.6")
 # %% [markdown]
 # ### 14.6 Handle token expiration
 #
-# `login()` returns the arguments for `psycopg.connect`. Change it so that it works at any time of day. `log_in_twice`
-# tests it: it connects, waits 20 minutes, and connects again.
+# `login()` returns the arguments for `psycopg.connect`. Change it so that it keeps working after the first token
+# expires. `log_in_twice` tests it: it connects, waits 20 minutes, and connects again.
 
 
 # %% exercise="14.6"
@@ -443,7 +443,7 @@ lab.check("14.6")
 # since psycopg_pool 3.3, `ConnectionPool(kwargs=login)` calls `login` for each connection that it opens.
 
 # %% [markdown]
-# ## 4 · A password that rotates
+# ## 4 · Password rotation
 #
 # RDS can generate the master user's password and keep it in Secrets Manager. It then **rotates** the password: it
 # replaces it every seven days [7.45].
@@ -540,8 +540,8 @@ lab.check("14.7")
 # ### 14.8 Use the Data API
 #
 # 1. Turn it on with `rds.enable_http_endpoint(ResourceArn=arn)`.
-# 2. Insert order number 2000 into `orders`, with
-#    `data_api.execute_statement(resourceArn=arn, secretArn=SECRET, database="flowers", sql=...)`.
+# 2. Insert order number 2000 into `orders`, with `data_api.execute_statement(resourceArn=arn, secretArn=SECRET,
+#    database="flowers", sql=...)`.
 
 # %% exercise="14.8"
 arn = florist.describe()["DBClusterArn"]
@@ -572,7 +572,7 @@ lab.check("14.8")
 # **Predict.** What will the accounting program do after the failover?
 #
 # - **a** continue as soon as DNS is correct
-# - **b** keep retrying, and never store a bill again
+# - **b** keep retrying, but never insert another bill
 # - **c** exit with an error
 
 # %% predict="14.9"
@@ -630,8 +630,8 @@ lab.check("14.9")
 # tokens, too.
 
 # %% [markdown] tags=["instructor"]
-# **14.9.** The program looks careful: it tests its connections, retries, and stores nothing twice. Ask what its health
-# check would report while it's stuck. Then have somebody run the drill on a program of their own.
+# **14.9.** The program looks careful: it tests its connections, retries, and never inserts duplicates. Ask what its
+# health check would report while it's stuck. Then have somebody run the drill on a program of their own.
 
 # %% [markdown]
 # ## Clean up
@@ -645,8 +645,8 @@ lab.progress()
 # %% [markdown]
 # ## Optional: the same on AWS
 #
-# The next cells use a real AWS account and cost money. They do nothing until you tell them to: remove the `#` in the
-# first one, and name a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
+# The next cells use a real AWS account and cost money. To enable them, uncomment the first one and enter a profile from
+# your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
 # `aurora-lab aws plan 14 --profile my-profile` shows what they create and cost, and checks your permissions and default
 # VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists those resources; run it again to delete
@@ -661,7 +661,7 @@ lab.progress()
 
 # %% tags=["real-aws"]
 # %%real_aws 14 | 1 Aurora db.r6g.large
-real, mine = lab.aws.rds, lab.aws.name  # a name that nobody else has in this account
+real, mine = lab.aws.rds, lab.aws.name  # a name that is unique in this account
 real.create_db_cluster(
     DBClusterIdentifier=mine,
     Engine="aurora-postgresql",

@@ -27,8 +27,8 @@
 # A parcel depot in Portland, Oregon, works at night. Its scanners write a row to Aurora for every parcel, so any
 # downtime stops the work.
 #
-# The cluster needs a newer version of PostgreSQL. You'll upgrade it in three ways, and measure the downtime of each. The
-# first cell sets the database login for this notebook, and creates the cluster with two weeks of data.
+# The cluster needs a newer version of PostgreSQL. You'll upgrade it in three ways, and measure the downtime of each.
+# The first cell sets the database login for this notebook, and creates the cluster with two weeks of data.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 15.1 | 15.2 | 15.3 | 15.4 | 15.5 | 15.6 |
@@ -66,8 +66,8 @@ lab.map()
 # %% [markdown]
 # ## 1 · A minor upgrade
 #
-# In `17.10`, 17 is the **major version** and 10 is the **minor version**. A minor upgrade fixes bugs, and doesn't change
-# the data files [16.1].
+# In `17.10`, 17 is the **major version** and 10 is the **minor version**. A minor upgrade fixes bugs, and doesn't
+# change the data files [16.1].
 #
 # A colleague requests one. Without `ApplyImmediately`, Aurora waits for the cluster's weekly **maintenance window**.
 # Nobody has set that window, so AWS picked 30 minutes at random during the night in Oregon [16.17].
@@ -151,8 +151,8 @@ lab.check("15.1")
 # Be careful with `ApplyImmediately` on a DB **instance**: it also applies every other pending change [16.21].
 
 # %% [markdown] tags=["instructor"]
-# **15.1.** Have everyone look up the maintenance window of a cluster at work, and convert it to local time. Does any of
-# them fall in business hours?
+# **15.1.** Have everyone look up the maintenance window of a cluster at work, and convert it to local time. Do any of
+# them fall during business hours?
 
 # %% [markdown]
 # ## 2 · Rehearse a major upgrade
@@ -271,9 +271,9 @@ report(rehearsal)
 lab.reveal("15.3")
 
 # %% [markdown]
-# Look at `Seq Scan on parcels` in the clone: the query planner expected one row, but got thousands. So it chose a nested
-# loop, which is very slow for that many rows. The planner relies on **statistics** about each column, and a major
-# upgrade doesn't keep them [16.9].
+# Look at `Seq Scan on parcels` in the clone: the query planner expected one row, but got thousands. So it chose a
+# nested loop, which is very slow for that many rows. The planner relies on **statistics** about each column, and a
+# major upgrade doesn't keep them [16.9].
 #
 # ### 15.3 Rebuild the statistics
 #
@@ -496,8 +496,8 @@ scanners.plot_downtime()
 lab.check("15.5")
 
 # %% [markdown]
-# On AWS, a switchover typically takes under a minute [16.19]. No rows were lost, because Aurora waits for green to catch
-# up [16.14]. The clients didn't need a new host name, either.
+# On AWS, a switchover typically takes under a minute [16.19]. No rows were lost, because Aurora waits for green to
+# catch up [16.14]. The clients didn't need a new host name, either.
 #
 # Could you roll back now? The blue cluster is still running, as `depot-old1`, and still costs money [16.15]. Compare
 # the two:
@@ -522,8 +522,8 @@ for cluster in rds.describe_db_clusters()["DBClusters"]:
 # (If you also see a `depot-green-` cluster, it is left over from 15.4, without `DeleteTarget`.)
 
 # %% [markdown] tags=["instructor"]
-# **15.5.** Compare the rows of the plot with each other, because a slow laptop stretches all of them. Ask for the costs
-# that the plot doesn't show: a second cluster, and a schema freeze. Which rollback plan would they choose?
+# **15.5.** Compare the rows of the plot with each other, because all of them take longer on a slow laptop. Ask about
+# the costs that the plot doesn't show: a second cluster, and a schema freeze. Which rollback plan would they choose?
 
 # %% [markdown]
 # ## 4 · Choose a method
@@ -544,8 +544,8 @@ tacoma.add_instance("tacoma-1")
 # %% [markdown]
 # ### 15.6 Plan an upgrade
 #
-# Schedule Tacoma's upgrade to `MAJOR`. It should cost as little as possible, interrupt nobody's work, and start without
-# anyone being there. The check only looks at what you scheduled.
+# Schedule Tacoma's upgrade to `MAJOR`. It should cost as little as possible, interrupt nobody's work, and run
+# unattended. The check only looks at what you scheduled.
 
 # %% exercise="15.6"
 ### BEGIN SOLUTION
@@ -591,7 +591,8 @@ lab.progress()
 # ## Commands for work
 #
 # A blue/green upgrade, from start to finish. Step 0 creates a cluster to practice on; skip it if you have one. If your
-# cluster already has a custom parameter group, set the parameter there, and repeat your other settings in the new group.
+# cluster already has a custom parameter group, set the parameter there, and repeat your other settings in the new
+# group.
 #
 # ```sh
 # cluster=depot
@@ -655,7 +656,7 @@ lab.progress()
 # while [ "$(deployment Status)" = SWITCHOVER_IN_PROGRESS ]; do sleep 10; done
 # deployment '[Status, StatusDetails]'
 #
-# # 6. Verify that the cluster endpoint leads to the new version, and accepts writes (off).
+# # 6. Verify that the cluster endpoint points to the new version and accepts writes (transaction_read_only is off).
 # describe "$cluster" EngineVersion
 # psql -h "$(describe "$cluster" Endpoint)" -c "show server_version" -c "show transaction_read_only"
 #
@@ -676,8 +677,8 @@ lab.progress()
 #   --query "DBClusterSnapshots[?contains(DBClusterIdentifier, '$cluster')].DBClusterSnapshotIdentifier"
 # ```
 #
-# The list has your final snapshot, and any `preupgrade-` snapshot that Aurora took before a major upgrade [16.6]. Manual
-# snapshots outlive their cluster, and cost money [11.5]. When you no longer need one, run
+# The list includes your final snapshot, and any `preupgrade-` snapshot that Aurora took before a major upgrade [16.6].
+# Manual snapshots outlive their cluster, and cost money [11.5]. When you no longer need one, run
 # `aws rds delete-db-cluster-snapshot`.
 #
 # After the switchover, run `alter extension NAME update` for each extension that this query finds:

@@ -68,7 +68,7 @@ lab.plot_load("pizza-1", minutes=0.25)
 # statement and are waiting for its result. Their average number is the **database load** [7.47].
 #
 # The plot splits the load by **wait event**, which names what a session is waiting for. `CPU` means that it's working.
-# The list below the plot shows the statements with the most load.
+# The list below the plot shows the top statements by load.
 
 # %% [markdown]
 # ## 1 · Everything is slow
@@ -167,7 +167,7 @@ order by xact_start"""
 print(pizza.query(SESSIONS))
 
 # %% [markdown]
-# ### 16.2 End the blocking session
+# ### 16.2 Terminate the blocking session
 #
 # Three programs are `idle in transaction`, but two of them have only read data, and aren't blocking anyone.
 #
@@ -198,11 +198,11 @@ lab.check("16.2")
 # transaction, or a query window left open over lunch.
 
 # %% [markdown]
-# ## 3 · A row that everyone updates
+# ## 3 · A hot row
 #
 # The tills get new software. The owner wants a running total of the day's sales, so each sale adds its price to the
-# **single row** of the table `takings`. Here is the code. `pay()` waits for the customer's card, which takes 0.1
-# seconds.
+# **single row** of the table `takings`. Here is the code. `pay()` waits for the card payment to go through, which takes
+# 0.1 seconds.
 
 
 # %%
@@ -280,7 +280,7 @@ pizza.query(THROUGHPUT)
 
 # %% [markdown]
 # A row stays locked from the `update` until the end of the transaction. So do slow work **before** the transaction, and
-# update the busiest row **last**. More tills would only have made the lock queue longer.
+# update the hot row **last**. More tills would only have made the lock queue longer.
 
 # %% [markdown] tags=["instructor"]
 # **16.3.** There are other good answers: spread the total over several rows, or compute a `sum` when the owner asks.
@@ -303,7 +303,7 @@ def save(session, positions):
 # **Predict.** What does `save` spend most of its time on?
 #
 # - **a** writing the rows
-# - **b** waiting for storage to confirm each commit
+# - **b** waiting for storage to acknowledge each commit
 # - **c** waiting for the other scooters
 
 # %% predict="16.4"
@@ -350,9 +350,9 @@ pizzeria.deploy(scooters=save)
 lab.check("16.4")
 
 # %% [markdown]
-# `XactSync` means that a session is waiting for Aurora's storage to confirm its commit [7.49]. Four of the six copies,
-# which are spread over three Availability Zones, have to respond [1.4]. A faster instance doesn't shorten that round
-# trip, so commit less often.
+# `XactSync` means that a session is waiting for Aurora's storage to acknowledge its commit [7.49]. Four of the six
+# copies, which are spread over three Availability Zones, have to respond [1.4]. A faster instance doesn't shorten that
+# round trip, so commit less often.
 
 # %% [markdown]
 # ## 5 · A schema change blocks everyone
@@ -465,9 +465,10 @@ lab.progress()
 #
 # - Ask what the sessions are waiting for, who is blocking them, and what the smallest fix is.
 # - High `CPU` often means a missing index. Build it `concurrently`.
-# - `Lock: transactionid` is a row lock. End the blocker if it's idle; otherwise, hold the lock for less time.
+# - `Lock: transactionid` is a row lock. Terminate the blocking session if it's idle; otherwise, hold the lock for less
+#   time.
 # - `IO: XactSync` means many commits. Write more rows per transaction.
-# - `Lock: relation` often means a waiting schema change. Cancel it, and retry with a `lock_timeout`.
+# - `Lock: relation` often means a blocked schema change. Cancel it, and retry with a `lock_timeout`.
 
 # %% [markdown]
 # ## Commands for work

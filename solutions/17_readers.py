@@ -101,9 +101,9 @@ print(hammer.query("select server_id, replica_lag_in_msec from aurora_replica_st
 lab.reveal("17.1")
 
 # %% [markdown]
-# Each reader has its own cache, which is a moment behind the writer. This **replica lag** is usually much less than 100
-# ms [1.15], and about 20 ms here. Code can read its own write back within that window, but a person isn't that fast.
-# That's why you won't find this bug in manual testing.
+# Each reader has its own cache, which lags slightly behind the writer. This **replica lag** is usually much less than
+# 100 ms [1.15], and about 20 ms here. Code can read its own write back within that window, but a person isn't that
+# fast. That's why you won't find this bug in manual testing.
 
 # %% [markdown]
 # ### 17.1 Decide which reads need the writer
@@ -216,8 +216,9 @@ lab.check("17.2")
 
 # %% [markdown] tags=["instructor"]
 # **17.2.** A common first attempt is `time.sleep(0.1)`. It works for the first 25 customers, and fails for the last
-# five: no fixed pause is always long enough. Another is to poll until there is a row, which shows the old price. At
-# least some versions of Aurora reject PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn` [7.56].
+# five: no fixed delay is guaranteed to be long enough. Another is to poll until there is a row, which shows the old
+# price. At least some versions of Aurora reject PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn`
+# [7.56].
 
 # %% [markdown]
 # ## 3 · One transaction, one server
@@ -310,8 +311,8 @@ auction.run_rival_bids(bid, catalog)
 lab.check("17.3")
 
 # %% [markdown]
-# Choose the server for each transaction, and not for each statement. A Django database router that sends every read to
-# a replica has the same bug. There, add `.using("replica")` only to the queries that display something.
+# Route per transaction, not per statement. A Django database router that sends every read to a replica has the same
+# bug. There, add `.using("replica")` only to the queries that display something.
 #
 # Two concurrent bids can still race. To prevent that, first lock the lot on the writer, with
 # `select ... for update`.

@@ -105,8 +105,8 @@ output = ""  # 18.4 stores a result here
 lab.map()
 
 # %% [markdown]
-# The first command below connects, and asks which instance answered. The other three are common habits: a connection
-# without TLS (encryption), `set global`, and a table in memory. How many of them do you expect to work?
+# The first command below connects, and asks which instance answered. The other three are common on self-managed MySQL:
+# a connection without TLS, `set global`, and a MEMORY table. How many of them do you expect to work?
 # (`--no-raise-error` lets the notebook continue after an error.)
 
 # %% language="bash" magic_args="--no-raise-error"
@@ -206,7 +206,7 @@ lab.reveal("18.3")
 
 # %% [markdown]
 # There's no `my.cnf` file in which to change `sql_mode`. Settings are in a **parameter group**, and you can't modify
-# the default one [12.22]. This cell creates your own:
+# the default one [12.22]. This cell creates a custom one:
 
 # %% language="bash" magic_args="--no-raise-error"
 # aws rds create-db-cluster-parameter-group --description "for the school" \
@@ -556,9 +556,9 @@ lab.progress()
 # <!-- held by test_mysql_connector_sqlalchemy_and_mysql_cli_connect_by_endpoint_name | test_rds_superuser_role_grants_match_aws_guide, test_default_sql_mode_is_not_strict_and_truncates_long_values -->
 # | a reader rejects writes | it has a copy of the data, and a relay log | one volume, shared by all instances [12.23] |
 # <!-- held by test_write_on_reader_fails_with_read_only_error_1290 | test_reader_replicates_commits_and_rejects_writes -->
-# | a failover loses no commit | it takes seconds, and the exam delays the DNS update on purpose | often under 30 s [4.8] |
+# | a failover loses no commit | it takes seconds, and the exam scenario deliberately delays the DNS update | often under 30 s [4.8] |
 # <!-- held by test_replica_promotion_under_load_loses_no_acknowledged_commit | test_alternative_answers_pass_and_print_expected_mysql_output -->
-# | backtracking to an earlier or later time | Backtrack is a restore in place | a fee for the changes it keeps [8.7] |
+# | backtracking to an earlier or later time | Backtrack is a restore in place | a charge for storing change records [8.7] |
 # <!-- held by test_backtrack_restores_deleted_rows_on_writer_and_reader | test_backtrack_moves_volume_back_and_forward_within_backup_window -->
 # | the binlog's events, and their sizes | it's on, whatever `binlog_format` says | slower commits once it's on [12.3] |
 # <!-- held by test_alternative_answers_pass_and_print_expected_mysql_output | test_alternative_answers_pass_and_print_expected_mysql_output -->

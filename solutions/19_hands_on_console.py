@@ -24,13 +24,11 @@
 # endpoints](attachment:19_one_api.png)
 #
 # The **console** is AWS's website for managing your resources. It calls the same API as boto3 (lesson 00) and the **AWS
-# CLI**, AWS's command-line tool. In this lesson, you manage a museum's ticket database from the
-# console, and
-# see the commands behind each click.
+# CLI**, AWS's command-line tool. In this lesson, you manage a museum's ticket database from the console, and see the
+# commands behind each click.
 #
 # Run the next cell. It sets the login for **psql**, PostgreSQL's command-line client, and opens the lab's console
-# beside this notebook. If you close the
-# console, the **Console** button in the toolbar brings it back.
+# beside this notebook. If you close the console, the **Console** button in the toolbar brings it back.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 19.1 | 19.2 | 19.3 | 19.4 | 19.5 | 19.6 | 19.7 |
@@ -107,15 +105,13 @@ lab.check("19.1")
 
 # %% [markdown]
 # Read the code in your answer cell; you don't need to know every option. One click made two calls, and the console
-# named
-# the writer after the cluster [1.29]. The last command waits for the instance; in the console, you watch the **Status**
-# column instead.
+# named the writer after the cluster [1.29]. The last command waits for the instance; in the console, you watch the
+# **Status** column instead.
 #
 # ## 2 · Compare, and connect
 #
 # **Predict.** The next cell creates a second cluster with the CLI, specifying only a name, an engine and credentials.
-# Will its
-# other settings match those of `museum`?
+# Will its other settings match those of `museum`?
 #
 # - **a** yes: both use the API's defaults
 # - **b** the command fails, because every setting is required
@@ -223,8 +219,8 @@ lab.check("19.3")
 #
 # | endpoint | connects you to | use it for |
 # |---|---|---|
-# | cluster endpoint | the current writer [3.1] | everything that writes |
-# | reader endpoint | a reader, or the writer if there is none [3.11] | queries that only read |
+# | cluster endpoint | the current writer [3.1] | all writes |
+# | reader endpoint | a reader, or the writer if there is none [3.11] | read-only queries |
 # | instance endpoint | always the same instance [3.3] | troubleshooting |
 #
 # **Predict.** You sold the tickets before the reader existed. How many of them does it see?
@@ -261,8 +257,8 @@ lab.check("19.4")
 # %% [markdown]
 # ## 5 · Fail over
 #
-# In a **failover**, a reader becomes the writer. Aurora does that by itself when the writer fails. You can also ask for
-# one, to test your application.
+# In a **failover**, a reader becomes the writer. Aurora does that by itself when the writer fails. You can also trigger
+# one manually to test your application.
 #
 # **Predict.** The CLI's command is `failover-db-cluster`. Which row do you select in the console to find **Failover**
 # under **Actions**?
@@ -297,15 +293,14 @@ lab.predict("19.5", choice)
 lab.check("19.5")
 
 # %% [markdown]
-# `$WRITER` still holds the same host name. See which instance answers there now, and whether a ticket is missing.
+# `$WRITER` still holds the same host name. Check which instance it points to now, and whether any tickets are missing.
 
 # %% language="bash"
 # psql -h "$WRITER" -c "select aurora_db_instance_identifier(), count(*) from tickets"
 
 # %% [markdown]
 # The cluster endpoint followed the writer, so the application's configuration doesn't change. It does have to
-# reconnect: a failover
-# closes the connections to the old writer [3.19].
+# reconnect: a failover closes the connections to the old writer [3.19].
 #
 # ## 6 · Modify an instance
 #
@@ -354,7 +349,7 @@ lab.check("19.6")
 #
 # On AWS, you pay for instances even while nobody uses them, so clean up.
 #
-# **Predict.** You delete the cluster in the console, and accept the defaults. What is left of the tickets?
+# **Predict.** You delete the cluster in the console, and accept the defaults. What happens to the ticket data?
 #
 # - **a** a snapshot, which is a backup that you can restore
 # - **b** nothing

@@ -16,7 +16,7 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
 
 @exercise(
     "16.2",
-    "End the blocking session",
+    "Terminate the blocking session",
     leaves="",
     hints=[
         "Which pid appears in `blocked_by`, and belongs to a session that isn't blocked itself?",
