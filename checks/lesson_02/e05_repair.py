@@ -13,7 +13,7 @@ from .common import (
 
 MORNING_ORDERS = (401, 410)
 
-_RESTORE_PRIMARY_AZ = 'lab.fault("az", zone, "undo")\nwait_for("rds-shop")\n'
+_RESTORE_PRIMARY_AZ = 'lab.fault("az", zone, "undo")\nlab.wait_until_available("rds-shop")\n'
 _DELETE_COPIED_ORDERS = """
 lab.query(replica_endpoint, "delete from orders where id between 301 and 400")
 lab.query(rds_endpoint, "delete from orders where id > 400")

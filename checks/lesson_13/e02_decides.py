@@ -51,6 +51,7 @@ def _decision_loop_code(condition: str, value: str) -> str:
             "Without these requirements, every choice stays the same. Look for the ones that change it.",
         ),
         "rules-out-most": Wrong(
+            "decides = {}\n"
             "for customer, needs in CUSTOMERS.items():\n"
             "    decides[customer] = min(needs, key=lambda need: len(can[need].split()))\n",
             (
@@ -59,6 +60,7 @@ def _decision_loop_code(condition: str, value: str) -> str:
             ),
         ),
         "already-out": Wrong(
+            "decides = {}\n"
             "for customer, needs in CUSTOMERS.items():\n"
             '    decides[customer] = next(need for need in needs if "rds" not in can[need].split())\n',
             "Without this requirement, the choice stays the same. Try the customer's other two.",
