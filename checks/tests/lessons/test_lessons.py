@@ -69,6 +69,10 @@ WRONG = [
 ]
 
 
+def grading_timeout(number: str) -> float:
+    return TIMEOUT_SECONDS if number in terraform_lessons() else NOTEBOOK_TIMEOUT_SECONDS
+
+
 def cache_results(run: GradeLesson) -> GradeLesson:
     """Grade each lesson once. If that fails, raise the same error in every test of the lesson."""
 
@@ -113,9 +117,7 @@ def grade_solved(request: pytest.FixtureRequest, shared_resources: SharedResourc
                 runtime="embedded",
                 scale=SCALE,
                 cell_timeout_seconds=CELL_SECONDS,
-                timeout_seconds=TIMEOUT_SECONDS
-                if number in terraform_lessons()
-                else NOTEBOOK_TIMEOUT_SECONDS,
+                timeout_seconds=grading_timeout(number),
                 shared=shared_resources,
             ),
         )
@@ -131,7 +133,11 @@ def grade_untouched(shared_resources: SharedResources) -> GradeLesson:
         results = grade_notebook(
             PLACES.notebook_path(number),
             GradeOptions(
-                runtime="embedded", scale=SCALE, cell_timeout_seconds=CELL_SECONDS, shared=shared_resources
+                runtime="embedded",
+                scale=SCALE,
+                cell_timeout_seconds=CELL_SECONDS,
+                timeout_seconds=grading_timeout(number),
+                shared=shared_resources,
             ),
         )
         return {result.exercise: result for result in results}
@@ -147,7 +153,13 @@ def grade_on_containers(container_skip_reason: str | None) -> GradeLesson:
     @cache_results
     def grade(number: str) -> dict[str, Result]:
         results = grade_notebook(
-            SOLVED[number], GradeOptions(runtime="containers", scale=SCALE, cell_timeout_seconds=CELL_SECONDS)
+            SOLVED[number],
+            GradeOptions(
+                runtime="containers",
+                scale=SCALE,
+                cell_timeout_seconds=CELL_SECONDS,
+                timeout_seconds=grading_timeout(number),
+            ),
         )
         return {result.exercise: result for result in results}
 

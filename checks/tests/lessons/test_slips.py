@@ -23,6 +23,7 @@ from support import TESTS_FOLDER
 from support.course.lesson_sources import skip_without_programs
 from support.live.region import start_local_region
 from support.plugins import slips
+from support.plugins.terraform_lessons import TIMEOUT_SECONDS, terraform_lessons
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
@@ -41,10 +42,10 @@ EXERCISE_FORMAT_MISTAKES = {
 }
 """Mistakes that are specific to one exercise, and are also about a value's format."""
 SECOND_RUN_MISTAKES = {
-    "08.6": {"other-answer"},
+    "08.6": {"twice"},
 }
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
-OPTIONAL_VARIABLES = {"01.8", "02.3", "02.6"}
+OPTIONAL_VARIABLES = {"01.8", "02.3", "02.6", "07.6", "11.3", "12.6", "14.6", "14.7"}
 """Exercises that are decided by the region's state. Their variables only make the card more specific."""
 
 SlipVerdicts = Callable[[str], list[dict[str, Any]]]
@@ -131,7 +132,10 @@ def slip_verdicts(tmp_path_factory: pytest.TempPathFactory) -> SlipVerdicts:
             patch.setattr(grading, "PYTEST_PLUGINS", (*grading.PYTEST_PLUGINS, slips.__name__))
             patch.setenv("PYTHONPATH", str(TESTS_FOLDER))
             patch.setenv(slips.OUTPUT_VARIABLE, str(file))
-            options = grading.GradeOptions(runtime="embedded", scale=50.0, cell_timeout_seconds=90.0)
+            timeout = TIMEOUT_SECONDS if number in terraform_lessons() else grading.NOTEBOOK_TIMEOUT_SECONDS
+            options = grading.GradeOptions(
+                runtime="embedded", scale=50.0, cell_timeout_seconds=90.0, timeout_seconds=timeout
+            )
             grading.grade_notebook(PLACES.source_path(number).with_suffix(".ipynb"), options)
         return [json.loads(line) for line in file.read_text().splitlines()]
 
