@@ -6,6 +6,7 @@ earlier rides move to the table `past`, so that their checks still pass.
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -32,19 +33,19 @@ RECOVERY_SECONDS = 10.0
 MARKERS = ("o", "x", "^", "s")
 TABLES_SQL = (
     """create table if not exists report (
-      number integer primary key, bike integer, at timestamptz default clock_timestamp(),
+      number integer primary key, {vehicle} integer, at timestamptz default clock_timestamp(),
       taken_by text default aurora_db_instance_identifier(),
       sensors text storage external default repeat(md5(random()::text), 288))""",
-    "create table if not exists past (number integer, bike integer, at timestamptz, taken_by text)",
+    "create table if not exists past (number integer, {vehicle} integer, at timestamptz, taken_by text)",
     f"""create table if not exists ride (
       first integer generated always as identity (increment {NUMBERS_PER_RIDE}),
       at timestamptz default clock_timestamp())""",
     """create table if not exists diary (
       at timestamptz default clock_timestamp(), did text, last_report integer, checksum bigint)""",
 )
-MISTAKEN_DELETE_SQL = "delete from report where bike < 5"
+MISTAKEN_DELETE_SQL = "delete from report where {vehicle} < 5"
 RECORD_MISTAKE_SQL = """insert into diary (did, last_report, checksum)
-  select %s, max(number), sum(hashtext(sensors)) filter (where bike < 5) from report returning last_report"""
+  select %s, max(number), sum(hashtext(sensors)) filter (where {vehicle} < 5) from report returning last_report"""
 REPORTS_SQL = """select extract(epoch from at)::float8, number, taken_by from report
   where number >= (select max(first) from ride) order by 1"""
 TRIAL_COUNT_SQL = "select count(*) from report where number = -%s"
@@ -56,7 +57,7 @@ class BikeRentalScenario(Scenario):
     def set_up(self) -> None:
         """Create the table `report`, and the tables that the checks read."""
         for statement in TABLES_SQL:
-            self.cluster.query(statement)
+            self.cluster.query(statement.format(vehicle=self._vehicle))
 
     def run_outage_test(self, report: SendReport) -> None:
         """Send reports while the writer's AZ fails and recovers, and then the new writer crashes. Plot the result.
@@ -86,9 +87,10 @@ class BikeRentalScenario(Scenario):
         with self._sending_reports(report):
             time.sleep(1.5)
         time.sleep(1.2)  # so that a restore to one second before the `delete` has every report
-        ((last,),) = self._rows(RECORD_MISTAKE_SQL, MISTAKEN_DELETE_SQL)
-        self.cluster.query(MISTAKEN_DELETE_SQL)
-        print_line(f"Someone ran: {MISTAKEN_DELETE_SQL}")
+        delete = MISTAKEN_DELETE_SQL.format(vehicle=self._vehicle)
+        ((last,),) = self._rows(RECORD_MISTAKE_SQL.format(vehicle=self._vehicle), delete)
+        self.cluster.query(delete)
+        print_line(f"Someone ran: {delete}")
         for number in range(last + 1, last + 41):
             report(number)
 
@@ -130,10 +132,16 @@ class BikeRentalScenario(Scenario):
             plot_style.mark_span(axes, start, start + length, f"longest gap: {length:.1f} s")
         plot_style.show(figure)
 
+    @property
+    def _vehicle(self) -> str:
+        """The column for a bike's number. In a learner's variant, the cluster `boats` has the column `boat`."""
+        plural = re.fullmatch(r"([a-z]+)s", self.cluster.name)
+        return plural[1] if plural else "bike"
+
     @contextmanager
     def _sending_reports(self, report: SendReport) -> Iterator[list[tuple[int, str]]]:
         """Empty the table `report`, and send reports in the background. Yield the failed ones, with their errors."""
-        self.cluster.query("insert into past select number, bike, at, taken_by from report")
+        self.cluster.query(f"insert into past select number, {self._vehicle}, at, taken_by from report")
         self.cluster.query("truncate report")
         ((first,),) = self._rows("insert into ride default values returning first")
         stop, errors = Event(), list[tuple[int, str]]()
