@@ -14,8 +14,8 @@ from support.course.browser import expect_output, open_browser_page, require_chr
 pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
 
 EXECUTION_COUNT = re.compile(r"\[\d+\]")
-
-
+REVEAL_CALL = re.compile(r'lab\.reveal\("([\d.]+)"\)')
+"""A prediction's answer appears at this call, or else on the check's card."""
 WRITER_PATTERN = re.compile(r"the cluster endpoint points to ([\w-]+)")
 
 
@@ -24,6 +24,7 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
     source = read_source(find_places().source_path("01"))
     cells = [cell for cell in source.cells if cell.kind == "code"]
     indexes = {(cell.role, cell.exercise): number for number, cell in enumerate(cells) if cell.exercise}
+    revealed = {exercise for cell in cells for exercise in REVEAL_CALL.findall(cell.source)}
     with serve_lesson("01") as url, open_browser_page(url) as page:
         # Fit all cells into the viewport: JupyterLab removes those that are far outside it.
         page.set_viewport_size({"width": 1280, "height": 16_000})
@@ -42,7 +43,9 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
             )
             expect(code_cell.locator(".jp-InputPrompt")).to_have_text(EXECUTION_COUNT)
             if cell.role == "check":
-                expect_output(code_cell, f"{cell.exercise}", "passed", "You predicted that.")
+                expect_output(code_cell, f"{cell.exercise}", "passed")
+            if REVEAL_CALL.search(cell.source) or (cell.role == "check" and cell.exercise not in revealed):
+                expect_output(code_cell, "You predicted that.")
             if number == indexes["answer", "01.7"]:
                 before = re.compile(f"the cluster endpoint points to {writers[0]}\\b")
                 expect(earlier_map).not_to_have_attribute("aria-label", before)
