@@ -23,7 +23,7 @@ MUTATING_CALLS = re.compile(
     r"|(open|allow)_(?!window)\w+|add|remove|create|delete|fail_over|fault|clock|mend|deploy|deployment|incident|proxy"
     r"|mysql|wait|wait_for|settle|becomes"
     r"|add_instance|inject_fault|set_up|ensure_mysql|describe_deployment|wait_for_deployment|wait_for_proxy|wait_until_available|wait_for_status"
-    r"|set_connections"
+    r"|set_connections|log_in_as"
 )
 """Calls that change the region permanently, or wait for such a change."""
 COMMAND_CALLS = frozenset({"ask", "query", "execute", "system", "getoutput", "run_cell_magic"})
@@ -263,6 +263,8 @@ def _free_names(node: ast.AST) -> set[str]:
 def _is_cheap_definition(statement: ast.stmt) -> bool:
     if isinstance(statement, ast.Import | ast.ImportFrom):
         return "matplotlib" not in ast.unparse(statement)  # importing it takes 1.5 s
+    if isinstance(statement, ast.Assign) and isinstance(statement.targets[0], ast.Attribute):
+        return False  # it defines no name, and its object may not exist
     harmless = (READ_ONLY_CALLS.fullmatch(ast.unparse(call.func)) for call in _direct_calls(statement))
     return isinstance(statement, DEFINITION_NODES) or (
         isinstance(statement, DEFINING_NODES) and all(harmless)

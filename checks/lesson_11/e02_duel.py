@@ -11,6 +11,7 @@ _RESERVE_SEAT = 'ann, ben = connect(), connect()\nreserve_seat("Ann", ann)\nrese
 @exercise(
     "11.2",
     "Ben gets the seat",
+    leaves="",  # otherwise the two transactions would be started, and never end
     hints=[
         "It doesn't matter who wrote first. What does?",
         "`commit(name, session)` ends a transaction and prints the result. You need it twice.",

@@ -39,6 +39,7 @@ def required_statements(
         "for name in names:\n    add(name)",
         "get_ipython().system('aws rds delete-db-cluster --db-cluster-identifier shop')",
         "settle()",
+        "shop.log_in_as('shop_app', 'secret')",
     ],
 )
 def test_statements_that_change_region_are_required(statement: str) -> None:
@@ -49,6 +50,7 @@ def test_statements_that_change_region_are_required(statement: str) -> None:
     "statement",
     [
         "take_orders(1, 200)",
+        "session.autocommit = False",
         "gap = watch(plain, lambda: rds.failover_db_cluster())",
         "print(ask('select count(*) from orders'))",
         "for _ in range(20):\n    time.sleep(1)",
