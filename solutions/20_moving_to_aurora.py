@@ -9,7 +9,7 @@
 #     objectives:
 #       - set up a cluster's network, and find out why a connection times out
 #       - restore a dump without a superuser, and give an application its own role
-#       - move with an Aurora read replica, and prove that no order is lost
+#       - migrate using an Aurora read replica, and prove that no order is lost
 #     when_late: Skip 20.8, and go on to "Clean up".
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
@@ -18,24 +18,25 @@
 # ---
 
 # %% [markdown] picture="20_two_ways.png"
-# ## Two ways to move
+# ## Two ways to migrate
 #
 # ![The shop writes to shop-old. A dump copies its data to shop-trial. Replication copies every change to
 # shop-new](attachment:20_two_ways.png)
 #
-# An online shop runs on RDS for PostgreSQL, and you are moving it to Aurora. You'll rehearse with a dump, and then move
-# with a replica. The shop keeps selling in the background, and must not lose an order.
+# An online shop runs on RDS for PostgreSQL, which is standard PostgreSQL. You are migrating it to Aurora. You'll
+# do a dry run with a dump, and then migrate using a replica. The shop keeps taking orders in the background, and must
+# not lose an order.
 #
-# The next cell sets the login that all database clients read, and starts the shop on the instance `shop-old`.
+# The next cell sets the credentials that all database clients use, and starts the shop on the instance `shop-old`.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 20.1 | 20.2 | 20.3 | 20.4 | 20.5 | 20.6 | 20.7 | 20.8 |
 # |---|---|---|---|---|---|---|---|---|
 # | minutes | 8 | 8 | 8 | 6 | 8 | 9 | 5 | 7 |
 #
-# A promotion can't be undone, so ask pairs to compare their order of steps before they run 20.6. If a cutover goes
-# wrong, `shop.restore_replica()` goes back to the end of 20.5. After a kernel restart, `shop.set_up()` starts the shop
-# again.
+# A promotion can't be undone, so have learners compare their step order in pairs before they run 20.6. If a cutover
+# goes wrong, `shop.restore_replica()` goes back to the end of 20.5. After a kernel restart, `shop.set_up()` starts the
+# shop again.
 
 # %%
 import os
@@ -62,11 +63,12 @@ print(f"port {port}, {vpc_id} (10.20.0.0/16), subnets {subnet_ids}")
 # %% [markdown]
 # ## 1 · The network
 #
-# The shop runs in a **VPC**, a private network with the addresses `10.20.0.0/16`. Each of its **subnets** lies in one
-# Availability Zone (AZ). A cluster needs two things there:
+# The shop runs in a **VPC**, a private network in AWS. Its **CIDR block**, or range of IP addresses, is `10.20.0.0/16`:
+# every address that starts with `10.20`. A **subnet** is a part of that range, in one Availability Zone (AZ). A cluster
+# needs two things there:
 #
 # - A **DB subnet group** lists the subnets for its instances, in at least two AZs [19.6].
-# - A **security group** is its firewall. It must belong to the same VPC [3.31].
+# - A **security group** is its firewall. It must belong to the same VPC [3.31]. You manage it with the `ec2` client.
 #
 # ### 20.1 Create the cluster's network
 #
@@ -91,7 +93,7 @@ lab.check("20.1")
 # What happens?
 #
 # - **a** It connects, because the client is in the same VPC.
-# - **b** The server refuses at once, and says why.
+# - **b** The server rejects the connection immediately, with an error.
 # - **c** Nothing answers, and the client times out.
 
 # %% predict="20.2"
@@ -121,20 +123,20 @@ lab.reveal("20.2")
 
 # %% [markdown]
 # A security group drops every packet that no **inbound rule** allows, and a new group has no such rules [19.4]. The
-# server never sees the attempt, so its log is empty. On AWS, you have to read the rules yourself. Here, the map tells
+# server never sees the attempt, so it logs nothing. On AWS, you have to read the rules yourself. Here, the map tells
 # you what is missing.
 
 # %%
 lab.map("shop-trial")
 
 # %% [markdown]
-# ### 20.2 Let the shop in
+# ### 20.2 Allow inbound connections
 #
-# Add a rule to `group_id` that allows `"tcp"` on the database's `port`, from the VPC's addresses only.
+# Add a rule to `group_id` that allows `"tcp"` on the database's `port`, from the VPC's CIDR block only.
 #
 # `ec2.authorize_security_group_ingress(GroupId=..., IpProtocol=..., FromPort=..., ToPort=..., CidrIp=...)`
 #
-# `FromPort` and `ToPort` are the two ends of a range of ports. `CidrIp` is a range of addresses.
+# `FromPort` and `ToPort` define the port range. `CidrIp` is the CIDR block that clients connect from.
 
 # %% exercise="20.2"
 ### BEGIN SOLUTION
@@ -147,8 +149,8 @@ rule = ec2.authorize_security_group_ingress(
 lab.check("20.2")
 
 # %% [markdown] tags=["instructor"]
-# **20.2.** A timeout points to the network. A message from the server, such as a wrong password, proves that the network
-# works. At work, a rule usually names the application's security group instead of a range of addresses.
+# **20.2.** A timeout points to the network. A message from the server, such as a wrong password, proves that the
+# network works. At work, a rule usually names the application's security group instead of a CIDR block.
 
 # %% [markdown]
 # ## 2 · Dump and restore
@@ -156,13 +158,13 @@ lab.check("20.2")
 # `pg_dump` writes a database to a file, and `pg_restore` loads that file. You run them in a shell, so their cells begin
 # with `%%bash`, and get the hosts from `$OLD` and `$TRIAL`.
 #
-# The shop's tables belong to `agency`, the role of the company that built the shop. A dump has no roles, so the cell
-# creates that one first.
+# The shop's tables belong to `agency`, the role of the company that built the shop. A dump doesn't include roles, so
+# the cell creates that role first.
 #
 # **Predict.** You restore as the master user. What happens?
 #
 # - **a** It works: the master user can do anything.
-# - **b** It fails when it gives a table to `agency`.
+# - **b** It fails when it changes a table's owner to `agency`.
 # - **c** It fails, because Aurora can't read a dump from RDS.
 
 # %% predict="20.3"
@@ -185,14 +187,14 @@ os.environ.update(OLD=old_host, TRIAL=trial_host, PGCONNECT_TIMEOUT="10")
 lab.reveal("20.3")
 
 # %% [markdown]
-# On Aurora, as on RDS, the master user is **not a superuser** [19.5]. It can't give a table to a role unless it may act
-# as that role. `--single-transaction` rolled everything back. (`--clean --if-exists` replaces existing tables, so you
+# On Aurora, as on RDS, the master user is **not a superuser** [19.5]. It can only transfer ownership to a role that it
+# is a member of. `--single-transaction` rolled everything back. (`--clean --if-exists` replaces existing tables, so you
 # can run the command again.)
 #
 # ### 20.3 Restore the dump
 #
-# Restore `shop.dump` on `$TRIAL`. Copy the `pg_restore` command, and add the option that skips the changes of
-# ownership. `pg_restore --help` lists the options.
+# Restore `shop.dump` on `$TRIAL`. Copy the `pg_restore` command, and add the option that skips restoring ownership.
+# `pg_restore --help` lists the options.
 
 # %% exercise="20.3" language="bash"
 # ### BEGIN SOLUTION
@@ -206,12 +208,12 @@ lab.check("20.3")
 # %% [markdown]
 # ### 20.4 Give the shop its own role
 #
-# The shop logs in as the master user, so one bug could drop a table. AWS advises a role with only the privileges that
-# the application needs [19.5].
+# The shop logs in as the master user, so one bug could drop a table. AWS recommends a role with only the privileges
+# that the application needs [19.5].
 #
-# The shop **reads** `products`, and **reads and inserts** `orders`. Write the `grant` statements for the role
-# `shop_app`, separated by semicolons. The cell creates the role and applies them on both databases. A replica will copy
-# the role from `shop-old`.
+# The shop **reads** both `products` and `orders`, and **inserts** into `orders`. Write the `grant` statements for the
+# role `shop_app`, separated by semicolons. The cell creates the role and runs your statements on both databases. A
+# replica will copy the role from `shop-old`.
 
 # %% exercise="20.4"
 grants = "grant ... on ... to shop_app"
@@ -228,8 +230,9 @@ for host in (trial_host, old_host):
 lab.check("20.4")
 
 # %% [markdown]
-# A dump has only the orders that existed when it began. So for a real move, the shop has to pause until the restore has
-# finished. The next cell rehearses that, and measures the **downtime**. Afterwards, the shop returns to `shop-old`.
+# A dump contains only the orders that existed when it started. So in a real migration, the shop has to stop taking
+# orders until the restore has finished. The next cell rehearses that, and measures the **downtime**. Afterward, the
+# shop resumes on `shop-old`.
 
 # %%
 shop.log_in_as("shop_app", "only-selling-20")
@@ -242,8 +245,8 @@ with shop.measure("dump and restore"):
 # %% [markdown]
 # ## 3 · Replicate and promote
 #
-# That downtime grows with the data. An **Aurora read replica** copies the data while the shop is selling, and then
-# applies each change from the write-ahead log (WAL) of `shop-old` [19.1].
+# That downtime grows with the data. An **Aurora read replica** copies the data while the shop stays online. It then
+# replays the write-ahead log (WAL), in which `shop-old` records every change [19.1].
 #
 # ### 20.5 Create the replica
 #
@@ -271,11 +274,11 @@ new.add_instance()
 lab.check("20.5")
 
 # %% [markdown]
-# **Predict.** The replica has the shop's data. Can the shop already store its orders there?
+# **Predict.** The replica has the shop's data. Can the shop write to it yet?
 #
 # - **a** No: the replica is read-only.
-# - **b** Yes, and the replica passes them on to `shop-old`.
-# - **c** Yes, but they stay on the replica.
+# - **b** Yes, and the replica forwards the writes to `shop-old`.
+# - **c** Yes, but the writes stay on the replica.
 
 # %% predict="20.6"
 choice = "?"
@@ -286,9 +289,11 @@ lab.predict("20.6", choice)
 
 # %%
 new_host = new.describe()["Endpoint"]
-for host in (trial_host, old_host, new_host):
-    print(host.split(".")[0], "has", lab.query(host, "select count(*) from orders")[0][0])
-print("lag in seconds:", new.wait_for_metric("RDSToAuroraPostgreSQLReplicaLag"))
+for host in (trial_host, new_host, old_host):
+    count = lab.query(host, "select count(*) from orders")[0][0]
+    print(host.split(".")[0], "has", count, "orders")
+lags = new.wait_for_metric("RDSToAuroraPostgreSQLReplicaLag")
+print("The replica is behind by at most", max(lags), "seconds.")
 
 try:
     lab.query(new_host, "insert into orders values (0, 1, 'test', 4.5)", retry=False)
@@ -297,12 +302,13 @@ except psycopg.Error as error:
 lab.reveal("20.6")
 
 # %% [markdown]
-# **Promotion** ends replication, and makes the replica writable [19.3]. First, the replica must have every commit. To be
-# sure of that, AWS compares positions in the WAL, called LSNs [19.2]:
+# **Promotion** ends replication, and makes the replica writable [19.3]. First, the replica must have every commit. To
+# verify that, AWS recommends comparing WAL positions, called log sequence numbers (LSNs) [19.2]:
 
 
 # %%
 def wait_for_replica():
+    shop.check_step_order()  # lab only: stops the cell if waiting now wouldn't help
     lsn = lab.query(old_host, "select pg_current_wal_lsn()")[0][0]
     while lab.query(new_host, "select pg_last_wal_replay_lsn() < %s", lsn)[0][0]:
         time.sleep(0.1)
@@ -313,7 +319,7 @@ def wait_for_replica():
 # ### 20.6 Cut over
 #
 # The **cutover** moves the shop to the new cluster. Replace the `...` with these five steps, each indented. Arrange
-# them so that no order is lost. Think first: you can't undo a promotion.
+# them so that no order is lost. A promotion runs in the background, and can't be undone.
 #
 # - `rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")`
 # - `rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")`
@@ -339,19 +345,19 @@ lab.check("20.6")
 shop.plot_downtime()
 
 # %% [markdown]
-# The line is flat while the shop can't sell. With a dump, all data is copied and indexed during that time. With a
+# The line is flat during the downtime. With a dump, all data is copied and indexed during that time. With a
 # replica, it was copied beforehand, which can take several hours per terabyte [19.1]. On AWS, the promotion itself
 # can take a few minutes [19.3], so a dump may be quicker for a small database. Rehearse both.
 #
-# ## 4 · Prove it, and watch it
+# ## 4 · Verify and monitor
 #
 # ### 20.7 Count the lost orders
 #
-# Don't ask the database what it has lost. Compare it with what the shop told its customers: `confirmed` is the set of
-# all confirmed order numbers.
+# The database can't tell you what it lost. Compare its rows with what the shop told its customers: `confirmed` is the
+# set of all confirmed order numbers.
 #
-# Make `count_missing` return how many of them are **not** stored at `host`. `shop-trial` tests your function: it must
-# find missing orders there.
+# Make `count_missing` return how many of them are **not** stored on `host`. The cell also runs it against
+# `shop-trial`, where some orders are missing.
 
 # %% exercise="20.7"
 shop.pause()
@@ -372,7 +378,7 @@ missing
 lab.check("20.7")
 
 # %% [markdown]
-# **Predict.** Nobody told you about the program for phone orders. It still connects to `shop-old`. What happens to its
+# **Predict.** Nobody told you about the phone-order app. It still connects to `shop-old`. What happens to its
 # next order?
 #
 # - **a** It fails, because `shop-old` is now read-only.
@@ -393,12 +399,13 @@ print("shop-new has it." if rows else "shop-new doesn't have it.")
 lab.reveal("20.8")
 
 # %% [markdown]
-# ### 20.8 Set an alarm that would have told you
+# ### 20.8 Create an alarm that would have caught it
 #
 # After a cutover, nobody should be connected to the old instance. CloudWatch, AWS's monitoring service, records
 # `DatabaseConnections` and `CPUUtilization` for each instance. An **alarm** watches one such metric [19.7].
 #
-# Fill in the three values, so that even one connection to the old instance sets the alarm off.
+# Fill in the three values, so that even one connection to the old instance triggers the alarm. If it doesn't fire, the
+# cell gives up after a minute or two.
 
 # %% exercise="20.8"
 metric, instance, threshold = ..., ..., ...
@@ -428,13 +435,13 @@ lab.check("20.8")
 # connections.
 
 # %% [markdown]
-# At work, add `AlarmActions` to notify somebody. Better still, remove the old instance's inbound rule at the cutover, so
-# that a forgotten client can't connect.
+# At work, add `AlarmActions` to notify somebody. Better still, remove the old instance's inbound rule at the cutover,
+# so that a forgotten client can't connect.
 #
 # ## Clean up
 #
 # This cell deletes everything without a final snapshot. In production, always take one, and keep the old instance
-# until its alarm has been quiet for a while.
+# until its alarm has stayed `OK` for a while.
 
 # %%
 shop.delete_everything()
@@ -444,9 +451,9 @@ shop.delete_everything()
 #
 # - If a connection times out, check the inbound rules of the security group first.
 # - The master user isn't a superuser. Restore with `--no-owner`, and give each application its own role.
-# - With a dump, the downtime grows with the data. With a replica, it is little more than the promotion.
+# - With a dump, the downtime grows with the data. With a replica, it's roughly the time the promotion takes.
 # - To cut over: stop writes, wait for the replica, promote it, and switch the clients.
-# - The old instance still accepts writes. Watch it for clients that you forgot.
+# - The old instance still accepts writes. Monitor it for clients that you missed.
 
 # %% [markdown]
 # ## Commands for work
@@ -464,7 +471,7 @@ shop.delete_everything()
 # ```
 
 # %% [markdown]
-# If the source is encrypted, add `--storage-encrypted` to the first command [19.1].
+# If the source is encrypted, add `--storage-encrypted` to `create-db-cluster` [19.1].
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier shop-new --engine aurora-postgresql \
@@ -484,18 +491,18 @@ shop.delete_everything()
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | the client's timeout | the VPC: the lab applies inbound rules, and counts your notebook as inside | routes, gateways, and a private cluster that your laptop can't reach [1.38] |
+# | the client's timeout | the VPC: the lab applies inbound rules, and treats your notebook as inside it | routes, gateways, and a private cluster that your laptop can't reach [1.38] |
 # <!-- held by test_proxy_with_empty_security_group_times_clients_out | test_rule_for_vpc_subnet_or_default_vpc_allows_programs -->
 # | `pg_dump`, `pg_restore`, roles and privileges | | a dump that takes hours |
 # <!-- held by test_dump_restores_only_without_owners_and_lacks_later_orders | -->
 # | streaming replication and its lag | a promotion takes seconds, and waits for the source's earlier commits | a promotion that takes minutes [19.3] |
 # <!-- held by test_lag_metric_rises_while_a_query_blocks_replay | test_replica_is_read_only_survives_a_crash_and_has_every_row_after_promotion -->
-# | the count of connections | an alarm's minute takes seconds | an email or a page |
+# | the connection count | a one-minute alarm period takes seconds | an email or a page |
 # <!-- held by test_forgotten_client_sets_off_an_alarm_on_connections | test_forgotten_client_sets_off_an_alarm_on_connections -->
 
 # %% [markdown]
 # ## One more question
 #
-# You built this cluster call by call. Your team would rather describe it in a file, and let a tool make the calls. What
-# if a small edit to that file makes the tool replace the cluster, with all its orders? In lesson 21, you'll learn to
-# see that coming in Terraform's plan.
+# You built this cluster one API call at a time. Your team would rather describe it in a file, and let a tool make the
+# calls. What if a small edit to that file makes the tool replace the cluster, with all its orders? In lesson 21, you'll
+# learn to see that coming in Terraform's plan.

@@ -32,8 +32,8 @@ _DELETE_SUBNET_GROUP = 'rds.delete_db_subnet_group(DBSubnetGroupName="shop-auror
         ),
         "other-vpc": Wrong(
             f'{_CREATE_SUBNET_GROUP}group = ec2.create_security_group(GroupName="shop-aurora", Description="Aurora")\n',
-            "Without `VpcId`, a group goes into the default VPC, and a cluster in another VPC can't use it [3.31]. "
-            "Run only the second call again, with `VpcId=vpc_id`.",
+            "A cluster can only use a security group from its own VPC [3.31]. "
+            "Run only the second call again, with `VpcId=vpc_id` (a variable, so no quotes).",
             f'{_DELETE_SUBNET_GROUP}ec2.delete_security_group(GroupId=group["GroupId"])\n',
         ),
     },
@@ -57,7 +57,7 @@ def check_network(region: RegionView, _evidence: Evidence) -> Passed:
     if group is None:
         expected = f"A security group `{NEW_GROUPS}` in the shop's VPC, {vpc_id}."
         if others := region.security_groups(NEW_GROUPS):
-            raise Mistake("other-vpc", f"The security group is in {others[0]['VpcId']}.", expected)
+            raise Mistake("other-vpc", f"The security group's `VpcId` is `{others[0]['VpcId']}`.", expected)
         raise Mistake("no-security-group", f"There is no security group `{NEW_GROUPS}`.", expected)
     zones = sorted({subnet["SubnetAvailabilityZone"]["Name"] for subnet in subnet_group["Subnets"]})
     return Passed(

@@ -1,3 +1,5 @@
+from ipaddress import IPv4Network
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 from aurora_lab.course.scenarios.lesson_20 import NEW_GROUPS, TRIAL_CLUSTER, VPC_RANGE
@@ -8,8 +10,9 @@ from .common import find_security_group, is_blocked
 EVERYWHERE = "0.0.0.0/0"
 
 
-def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE) -> Wrong:
-    arguments = f'GroupId=group_id, IpProtocol="tcp", FromPort={port}, ToPort={port}, CidrIp="{source}"'
+def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE, from_port: str = "") -> Wrong:
+    ports = f"FromPort={from_port or port}, ToPort={port}"
+    arguments = f'GroupId=group_id, IpProtocol="tcp", {ports}, CidrIp="{source}"'
     return Wrong(
         f"ec2.authorize_security_group_ingress({arguments})",
         explanation,
@@ -19,31 +22,41 @@ def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE) -> Wron
 
 @exercise(
     "20.2",
-    "Let the shop in",
+    "Allow inbound connections",
     hints=[
         "A rule says which protocol, which ports and which clients are allowed. Copy the call from the task.",
         "For a single port, `FromPort` and `ToPort` are the same. The first cell stored it in `port`.",
-        'The VPC\'s addresses are `CidrIp="10.20.0.0/16"`.',
+        'The VPC\'s CIDR block is `CidrIp="10.20.0.0/16"`.',
     ],
     wrong={
         "other-port": _rule(
-            "Both ends of the range must be the port that the database listens on. It is in the variable `port`.",
+            "Set both `FromPort` and `ToPort` to the database's port, which is in the variable `port`.",
             port="3306",
         ),
         "other-source": _rule(
-            "`CidrIp` names the addresses that clients connect from. The shop is in the VPC, so use that range.",
+            "`CidrIp` specifies where clients connect from. The shop is in the VPC, so use the VPC's CIDR block.",
             source="192.168.0.0/16",
         ),
         "open-to-all": _rule(
             "That allows every address that can reach the cluster. Remove the rule: call "
-            "`ec2.revoke_security_group_ingress` with the same arguments. Then allow only the VPC's range.",
+            "`ec2.revoke_security_group_ingress` with the same arguments. Then allow only the VPC's CIDR block.",
             source=EVERYWHERE,
+        ),
+        "too-many-ports": _rule(
+            "The shop needs only one port. Remove the wider rule: call `ec2.revoke_security_group_ingress` with the "
+            "same arguments. Then set both `FromPort` and `ToPort` to `port`.",
+            from_port="0",
+        ),
+        "too-many-addresses": _rule(
+            "That also allows addresses outside the VPC. Remove the wider rule: call "
+            "`ec2.revoke_security_group_ingress` with the same arguments. Then allow only the VPC's CIDR block.",
+            source="10.0.0.0/8",
         ),
     },
     prediction=Prediction(
         "abc",
         "c",
-        "A new security group allows no inbound connection, not even from its own VPC [19.4]. It drops the packets, "
+        "A new security group allows no inbound connections, not even from its own VPC [19.4]. It drops the packets, "
         "so the client gets no answer.",
         tempting="**a**. People think of the VPC as a trusted network.",
         ask="Which error would prove that the network is fine?",
@@ -68,12 +81,21 @@ def check_rule(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake("open-to-all", seen, expected)
     if is_blocked(region, cluster):
         raise Mistake("other-source", seen, expected)
+    if any((rule.get("FromPort"), rule.get("ToPort")) != (port, port) for rule in on_port):
+        raise Mistake("too-many-ports", seen, expected)
+    if any(_is_wider_than_vpc(item["CidrIp"]) for rule in on_port for item in rule["IpRanges"]):
+        raise Mistake("too-many-addresses", seen, expected)
     return Passed(f"{seen} The shop can reach `{TRIAL_CLUSTER}`.")
 
 
 def _covers(rule: Document, port: int) -> bool:
     protocol = rule["IpProtocol"]
     return bool(protocol == "-1" or (protocol == "tcp" and rule["FromPort"] <= port <= rule["ToPort"]))
+
+
+def _is_wider_than_vpc(cidr: str) -> bool:
+    allowed, vpc = IPv4Network(cidr, strict=False), IPv4Network(VPC_RANGE)
+    return allowed != vpc and allowed.supernet_of(vpc)
 
 
 def _sources(rule: Document) -> list[str]:

@@ -22,7 +22,7 @@ _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' an
         "not-restored": Wrong(
             _RESTORE.format("--dbname=shop --no-privileges"),
             "Read the first error that `pg_restore` printed. If it is about the role `agency`, you still need the "
-            "option that skips ownership.",
+            "option that skips ownership. Put it right after `pg_restore`.",
         ),
         "other-database": Wrong(
             _RESTORE.format("--dbname=postgres --no-owner"),
@@ -31,7 +31,7 @@ _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' an
         ),
         "no-rows": Wrong(
             _RESTORE.format("--dbname=shop --no-owner --schema-only"),
-            "The tables exist, but their rows don't. Restore the whole dump, with `--clean --if-exists` to replace "
+            "The tables exist, but rows are missing. Restore the whole dump, with `--clean --if-exists` to replace "
             "the tables.",
             _DROP_TABLES.format("shop"),
         ),
@@ -39,7 +39,7 @@ _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' an
     prediction=Prediction(
         "abc",
         "b",
-        "Only a superuser can give a table to any role, and the master user isn't one [19.5].",
+        "Only a superuser can transfer ownership to an arbitrary role, and the master user isn't one [19.5].",
         tempting="**a**. On a server of your own, `postgres` is a superuser.",
         ask="Why doesn't AWS give you a superuser?",
         question="The master user restores a dump whose tables belong to another, existing role. What happens?",

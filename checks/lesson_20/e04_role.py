@@ -47,8 +47,8 @@ for host in (trial_host, old_host):
         ),
         "member": _grant(
             "grant pg_read_all_data, pg_write_all_data to shop_app",
-            "A member gets all privileges of that role, also on future tables. Remove it on both hosts, with "
-            "`revoke ROLE from shop_app`, and grant privileges on the two tables instead.",
+            "A member inherits all of that role's privileges, including on future tables. Remove it on both "
+            "hosts, with `revoke ROLE from shop_app`, and grant privileges on the two tables instead.",
         ),
     },
 )
@@ -70,7 +70,9 @@ def check_role(region: RegionView, _evidence: Evidence) -> Passed:
             )
         granted = {name for (name,) in query_instance(region, instance, DATABASE, _PRIVILEGES_QUERY)}
         if lacking := NEEDED - granted:
-            raise Mistake("too-few", f"On `{instance}`, `shop_app` lacks: {format_names(lacking)}.", expected)
+            raise Mistake(
+                "too-few", f"On `{instance}`, `shop_app` is missing: {format_names(lacking)}.", expected
+            )
         if extra := granted - NEEDED:
             raise Mistake(
                 "too-many", f"On `{instance}`, `shop_app` also has: {format_names(extra)}.", expected

@@ -57,7 +57,8 @@ def check_replica(region: RegionView, _evidence: Evidence) -> Passed:
     if group_id not in groups:
         raise Mistake(
             "other-network",
-            f"It has the DB subnet group `{cluster.get('DBSubnetGroup')}` and the security group {', '.join(groups)}.",
+            f"The cluster uses the DB subnet group `{cluster.get('DBSubnetGroup')}` "
+            f"and the security group {', '.join(groups)}.",
             f"The DB subnet group `{NEW_GROUPS}` and the security group {group_id}.",
         )
     instances = region.instances(NEW_CLUSTER)
@@ -72,4 +73,6 @@ def check_replica(region: RegionView, _evidence: Evidence) -> Passed:
             "The instance is available.",
             "Wait a moment, then check again.",
         )
-    return Passed(f"`{name}` has the past orders, and {len(read_orders(region, name)):,} from this lesson.")
+    return Passed(
+        f"`{name}` has the existing orders, and {len(read_orders(region, name)):,} from this lesson."
+    )

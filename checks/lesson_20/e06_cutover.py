@@ -18,23 +18,23 @@ _START_OVER = "shop.restore_replica()"
     "Cut over",
     hints=[
         "Which steps must come before the promotion, so that no order is stored only on `shop-old`?",
-        "While the shop is selling, the replica can fall behind again. So waiting for it only helps after a pause.",
+        "While the shop is writing, the replica can fall behind again. So waiting for it only helps after a pause.",
         "Pause first, and resume last. In between: wait for the replica, promote it, and wait for the promotion.",
     ],
     wrong={
         "not-promoted": Wrong(
             f"{_PAUSE}shop.resume(new_host)\n",
-            "A replica is read-only, so the shop can't sell there. Promote it before you resume.",
+            "A replica is read-only, so the shop can't write to it. Promote it before you resume.",
             "shop.resume(old_host)",
         ),
         "not-switched": Wrong(
             f"{_PAUSE}{_PROMOTE}",
-            "A promotion doesn't move any client. Run `shop.resume(new_host)`, and check again.",
+            "A promotion doesn't redirect clients. Run `shop.resume(new_host)`, and check again.",
             _START_OVER,
         ),
         "orders-lost": Wrong(
             f"{_PROMOTE}shop.resume(old_host)\nshop.pause()\nshop.resume(new_host)\n",
-            "The shop sold on `shop-old` after replication had ended. It must be paused from before the promotion "
+            "The shop wrote to `shop-old` after replication stopped. It must be paused from before the promotion "
             "until it resumes on `shop-new`. To try again, run `shop.restore_replica()` first.",
             _START_OVER,
         ),
@@ -43,7 +43,7 @@ _START_OVER = "shop.restore_replica()"
         "abc",
         "a",
         "Changes flow only from the source to the replica. It accepts writes once you promote it [19.3].",
-        tempting="**b**. It would allow a move without any downtime.",
+        tempting="**b**. It would allow a zero-downtime migration.",
         ask="What could you already test on the replica before the cutover?",
         question="Can an application write to an Aurora read replica of its RDS instance?",
     ),
@@ -66,7 +66,9 @@ def check_cutover(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "not-switched",
             f"The shop hasn't stored an order on `{NEW_CLUSTER}`.",
-            f"The shop sells on `{NEW_CLUSTER}`.",
+            f"The shop writes to `{NEW_CLUSTER}`.",
         )
     first_order = min(new_orders - old_orders)
-    return Passed(f"`{NEW_CLUSTER}` is promoted, and the shop has sold there since order {first_order}.")
+    return Passed(
+        f"`{NEW_CLUSTER}` is promoted, and the shop has been writing to it since order {first_order}."
+    )

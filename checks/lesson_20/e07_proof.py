@@ -32,12 +32,13 @@ missing = {{"trial": count_missing(trial_host), "new": count_missing(new_host)}}
     wrong={
         "constant": _answer(
             "0",
-            "A test that can't fail proves nothing. `shop-trial` has no order from after its dump: find those.",
+            "A test that can't fail proves nothing. `shop-trial` is missing every order placed after the dump: "
+            "count those.",
         ),
         "negative": _answer(
             "len(confirmed) - len(stored)",
-            "The table also has the orders from before this lesson, so its size says little. Compare the order "
-            "numbers themselves.",
+            "The table also has the orders from before this lesson, so the row count doesn't tell you much. "
+            "Compare the order numbers themselves.",
         ),
         "other-count": _answer(
             "len(stored - confirmed)",
@@ -48,13 +49,24 @@ missing = {{"trial": count_missing(trial_host), "new": count_missing(new_host)}}
 )
 def check_proof(region: RegionView, evidence: Evidence) -> Passed:
     """Compare the counts with the databases. Each confirmed order is on the old instance or on the new cluster."""
+    answer = evidence.get("missing")
+    if isinstance(answer, dict) and isinstance(answer.get("trial"), list):
+        raise Mistake(
+            "not-counted",
+            "Your function returns a collection of order numbers.",
+            "The number of missing orders.",
+            "Count them with `len(...)`.",
+        )
     missing = read_number_dict(evidence, "missing", "trial", "new")
     require_old_instance(region)
     trial = read_orders(region, require_trial_writer(region))
     new = read_orders(region, require_available_writer(region, require_new_cluster(region)))
     confirmed = read_orders(region, OLD_INSTANCE) | new
-    seen = f"You count {missing['trial']:,.0f} on `{TRIAL_CLUSTER}`, and {missing['new']:,.0f} on `{NEW_CLUSTER}`."
-    expected = "For each cluster, the number of confirmed orders that it lacks."
+    seen = (
+        f"Your function returns {missing['trial']:,.0f} for `{TRIAL_CLUSTER}`, "
+        f"and {missing['new']:,.0f} for `{NEW_CLUSTER}`."
+    )
+    expected = "For each cluster, the number of confirmed orders that it is missing."
     if min(missing["trial"], missing["new"]) < 0:
         raise Mistake("negative", seen, expected)
     if missing["trial"] == 0 and confirmed - trial:
@@ -69,6 +81,6 @@ def check_proof(region: RegionView, evidence: Evidence) -> Passed:
             "Your function is right, and has found lost orders. Run `shop.restore_replica()`, and repeat 20.6.",
         )
     return Passed(
-        f"`{NEW_CLUSTER}` has all {len(confirmed):,} confirmed orders. `{TRIAL_CLUSTER}` lacks the "
-        f"{len(confirmed - trial):,} from after its dump."
+        f"`{NEW_CLUSTER}` has all {len(confirmed):,} confirmed orders. `{TRIAL_CLUSTER}` is missing the "
+        f"{len(confirmed - trial):,} placed after the dump."
     )

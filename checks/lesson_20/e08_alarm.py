@@ -19,11 +19,12 @@ cloudwatch.put_metric_alarm(
 
 @exercise(
     "20.8",
-    "Set an alarm that would have told you",
+    "Create an alarm that would have caught it",
     hints=[
         "The metric and the instance are strings, and the threshold is a number.",
-        "The instance is given by its identifier, not by its host name. An idle instance still uses some CPU.",
-        "The alarm goes off when the metric is greater than the threshold. Which number is just below one?",
+        "Specify the instance by its identifier, not its host name. An idle instance still uses some CPU.",
+        "The alarm fires when the metric is greater than the threshold. Which threshold does a single "
+        "connection exceed?",
     ],
     wrong={
         "other-metric": _alarm(
@@ -31,15 +32,16 @@ cloudwatch.put_metric_alarm(
             metric="CPUUtilization",
         ),
         "other-instance": _alarm(
-            "The alarm has to watch the instance that nobody should use anymore. Give its identifier, not its host.",
+            "The alarm has to watch the instance that nobody should use anymore. Use its identifier, not its host "
+            "name.",
             instance="shop-new-1",
         ),
         "misses-one": _alarm(
-            "The forgotten program has a single connection. The alarm needs a value greater than its threshold.",
+            "The phone-order app has a single connection, and the alarm only fires above its threshold.",
             threshold=1,
         ),
         "always-on": _alarm(
-            "An alarm that is always on tells you nothing. It must be quiet while nobody is connected.",
+            "An alarm that always fires tells you nothing. It must be OK while nobody is connected.",
             threshold=-1,
         ),
     },
@@ -49,7 +51,7 @@ cloudwatch.put_metric_alarm(
         "The promotion only unlinks the two databases [19.3]. The old instance still accepts writes, and nothing "
         "copies them.",
         tempting="**a**. After a failover, the old writer becomes read-only. A promotion doesn't change the source.",
-        ask="How would you find all clients of a database before you move it?",
+        ask="How would you find all clients of a database before you migrate it?",
         question="After an Aurora read replica is promoted, a client writes to the old RDS instance. What happens?",
     ),
 )
@@ -73,13 +75,13 @@ def check_alarm(region: RegionView, _evidence: Evidence) -> Passed:
         )
     compare, threshold = COMPARISON_OPERATORS[alarm["ComparisonOperator"]], alarm["Threshold"]
     condition = f"Its condition is {alarm.get('Statistic')} {alarm['ComparisonOperator']} {threshold:g}"
-    expected = "An alarm that is quiet with no connection, and goes off with one."
+    expected = "An alarm that is OK at zero connections, and fires at one."
     # SampleCount counts the data points, of which there is one whether or not a client is connected.
     idle_value = 1 if alarm.get("Statistic") == "SampleCount" else 0
     if compare(idle_value, threshold):
-        raise Mistake("always-on", f"{condition}, which holds without a connection.", expected)
+        raise Mistake("always-on", f"{condition}, which is true even with no connections.", expected)
     if not compare(1, threshold):
         raise Mistake("misses-one", f"{condition}, which one connection doesn't meet.", expected)
     return Passed(
-        f"`{ALARM}` goes off with one connection to `{OLD_INSTANCE}`. Its state is {alarm['StateValue']}."
+        f"`{ALARM}` fires on a single connection to `{OLD_INSTANCE}`. Its state is {alarm['StateValue']}."
     )

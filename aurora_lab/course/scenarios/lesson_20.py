@@ -144,9 +144,24 @@ class ShopMoveScenario(Scenario):
 
         poll_while_pending(pending_reason, FIRST_ORDER_SECONDS)
         if _checkout.next_order > first_order:
-            print_line(f"The shop is selling on {name}.")
+            print_line(f"The shop is writing orders to {name}.")
         else:
-            print_line(f"The shop can't sell on {name}: {_checkout.last_error}")
+            print_line(f"The shop can't write to {name}: {_checkout.last_error}")
+
+    def check_step_order(self) -> None:
+        """Raise an error unless this is the point in a cutover at which waiting for the replica protects orders."""
+        # The lab's replica catches up so quickly that a wrong order would lose nothing, and look right.
+        cluster = self.cluster.describe()
+        if "ReplicationSourceIdentifier" not in cluster or cluster["Status"] == "promoting":
+            raise RuntimeError(
+                "The promotion has already started, so it's too late to wait for the replica. "
+                "To repeat the cutover, run shop.restore_replica() first."
+            )
+        if _checkout.is_running:
+            raise RuntimeError(
+                "The shop is still taking orders, so the replica would fall behind again right after this wait. "
+                "Reorder the steps, and run the cell again."
+            )
 
     def log_in_as(self, user: str, password: str) -> None:
         """Make the shop connect as another user."""
@@ -170,7 +185,7 @@ class ShopMoveScenario(Scenario):
         finally:
             _checkout.confirmed_at = None
         if not _checkout.is_running or _checkout.last_error:
-            print_line("The shop isn't selling, so its downtime hasn't ended.")
+            print_line("The shop isn't taking orders, so its downtime hasn't ended.")
             return
         self.moves[label] = move = Move((*times, monotonic()))
         print_line(f"Downtime with {label}: {move.downtime:.1f} s")
@@ -204,7 +219,7 @@ class ShopMoveScenario(Scenario):
             axes.step(seconds, range(len(seconds)), where="post", color=color, linestyle=line, label=label)
             plot_style.mark_span(axes, 0.0, move.downtime, f"downtime: {move.downtime:.1f} s")
             axes.set_ylabel("orders confirmed")
-        figure.axes[0].set_title("How long the shop couldn't sell")
+        figure.axes[0].set_title("Downtime of each migration method")
         figure.axes[-1].set_xlabel("seconds since the shop was paused")
         plot_style.show(figure)
 

@@ -102,11 +102,16 @@ def test_cutover_loses_no_order_and_a_new_kernel_continues_on_the_cluster(
     host = new.describe()["Endpoint"]
     with shop.measure("too early"):
         shop.resume(host)
-    assert f"The shop can't sell on {new.name}" in capsys.readouterr().out
+    assert f"The shop can't write to {new.name}" in capsys.readouterr().out
     assert shop.moves == {}
 
+    with pytest.raises(RuntimeError, match="still taking orders"):
+        shop.check_step_order()
     shop.pause()
+    shop.check_step_order()
     new.rds.promote_read_replica_db_cluster(DBClusterIdentifier=new.name)
+    with pytest.raises(RuntimeError, match="too late to wait"):
+        shop.check_step_order()
     shop.resume(host)
     shop.pause()
     before_restart = shop.confirmed_orders()
