@@ -98,7 +98,7 @@ def predict_and_skip_to_end(page: Page) -> None:
     expect_output(clean_up, "exercises solved")
     expect(first.locator(".aurora-lab-map-picture")).to_contain_text("bakery-1")
     first.get_by_role("button", name="Show it live").click()
-    expect(first.locator(".aurora-lab-map-picture")).to_contain_text("There is no cluster")
+    expect(first.locator(".aurora-lab-map-picture")).to_contain_text("There are no clusters")
 
 
 def return_to_skipped_exercise(page: Page) -> None:
