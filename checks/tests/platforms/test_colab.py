@@ -72,7 +72,8 @@ def test_every_lesson_cell_parses_in_old_ipython_after_patch(old_ipython: FakeSh
         parse(old_ipython.transform_cell("who = !whoami"))
     enable_system_assign(old_ipython)
     captures = 0
-    for path in (*PLACES.lessons.glob("*.ipynb"), *PLACES.solutions.glob("*.ipynb")):
+    # Learners still have notebooks of earlier editions, which use this syntax.
+    for path in (*PLACES.lessons.glob("*.ipynb"), *PLACES.solutions.rglob("[0-9][0-9]*.ipynb")):
         for cell in notebooks.read(path).cells:
             if cell.cell_type == "code":
                 parse(old_ipython.transform_cell(cell.source))
