@@ -80,7 +80,7 @@ def stub_region(
     ids=["sequential", "concurrent workers", "duplicate deleted", "upserted"],
 )
 def test_check_passes_any_program_that_stores_each_number_once(writes: list[Write]) -> None:
-    assert "Each number is there once" in EXERCISE.check(stub_region(writes), {}).seen
+    assert "Each number was stored exactly once" in EXERCISE.check(stub_region(writes), {}).seen
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ def test_check_names_replay_seed_if_connection_cut_stopped_program() -> None:
 
 
 def test_check_fails_if_program_ends_before_failover() -> None:
-    with pytest.raises(Mistake, match="nothing after the first incident"):
+    with pytest.raises(Mistake, match="but not after the first incident"):
         EXERCISE.check(stub_region(inserts(*range(1, 60)), failed_over=False), {})
 
 

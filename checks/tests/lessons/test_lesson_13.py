@@ -192,7 +192,7 @@ def region_with_cluster(
 )
 def test_designs_that_meet_requirements_pass(plan: str, view: Any) -> None:
     assert "under the budget" in LESSON["13.3"].check(None, {"plan": plan}).seen
-    assert "As planned" in LESSON["13.4"].check(view, {"plan": plan}).seen
+    assert "as planned" in LESSON["13.4"].check(view, {"plan": plan}).seen
 
 
 @pytest.mark.parametrize(
@@ -232,7 +232,7 @@ def test_undersized_plan_card_names_time_of_memory_shortage(plan: str, expected:
 def test_min_capacity_must_not_exceed_plans_minimum() -> None:
     scaling = {"MinCapacity": 1.5, "MaxCapacity": 4}
     view = region_with_cluster("db.serverless db.serverless", ServerlessV2ScalingConfiguration=scaling)
-    assert "As planned" in LESSON["13.4"].check(view, {"plan": FOLLOWS.replace(", 1]", ", 1.5]")}).seen
+    assert "as planned" in LESSON["13.4"].check(view, {"plan": FOLLOWS.replace(", 1]", ", 1.5]")}).seen
     with pytest.raises(Mistake, match=r"^high-minimum: `MinCapacity` is 1.5"):
         LESSON["13.4"].check(view, {"plan": FOLLOWS})
 

@@ -86,9 +86,10 @@ def test_each_page_of_lab_console_opens_below_the_prefix(browser: Browser, page:
     _, headers, _ = browser.request(f"{CONSOLE}/host/open/{page}")
     assert headers["Location"] == f"{CONSOLE}/us-west-2/{page}"
     status, headers, text = browser.request(headers["Location"])
-    if status == 302:  # the query editor asks for a cluster first
+    if page == "query":  # the query editor asks for a cluster first, and this region has none
         status, headers, text = browser.request(headers["Location"])
-    assert status == 200
+        assert "needs an Aurora cluster" in text
+    assert status == (422 if page == "query" else 200)
     [policy] = headers.get_all("Content-Security-Policy")
     assert "script-src 'self'" in policy
     assert f'src="{CONSOLE}/host/console_host.js"' in text
