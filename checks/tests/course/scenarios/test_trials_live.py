@@ -113,9 +113,9 @@ def namespace_after(lesson: str, answer: str, cluster: LabCluster) -> dict[str, 
     namespace: dict[str, Any] = {
         "WRITER": cluster.describe()["Endpoint"],
         "bridge": SimpleNamespace(run_day=lambda *_args: None),
+        "fleet": SimpleNamespace(run_outage_test=lambda _report: None),
         "psycopg": psycopg,
         "settle": cluster.wait_until_available,
-        "storm": str,
         "time": SimpleNamespace(sleep=lambda seconds: time.sleep(seconds / 10)),
         "uuid": uuid,
     }
