@@ -143,8 +143,8 @@ lab.check("00.2")
 # A cluster has a **cluster volume**, which stores the data, and **instances**: database servers that run your SQL
 # [1.1]. The API creates a cluster without any instances [1.26].
 #
-# A number like [1.26] is a source, not an exercise. Click it, or run `lab.fact("1.26")`, to see where the statement
-# comes from. Click a word with a dotted underline to see its definition.
+# The marks in square brackets are sources. Click one to see where the statement comes from. If it shows a number, pass
+# that to `lab.fact`, as in `lab.fact("1.26")`. Click a word with a dotted underline to see its definition.
 #
 # You connect to an **endpoint**, which is a host name. `lab.query(host, sql)` connects, runs the SQL, and disconnects.
 #
@@ -207,7 +207,7 @@ lab.check("00.3")
 # ## 4 · Write something
 #
 # The first instance becomes the **writer**, the only instance that accepts writes. The **cluster endpoint** always
-# points to it [3.1]. (AWS's web console calls it the writer endpoint.) Lesson 01 explains the rest of the map.
+# points to it [3.1]. (AWS's web console calls it the writer endpoint.) Later lessons explain the rest of the map.
 #
 # ### 00.4 Store three notes
 #

@@ -65,6 +65,8 @@ bakery.add_instance("bakery-1", "us-west-2a")
 lab.map()
 
 # %% [markdown]
+# On the map, ignore "quorum" (lesson 04) and "tier" (lesson 08) for now.
+#
 # Now create the table. Each order records when it arrived, and which instance took it.
 
 # %%
@@ -184,8 +186,8 @@ for name in ("BackupRetentionPeriod", "LatestRestorableTime", "PreferredMaintena
 
 # %% [markdown]
 # Aurora is a **managed** service. AWS restarts a crashed instance [4.14], and applies updates in a weekly **maintenance
-# window**. It also backs up the cluster continuously. You can restore to any point in the **retention period**, up to
-# `LatestRestorableTime` [11.2].
+# window**. It also backs up the cluster continuously. You can restore to any point in the **retention period** (how many
+# days backups are kept), up to `LatestRestorableTime` [11.2].
 #
 # **Predict.** The bakery's owner wants to save money. Can she turn off backups by setting the retention period to 0?
 #
@@ -249,7 +251,7 @@ lab.predict("01.4", choice)
 #
 # 1. Finish 01.1 first, which needs `bakery-1`. Then delete that instance: `bakery.delete_instances("bakery-1")`.
 # 2. Add `bakery-2` in the AZ `us-west-2b`, with `bakery.add_instance(name, az)`.
-# 3. Query the orders: `select taken_by, count(*) from orders group by 1`.
+# 3. Query the orders: `lab.query(cluster_endpoint, "select taken_by, count(*) from orders group by 1")`.
 
 # %% exercise="01.4"
 ### BEGIN SOLUTION
@@ -391,8 +393,8 @@ lab.predict("01.7", choice)
 # %% [markdown]
 # ### 01.7 Measure a failover
 #
-# 1. As in 01.1, take orders 501 to 700, and crash the writer halfway through. Store the result in `gap`. To see the
-#    writer's name, first run the cell as it is.
+# 1. As in 01.1, take orders 501 to 700, and crash the writer halfway through. Store the result in `gap`. The writer
+#    changes with each failover, so use `fault="instance " + bakery.writer()`.
 # 2. Calculate how many of these 200 orders are not in the table. Store the result in `missing`.
 
 # %% exercise="01.7"
