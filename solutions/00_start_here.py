@@ -43,7 +43,7 @@
 import os
 
 import boto3  # AWS's library for Python
-import psycopg  # PostgreSQL's library for Python
+import psycopg  # the PostgreSQL driver for Python
 
 from aurora_lab import lab  # this course's checks and helpers
 
@@ -99,7 +99,7 @@ lab.check("00.1")
 # ## 2 · Create a cluster
 #
 # An Aurora database is called a **cluster**. A colleague's script should create one named `first`. It sets the
-# **engine** (the database software) and the **master user** (the administrator's login). AWS creates things in the
+# **engine** (the database software) and the **master user** (the administrator's login). AWS creates resources in the
 # background, so the script ends with a **waiter**: a call that returns when the cluster is ready.
 #
 # **Predict.** The script has a typo in one value. What will the API do?

@@ -84,8 +84,8 @@ lab.query(
 # ## 1 · Crash the database
 #
 # `lab.take_orders` is the bakery's client program. It inserts one order at a time, and waits until the database
-# **confirms** it, which means that the commit succeeded. If the connection breaks, it reconnects and retries that
-# order. It returns its longest wait in seconds, which is the **downtime** that a customer sees.
+# **acknowledges** the commit. If the connection breaks, it reconnects and retries that order. It returns its longest
+# wait in seconds, which is the **downtime** that a customer sees.
 #
 # **Predict.** While orders are coming in, your only instance crashes without warning. How many confirmed orders are
 # missing afterward?
@@ -186,8 +186,8 @@ for name in ("BackupRetentionPeriod", "LatestRestorableTime", "PreferredMaintena
 
 # %% [markdown]
 # Aurora is a **managed** service. AWS restarts a crashed instance [4.14], and applies updates in a weekly **maintenance
-# window**. It also backs up the cluster continuously. You can restore to any point in the **retention period** (how many
-# days backups are kept), up to `LatestRestorableTime` [11.2].
+# window**. It also backs up the cluster continuously. You can restore to any point in the **retention period** (how
+# many days backups are kept), up to `LatestRestorableTime` [11.2].
 #
 # **Predict.** The bakery's owner wants to save money. Can she turn off backups by setting the retention period to 0?
 #
@@ -415,10 +415,10 @@ lab.check("01.7")
 
 # %% [markdown] tags=["instructor"]
 # **01.7.** Collect guesses for the downtime first. It's a second or two here, and often under 30 s on AWS [4.8]. Then
-# ask why the reader's lag lost nothing: only its memory was behind, and the orders were in the volume.
+# ask why the reader's lag lost nothing: only its cache was behind, and the orders were in the volume.
 
 # %% [markdown]
-# Only a reader's memory lags behind [1.15]. Every confirmed order is already in the volume, which the new writer shares
+# Only a reader's cache lags behind [1.15]. Every confirmed order is already in the volume, which the new writer shares
 # [2.40]. On AWS, a failover usually takes under 60 s, and often under 30 s [4.8].
 
 # %% [markdown]
@@ -426,7 +426,7 @@ lab.check("01.7")
 #
 # | variant | what it's for | lesson |
 # |---|---|---|
-# | Serverless v2 | Changing load: an instance grows and shrinks automatically [5.1] | 06 |
+# | Serverless v2 | Variable load: an instance grows and shrinks automatically [5.1] | 06 |
 # | Global Database | Losing a whole Region: the data is copied to other Regions [9.1] | 10 |
 # | Aurora DSQL | More writes than one writer can handle: a separate, distributed database [10.1] | 11 |
 #
@@ -535,7 +535,7 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - Aurora separates compute from storage. You can crash or delete an instance without losing a confirmed write.
+# - Aurora separates compute from storage. You can crash or delete an instance without losing an acknowledged write.
 # - The volume has six copies in three AZs, no matter how many instances there are [1.4].
 # - Send writes to the cluster endpoint, and reads to the reader endpoint.
 # - If the writer fails, a reader takes over. Keep one in another AZ [4.16].

@@ -20,6 +20,10 @@ RAN_BEFORE_ADVICE = (
     "in front of the call that creates the resource, and run the cell again. Then remove the `#`, because a grader "
     "needs that call."
 )
+DELETED_BEFORE_ADVICE = (
+    "This line has run before. If it deleted the resource then, put `#` in front of it, and run the cell again. Then "
+    "remove the `#`, because a grader needs that call. Otherwise, check the name."
+)
 EXISTED_BEFORE_ADVICE = (
     "The resource already exists, and the rest of the cell was not run. If you are continuing after a kernel restart, "
     "run `lab.resume()` instead of this cell. Otherwise, leave out the call that creates it."
@@ -40,6 +44,9 @@ def _render_short_traceback(error: BaseException) -> list[str]:
     if _error_name(error).endswith(("AlreadyExists", "AlreadyExistsFault")):
         ran_before = notebook_lines and _has_run_before(notebook_lines[0][1])
         lines.append(RAN_BEFORE_ADVICE if ran_before else EXISTED_BEFORE_ADVICE)
+    elif _error_name(error).endswith(("NotFound", "NotFoundFault")) and notebook_lines:
+        line = notebook_lines[0][1]
+        lines += [DELETED_BEFORE_ADVICE] if ".delete_" in line and _has_run_before(line) else []
     return lines
 
 

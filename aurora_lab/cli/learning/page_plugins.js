@@ -49,6 +49,14 @@
       app.shell.add(side, "main", { mode: "split-right", ref: panel.id });
     }
 
+    // Saving during an autosave makes JupyterLab report that the file has changed on disk.
+    let saveEnded = Promise.resolve();
+    let endSave = () => {};
+    context.saveState.connect((_, state) => {
+      endSave();
+      if (state === "started") saveEnded = new Promise((resolve) => (endSave = resolve));
+    });
+
     async function onClick() {
       if (!side || side.isDisposed) openSide();
       app.shell.activateById(side.id);
@@ -59,6 +67,7 @@
         "Your notebook is running in a new region, as it would for a grader. That can take a few minutes. " +
         "You can keep working; to stop it, close this tab.";
       try {
+        await saveEnded;
         await context.save();
         node.innerHTML = await ask(app.serviceManager.serverSettings, context.path, mine.signal);
       } catch (error) {

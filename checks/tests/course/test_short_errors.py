@@ -64,6 +64,13 @@ def test_existing_resource_suggests_resume_only_if_line_has_not_run_in_this_kern
     assert "restart" not in second
 
 
+def test_missing_resource_gets_advice_only_if_its_deletion_has_run_before() -> None:
+    cell = "create('DBInstanceNotFound')  # rds.delete_db_instance"
+    first, second = run_cells(cell, cell)
+    assert "has run before" not in first
+    assert "has run before" in second
+
+
 def test_failed_shell_cell_shows_its_own_error_without_traceback() -> None:
     _, failed, python, other = run_cells(
         "from aurora_lab.course.error_advice import shorten_script_tracebacks\nshorten_script_tracebacks()",
