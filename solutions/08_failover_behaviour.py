@@ -450,7 +450,7 @@ toll.query("select car from ticket order by car")
 # 1. Set `stored` to a list of the cars (their numbers) whose commit succeeded.
 # 2. Insert each of the other cars: `toll.query("insert into ticket (car) values (...)")`.
 #
-# To start over, run the cell above again.
+# Before you run your answer a second time, run the cell above again. It resets the table.
 
 # %% exercise="08.6"
 stored = ...
@@ -643,7 +643,7 @@ lab.predict("08.9", choice)
 #                time.sleep(0.1)
 #    ```
 #
-# 2. Now a payment is stored twice. In `TABLE`, make `number` the `primary key`. End `INSERT` with
+# 2. Now a payment is stored twice. In `TABLE`, add `primary key` after `number int`. End `INSERT` with
 #    `on conflict do nothing`, so that it skips a number that's already stored.
 
 # %% exercise="08.9"

@@ -69,7 +69,8 @@ def _measure_code(**changes: str) -> str:
         "no-payments": Wrong(
             _settings_code(),
             "The settings haven't been tested yet. Keep the `with` block below them, and run the whole cell. If the "
-            "client can't connect, check `host`: write `WRITER` and `READER` without quotes.",
+            'client can\'t connect, check `host`: it must be `WRITER + "," + READER`, with quotes only around '
+            "the comma.",
         ),
     },
     variables=("settings",),

@@ -39,8 +39,8 @@ def _answer_code(stored: list[int], *inserted: int) -> str:
         ),
         "other-answer": Wrong(
             _answer_code([602, 603], 602, 603),
-            "The table is right, so don't insert anything again. Only `stored` is wrong: it should list the cars "
-            "that paid `at the gate`.",
+            "The table is right, but `stored` should list the cars that paid `at the gate`. Fix `stored`, and keep "
+            "your inserts. Run the cell above your answer to reset the table, and then run your answer again.",
             _DELETE_LATE_PAYMENTS,
         ),
     },

@@ -72,7 +72,8 @@ for number in itertools.count(1):
     wrong={
         "stopped": Wrong(
             _drill_program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", "raise"),
-            "After an error, the program must reconnect and retry the same payment until it succeeds. One retry "
+            "If it wrote only one row, check that the primary key is `number`, not `cents`. Otherwise, check `pay`: "
+            "after an error, the program must reconnect and retry the same payment until it succeeds. One retry "
             "isn't enough, because there's no writer for a while.",
         ),
         "twice": Wrong(
