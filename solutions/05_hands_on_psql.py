@@ -75,6 +75,7 @@ lab.predict("05.1", choice)
 #
 # Copy these commands below `%%bash`, and replace each `...`. Name both the cluster and its database `library`. The
 # **master user** is the database's administrator. A `\` at the end of a line continues the command on the next line.
+# Don't put a space after it.
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier ... \
@@ -106,8 +107,8 @@ lab.check("05.1")
 #   --query "DBClusters[0].[Endpoint, ReaderEndpoint, DBClusterMembers]"
 
 # %% [markdown]
-# The first name is the **cluster endpoint**, which points to the writer [3.1]. (The console calls it the writer
-# endpoint.) The one with `-ro` is the **reader endpoint** [3.2]. The list of instances is still empty [1.26].
+# The first name is the **cluster endpoint**, which points to the writer [3.1]. (AWS's web console calls it the
+# writer endpoint.) The one with `-ro` is the **reader endpoint** [3.2]. The list of instances is still empty [1.26].
 #
 # **Predict.** You add the first instance. Which role does it get?
 #

@@ -73,7 +73,8 @@ _DROP_BOOKS = psql_code("drop table books;")
         "too-few-rows": Wrong(
             psql_code(_CREATE_BOOKS + "\ninsert into books (title, year) values ('Momo', 1973);"),
             "If psql printed `ERROR`, your `insert` stored nothing. Put each title in single quotes, and each book in "
-            "its own parentheses: `values ('Momo', 1973), ('Dune', 1965), ...`.",
+            "its own parentheses: `values ('Momo', 1973), ('Dune', 1965), ...`. Inside a title, write an apostrophe "
+            "twice: `'Charlotte''s Web'`.",
             _DROP_BOOKS,
         ),
         "written-by-hand": Wrong(

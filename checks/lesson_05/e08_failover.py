@@ -44,7 +44,8 @@ lab.cluster("library").fail_over("library-2")
         ),
         "written-before": Wrong(
             bash_cell(_INSERT_BOOK, _fail_over("library-2")),
-            "That row is from before the failover. Insert the book again now, without another failover.",
+            "That row is from before the failover. Move the `psql` command below the `sleep`, and run the cell "
+            "again. You can ignore the error that `library-2` is already the writer.",
             _RESET,
         ),
     },
