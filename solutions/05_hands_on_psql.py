@@ -337,7 +337,7 @@ lab.predict("05.6", choice)
 # ```
 #
 # 1. Run it, and look at the order of the names.
-# 2. Your computer remembers an endpoint's address for `$DNS_TTL` seconds. Add the line `sleep "$DNS_TTL"` above `done`,
+# 2. Your computer caches an endpoint's address for `$DNS_TTL` seconds. Add the line `sleep "$DNS_TTL"` above `done`,
 #    and run the loop again. Does the name change more often?
 # 3. Add a second loop for `"$WRITER"`, without the `sleep`.
 
@@ -501,7 +501,7 @@ lab.check("05.9")
 # aws rds wait db-cluster-deleted --db-cluster-identifier library
 # ```
 #
-# **Don't use `--skip-final-snapshot` in production.** It skips the last backup, so the data may be gone for good. Use
+# **Don't use `--skip-final-snapshot` in production.** It skips the final backup, so the data may be gone for good. Use
 # `--final-db-snapshot-identifier NAME` instead.
 
 # %% exercise="05.10" language="bash"
@@ -621,7 +621,7 @@ lab.aws.remove_everything()
 # <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | which instance each endpoint points to | DNS: all clients share one cache, which expires faster | real DNS servers |
 # <!-- held by test_endpoint_name_routes_to_its_instance | test_connections_within_ttl_reach_same_instance, test_to_real_seconds_divides_by_scale -->
-# | `sslmode=disable` is rejected | by the lab; on AWS by the parameter `rds.force_ssl` [3.27] | AWS's certificate authorities [3.23] |
+# | `sslmode=disable` is rejected | the lab enforces this; on AWS, the `rds.force_ssl` parameter does [3.27] | AWS's certificate authorities [3.23] |
 # <!-- held by test_sslmode_disable_is_refused_but_allow_and_prefer_connect | test_sslmode_disable_is_refused_but_allow_and_prefer_connect, test_force_ssl_off_allows_unencrypted_connections -->
 
 # %% [markdown]

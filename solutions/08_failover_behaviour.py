@@ -9,7 +9,7 @@
 #     objectives:
 #       - predict which reader is promoted, and change that
 #       - measure a client's downtime, and shorten it with the right settings
-#       - retry a failed commit without storing it twice
+#       - retry a failed commit without creating a duplicate
 #       - recover a cluster that has no reader from an AZ outage
 #     when_late: Skip 08.4. Nothing else depends on it. 08.3, 08.5 and 08.7 are extras, and take 25 more minutes.
 #   kernelspec:
@@ -204,7 +204,7 @@ lab.predict("08.3", choice)
 
 # %%
 def messages():
-    """The texts of the cluster's events from the last 24 hours, oldest first."""
+    """The cluster's event messages from the last 24 hours, oldest first."""
     pages = rds.get_paginator("describe_events").paginate(
         SourceType="db-cluster", SourceIdentifier="toll", Duration=24 * 60
     )
@@ -464,7 +464,7 @@ toll.query("select * from ticket order by car")
 lab.check("08.6")
 
 # %% [markdown]
-# A failover never loses a commit that Aurora has confirmed [2.40]. But after a connection error, the outcome is
+# A failover never loses a commit that Aurora has acknowledged [2.40]. But after a connection error, the outcome is
 # **unknown**. If you always retry, some cars pay twice. If you never retry, some don't pay at all. Part 6 solves this.
 
 # %% [markdown] tags=["instructor"]
@@ -478,7 +478,7 @@ lab.check("08.6")
 # price, and two customers cross the bridge twice.
 #
 # `bridge.run_day` calls your function `take` for each payment. The reply to payment 6 is lost, and the writer crashes
-# before payment 16. Then it tests 20 more payments, and breaks the connection at a random moment in each.
+# before payment 16. Then it sends 20 more payments and drops the connection at a random point during each one.
 
 # %%
 import uuid
@@ -488,7 +488,7 @@ PAYMENTS[10], PAYMENTS[20] = PAYMENTS[9], PAYMENTS[19]
 
 
 def attempt(statement, values):
-    """Run the statement once. Return whether the database confirmed it."""
+    """Run the statement once. Return whether the database acknowledged it."""
     try:
         with psycopg.connect(host=WRITER, autocommit=True) as session:
             session.execute(statement, values)
@@ -700,13 +700,13 @@ lab.check("08.9")
 #     aurora-lab drill -- node worker.js
 
 # %% [markdown] tags=["instructor"]
-# **08.9.** With only the retry, the program survives the cut connection, but stores a payment twice in the crash. Let
-# people see that before they add the key. Ask who has a program at work that they could run in the drill today.
+# **08.9.** With only the retry, the program survives the dropped connection, but stores a payment twice in the crash.
+# Let people see that before they add the key. Ask who has a program at work that they could run in the drill today.
 
 # %% [markdown]
 # ## Clean up
 #
-# This deletes the cluster without a final snapshot (a last backup). Don't skip that snapshot in production.
+# This deletes the cluster without a final snapshot. Don't skip that snapshot in production.
 
 # %%
 toll.delete()
@@ -797,7 +797,7 @@ lab.aws.remove_everything()
 # - Aurora promotes the reader with the lowest tier number, and then the largest one.
 # - Every failover breaks the connections to the writer. Clients must reconnect, and must not cache its address for
 #   long.
-# - After a connection error, a commit may or may not be stored. Retry it with an idempotency key.
+# - After a connection error, a commit may or may not have succeeded. Retry it with an idempotency key.
 # - Keep a reader in another AZ. Without one, an AZ outage lasts until you act.
 
 # %% [markdown]
@@ -808,7 +808,7 @@ lab.aws.remove_everything()
 # aws rds describe-db-clusters --db-cluster-identifier toll \
 #   --query "DBClusters[0].DBClusterMembers" --output table
 #
-# # Promote a small reader last
+# # Give a small reader the lowest failover priority
 # aws rds modify-db-instance --db-instance-identifier toll-3 \
 #   --promotion-tier 15 --apply-immediately
 #
@@ -835,7 +835,7 @@ lab.aws.remove_everything()
 # <!-- held by test_failover_closes_writer_connections_and_keeps_promoted_readers_open | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | the AWS driver, and its exceptions | DNS: the lab resolves the names | single-digit seconds [7.13] |
 # <!-- held by test_failover_plugin_reconnects_to_new_writer | test_answer_is_cached_until_ttl_expires, test_only_stale_dns_plugin_reaches_new_writer_during_dns_ttl -->
-# | a commit that is stored, but gets no reply | three paused storage nodes | nodes that you can't pause |
+# | a commit that succeeds but is never acknowledged | three paused storage nodes | nodes that you can't pause |
 # <!-- held by test_failover_recovers_all_commits_from_three_storage_nodes_alone | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->
 # | without a reader, you must act in an AZ outage | a client with a DNS cache | typically under 10 minutes [4.12] |
 # <!-- held by test_instance_added_during_writer_az_outage_becomes_writer | test_wrong_answer_fails_with_its_own_mistake -->

@@ -94,7 +94,7 @@ lab.check("20.1")
 #
 # - **a** It connects, because the client is in the same VPC.
 # - **b** The server rejects the connection immediately, with an error.
-# - **c** Nothing answers, and the client times out.
+# - **c** There's no response, and the client times out.
 
 # %% predict="20.2"
 choice = "?"
@@ -149,8 +149,8 @@ rule = ec2.authorize_security_group_ingress(
 lab.check("20.2")
 
 # %% [markdown] tags=["instructor"]
-# **20.2.** A timeout points to the network. A message from the server, such as a wrong password, proves that the
-# network works. At work, a rule usually names the application's security group instead of a CIDR block.
+# **20.2.** A timeout points to the network. An error from the server, such as an authentication failure, proves that
+# the network works. At work, a rule usually names the application's security group instead of a CIDR block.
 
 # %% [markdown]
 # ## 2 · Dump and restore
