@@ -210,7 +210,7 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
     if not writes_after_failover:
         raise Mistake(
             "stopped",
-            f"The program wrote to `{table}` {len(writes)} times, but not after the "
+            f"The program wrote to `{table}`, but not after the "
             f"{'failover' if failover_times else 'first incident'}.",
             "The program keeps writing.",
         )

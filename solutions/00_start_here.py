@@ -343,7 +343,7 @@ lab.progress()
 # - AWS makes changes in the background. A **waiter** returns when a change is complete.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # The **AWS CLI** makes the same API calls from a terminal. Here is this lesson, with a final snapshot:
 #
@@ -365,7 +365,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -542,7 +542,7 @@ lab.progress()
 # - AWS restarts crashed instances, and backups are always on [11.1].
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # export PGPASSWORD='choose-a-password'
@@ -570,7 +570,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

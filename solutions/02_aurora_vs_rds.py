@@ -585,7 +585,7 @@ lab.aws.remove_everything()
 # - To test a failover, reboot an RDS instance with `ForceFailover`, or call `failover_db_cluster` for Aurora.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # # RDS: a Multi-AZ instance, a failover test, a read replica, and its promotion.
@@ -614,7 +614,7 @@ lab.aws.remove_everything()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -598,7 +598,7 @@ lab.aws.remove_everything()
 # - Renaming a cluster changes its cluster and reader endpoints [3.22].
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # These commands assume a cluster `tickets` with the instances `tickets-1` to `tickets-3`, and a login in `PGUSER`,
 # `PGPASSWORD` and `PGDATABASE`.
@@ -625,7 +625,7 @@ lab.aws.remove_everything()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

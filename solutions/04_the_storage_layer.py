@@ -646,7 +646,7 @@ lab.progress()
 # - You pay for one copy.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # On AWS, you can't see the storage nodes, and the `aurora_lab_…` functions don't exist. You can see the volume's AZs
 # and its size:
@@ -663,7 +663,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

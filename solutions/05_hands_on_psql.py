@@ -574,7 +574,7 @@ lab.aws.remove_everything()
 # - Delete the instances before the cluster. In production, keep a final snapshot.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # Set `PGUSER` and `PGPASSWORD` first. On AWS, psql also needs network access to the cluster, and AWS's certificate file
 # in `PGSSLROOTCERT` [3.23].
@@ -609,7 +609,7 @@ lab.aws.remove_everything()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -616,7 +616,7 @@ lab.progress()
 # - Serverless is cheaper only if the average load is far below the peak [5.24].
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # # Create a serverless writer, and a reader that scales on its own.
@@ -643,7 +643,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

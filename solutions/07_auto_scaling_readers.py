@@ -664,7 +664,7 @@ lab.progress()
 # - Auto scaling removes only the readers that it added [6.8].
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # # Create a cluster with a writer and one reader. Skip this if you have one.
@@ -721,7 +721,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -801,7 +801,7 @@ lab.aws.remove_everything()
 # - Keep a reader in another AZ. Without one, an AZ outage lasts until you act.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # # Show the writer and the promotion tiers
@@ -825,7 +825,7 @@ lab.aws.remove_everything()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

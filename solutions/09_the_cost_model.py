@@ -657,7 +657,7 @@ lab.progress()
 # - I/O-Optimized pays off when I/O costs more than its surcharge on instances and storage [8.37].
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # Use the name of your own cluster instead of `parcels`.
 #
@@ -689,7 +689,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -590,7 +590,7 @@ lab.progress()
 # - When the old primary comes back, the lost rows are in a snapshot. Merging them is your job.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # Set `PGPASSWORD` first. Without `--db-subnet-group-name`, each cluster uses its Region's default VPC.
 #
@@ -625,7 +625,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -706,7 +706,7 @@ lab.progress()
 # - A transaction can run one DDL statement, or change up to 3,000 rows [10.11] [10.12].
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # id=$(aws dsql create-cluster --region us-west-2 --tags Name=tickets \
@@ -730,7 +730,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -188,7 +188,7 @@ lab.check("12.2")
 
 # %% [markdown]
 # That's the usual way to recover from a mistake: restore to a separate cluster, and copy back what's missing. There's
-# no downtime. For a large table, use `copy`, as shown under "Commands for work".
+# no downtime. For a large table, use `copy`, as shown under "Commands to use at work".
 #
 # ## 3 · Final snapshots
 #
@@ -609,7 +609,7 @@ lab.progress()
 # - You can't change a cluster's key in place. Without the key, both the cluster and its backups are unusable.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # These start from a cluster `library`, with its login in `PGUSER`, `PGPASSWORD` and `PGDATABASE`. `MOMENT` is a time
 # such as `2026-12-18T17:54:59Z`. Outside the default VPC, add `--db-subnet-group-name` and `--vpc-security-group-ids`
@@ -650,7 +650,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -501,7 +501,7 @@ lab.progress()
 # - Aurora keeps committed data through a failover. The client has to retry everything else.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # # Build the design: a serverless writer and reader in two AZs, with 7 days of backups.
@@ -526,7 +526,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -722,7 +722,7 @@ lab.aws.remove_everything()
 # - A rotated password only breaks new connections, so read the secret whenever you connect.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # These commands need an existing cluster, and an IAM role that lets the proxy read its secret. On AWS, a user also
 # needs an IAM policy that allows `rds-db:connect` to log in with a token.
@@ -768,7 +768,7 @@ lab.aws.remove_everything()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -588,7 +588,7 @@ lab.progress()
 # - You can't undo a switchover, so plan your rollback first.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # A blue/green upgrade, from start to finish. Step 0 creates a cluster to practice on; skip it if you have one. If your
 # cluster already has a custom parameter group, set the parameter there, and repeat your other settings in the new
@@ -688,7 +688,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

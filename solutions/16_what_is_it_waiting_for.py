@@ -471,7 +471,7 @@ lab.progress()
 # - `Lock: relation` often means a blocked schema change. Cancel it, and retry with a `lock_timeout`.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # Turn on Performance Insights, and list the top wait events and statements of the last five minutes:
 #
@@ -500,7 +500,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

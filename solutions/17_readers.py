@@ -486,7 +486,7 @@ lab.progress()
 # - Give long reports their own reader, and route everyone else through a custom endpoint.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # Reserve an existing reader for reports. Tier 15 makes it the last choice in a failover [7.54].
 #
@@ -519,7 +519,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

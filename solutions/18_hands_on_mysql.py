@@ -517,7 +517,7 @@ lab.progress()
 # - Backtrack rewinds the whole cluster in place. You have to turn it on when you create the cluster.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # Set `MYSQL_PWD` first. `school.sql` is your dump.
 #
@@ -548,7 +548,7 @@ lab.progress()
 # `grep` drops whole lines, so check that these words don't occur in your data, triggers or routines.
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -406,7 +406,7 @@ lab.check("19.7")
 # | a final snapshot | on by default | name it or skip it [1.36] |
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # These build a cluster named `orders`, and cost money on AWS. They use the default network, and let AWS Secrets
 # Manager keep the password.
@@ -453,7 +453,7 @@ lab.check("19.7")
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

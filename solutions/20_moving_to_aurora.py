@@ -456,7 +456,7 @@ shop.delete_everything()
 # - The old instance still accepts writes. Monitor it for clients that you missed.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
 # ```sh
 # # Set OLD (the RDS instance), SUBNET_GROUP, VPC and APP_GROUP (your application's security group) first.
@@ -487,7 +487,7 @@ shop.delete_everything()
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## What's real and what's simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -19,7 +19,7 @@ from aurora_lab.course.lesson_source import (
 )
 from aurora_lab.course.review import parse_prediction
 
-SUMMARY_HEADING, COMMANDS_HEADING = "Summary", "Commands for work"
+SUMMARY_HEADING, COMMANDS_HEADING = "Summary", "Commands to use at work"
 MINUTES_TABLE = re.compile(r"^\| exercise \|(.+)\|\n.*\n\| minutes \|(.+)\|$", re.MULTILINE)
 PREDICTION = re.compile(r"\*\*Predict\b.*?^- \*\*a\*\* .*?(?=\n\n(?!- )|\Z)", re.DOTALL | re.MULTILINE)
 PICTURE = re.compile(r"!\[([^]]*)\]\(attachment:[^)]*\)")
