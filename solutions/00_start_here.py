@@ -143,8 +143,8 @@ lab.check("00.2")
 # A cluster has a **cluster volume**, which stores the data, and **instances**: database servers that run your SQL
 # [1.1]. The API creates a cluster without any instances [1.26].
 #
-# The marks in square brackets are sources. Click one to see where the statement comes from. If it shows a number, pass
-# that to `lab.fact`, as in `lab.fact("1.26")`. Click a word with a dotted underline to see its definition.
+# The references in square brackets are citations. Click one to see where the statement comes from. If it shows a
+# number, pass that to `lab.fact`, as in `lab.fact("1.26")`. Click a word with a dotted underline to see its definition.
 #
 # You connect to an **endpoint**, which is a host name. `lab.query(host, sql)` connects, runs the SQL, and disconnects.
 #
@@ -365,7 +365,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What's real and what's simulated
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -319,8 +319,8 @@ lab.check("07.4")
 
 # %% [markdown]
 # Scale-out is fast, scale-in is slow, and nothing happens between the two thresholds. That keeps the number of readers
-# stable. These values come from user reports: Aurora for the high alarm, and other services for the low alarm. AWS
-# doesn't guarantee them, and tells you not to edit the alarms [6.10].
+# stable. These values come from user reports: the high alarm's were observed on Aurora, and the low alarm's on other
+# services. AWS doesn't guarantee them, and tells you not to edit the alarms [6.10].
 #
 # A new alarm starts in `INSUFFICIENT_DATA` [19.7], even if the cluster has readers. The low alarm can stay there for
 # 15 minutes, while it collects its data points. If it stays much longer, check that there is a reader.
@@ -347,7 +347,7 @@ renewal = {}  # will hold the result of 07.5
 lab.reveal("07.5")
 
 # %% [markdown]
-# ### 07.5 Renew the connections
+# ### 07.5 Recycle the connections
 #
 # Only the client can move a connection, by reconnecting [6.11]. If it closed all connections at once, the app would
 # have downtime. So write `renew()`, which replaces **one** connection:
@@ -721,7 +721,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What's real and what's simulated
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -689,7 +689,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What's real and what's simulated
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
@@ -701,7 +701,7 @@ lab.progress()
 # <!-- held by test_instance_hours_stop_accruing_after_deletion_or_class_change | test_instances_are_billed_in_lab_hours_with_ten_minute_minimum, test_lab_time_does_not_advance_while_region_is_stopped -->
 # | `DROP` frees space, and `DELETE` doesn't | space is freed immediately | about 10 TB a day [8.35] |
 # <!-- held by test_volume_shrinks_after_drop_but_not_after_delete | test_volume_shrinks_after_drop_but_not_after_delete -->
-# | the calculation of each bill | prices from the fact table | current prices, discounts and tax |
+# | the calculation of each bill | prices from the course's cited sources | current prices, discounts and tax |
 # <!-- held by test_bill_equals_sum_of_bills_of_its_subperiods, test_two_r6g_2xlarge_with_150_gb_break_even_at_2_36_billion_ios, test_io_optimized_has_higher_instance_rate_and_no_io_charge, test_io_and_snapshot_costs_match_publicly_reported_bills | test_every_price_and_its_date_appear_in_cited_fact -->
 # | an unused index causes reads | the log sometimes contains whole pages | pages are never sent [2.32] |
 # <!-- held by test_unused_index_adds_page_reads_and_wal_writes_to_inserts | test_first_update_after_checkpoint_writes_full_page_to_wal -->

@@ -526,7 +526,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What's real and what's simulated
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
@@ -538,7 +538,7 @@ lab.progress()
 # <!-- held by test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart | test_billed_write_ios_are_between_lower_bound_and_exact_count -->
 # | | the instance class affects only the price | servers of that size |
 # <!-- held by | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
-# | the calculation of plans and bills | prices from the fact table | your Region's current prices [8.25] |
+# | the calculation of plans and bills | prices from the course's cited sources | your Region's current prices [8.25] |
 # <!-- held by test_bill_equals_sum_of_bills_of_its_subperiods | test_every_price_and_its_date_appear_in_cited_fact -->
 
 # %% [markdown]

@@ -591,7 +591,7 @@ lab.progress()
 # ## Commands to use at work
 #
 # A blue/green upgrade, from start to finish. Step 0 creates a cluster to practice on; skip it if you have one. If your
-# cluster already has a custom parameter group, set the parameter there, and repeat your other settings in the new
+# cluster already has a custom parameter group, set the parameter there, and copy your other settings to the new
 # group.
 #
 # ```sh
@@ -688,7 +688,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## What's real and what's simulated
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

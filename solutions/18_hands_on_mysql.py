@@ -21,8 +21,9 @@
 # %% [markdown] picture="18_migration.png"
 # ## A school moves to Aurora
 #
-# ![Left: your own MySQL server, with root, my.cnf and a local disk. A dump leads to the right: Aurora MySQL, with a
-# writer and a reader on one volume, a master user, a parameter group and Backtrack](attachment:18_migration.png)
+# ![Left: your own MySQL server, with root, my.cnf and a local disk. An arrow labeled dump points to Aurora MySQL on the
+# right, with a writer and a reader on one volume, a master user, a parameter group and
+# Backtrack](attachment:18_migration.png)
 #
 # A school keeps its grades on its own MySQL server. Today you'll move them to **Aurora MySQL**. The SQL and the drivers
 # stay the same. What changes is everything that you used to do as root.
@@ -548,7 +549,7 @@ lab.progress()
 # `grep` drops whole lines, so check that these words don't occur in your data, triggers or routines.
 
 # %% [markdown]
-# ## What's real and what's simulated
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -349,7 +349,7 @@ lab.check("19.6")
 #
 # On AWS, you pay for instances even while nobody uses them, so clean up.
 #
-# **Predict.** You delete the cluster in the console, and accept the defaults. What happens to the ticket data?
+# **Predict.** You delete the cluster in the console, and accept the defaults. What's left of the ticket data?
 #
 # - **a** a snapshot, which is a backup that you can restore
 # - **b** nothing
@@ -453,7 +453,7 @@ lab.check("19.7")
 # ```
 
 # %% [markdown]
-# ## What's real and what's simulated
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

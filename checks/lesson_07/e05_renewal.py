@@ -15,7 +15,7 @@ _RECONNECT_ALL = "app.set_connections(0)\napp.set_connections(8)\n"
 
 @exercise(
     "07.5",
-    "Renew the connections",
+    "Recycle the connections",
     hints=[
         "A client looks up the reader endpoint only when it connects. So `renew()` has to close one connection, "
         "and open another.",
