@@ -27,8 +27,8 @@
 # any other resource: if it can't modify it, it deletes it and creates a new one. In this lesson, you change a toy
 # shop's cluster while the shop keeps selling.
 #
-# The next cell uses your own Terraform, or else downloads **OpenTofu**, its open-source fork. The download is up
-# to 343 MB, and takes 1.5 GB on disk.
+# The next cell uses Terraform if you have it installed. Otherwise, it downloads **OpenTofu**, an open-source fork.
+# The download is up to 343 MB, and takes 1.5 GB on disk.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 21.1 | 21.2 | 21.3 | 21.4 | 21.5 | 21.6 | 21.7 |
@@ -56,7 +56,8 @@ shop.set_up()  # after a kernel restart, run this cell again
 # ## 1 · Create a cluster
 #
 # Terraform reads all `.tf` files in a folder. `%%writefile` saves a cell as such a file. The first file selects the
-# **provider**: the plugin that calls AWS's API. Here, it calls the lab instead.
+# **provider**: the plugin that calls AWS's API. Here, it calls the lab instead. `default_tags` puts a **tag**, a
+# key-value label, on everything that Terraform creates.
 
 # %%
 # %%writefile toyshop/main.tf
@@ -109,8 +110,8 @@ shop.set_up()  # after a kernel restart, run this cell again
 # %% [markdown]
 # ### 21.1 Apply the plan
 #
-# Find the line that starts with `Plan:`. It should say 2 to add, and **0 to destroy**. Then **apply** the plan, which
-# carries it out: run `terraform apply` with the name of the saved file.
+# Find the line that starts with `Plan:`. It should say 2 to add, and **0 to destroy**. Then **apply** the plan to
+# make these changes: run `terraform apply` with the name of the saved file.
 #
 # This takes a minute, because the provider waits 30 seconds after each change. Meanwhile, read the text below the check.
 
@@ -136,7 +137,7 @@ lab.check("21.1")
 # | `-/+` | **replace**: destroy, then create | is deleted |
 #
 # Now open the shop. A replacement would have the same name, so also note the cluster's **resource ID**, which is
-# different for every new cluster. The checks watch this ID and the orders.
+# different for every new cluster. The checks verify that this ID stays the same, and that no order is lost.
 
 # %%
 shop.start_selling()
@@ -177,7 +178,7 @@ lab.reveal("21.2")
 # | `ignore_changes = [name]` | Terraform uses that argument only to create the resource |
 # | `prevent_destroy = true` | any plan that would destroy the resource fails |
 #
-# Add such a block, so that the plan destroys nothing, and a later mistake can't either.
+# Add a `lifecycle` block that stops this replacement, and also protects the cluster from later mistakes.
 #
 # After each edit, run your cell, the plan below it, and the check. `shop.create_plan()` runs the same plan command as in
 # part 1, and passes the result to the check. To protect the shop, it discards any plan that destroys something.
@@ -210,7 +211,8 @@ lab.check("21.2")
 # %% [markdown]
 # ## 3 · Review a change
 #
-# There was nothing to apply. Next, a colleague wants to prepare the cluster for an audit, and makes five changes.
+# The plan shows no changes, so there is nothing to apply. Next, a colleague wants to prepare the cluster for an audit,
+# and makes five changes.
 #
 # **Predict.** One of them is `storage_encrypted = true`. What does Terraform plan for it?
 #
@@ -260,7 +262,7 @@ lab.reveal("21.3")
 #
 # ### 21.3 Keep the safe changes
 #
-# The answer cell has your file as it was before. Add those of your colleague's changes that work in place.
+# The answer cell has your file without your colleague's changes. Add only the ones that don't force a replacement.
 
 # %% exercise="21.3"
 # %%writefile toyshop/cluster.tf
@@ -294,10 +296,13 @@ lab.check("21.3")
 # %% [markdown]
 # When the check passes, apply the plan. Terraform does exactly what the saved plan says, so you get what you have
 # reviewed. While it runs, think about the next prediction.
+#
+# Without a saved plan, `terraform apply` makes a new one and asks for confirmation, which you can't type in a notebook.
+# Later cells skip that prompt with `-auto-approve`. Avoid this in production, because nobody reads the plan.
 
 # %% language="bash"
 # cd toyshop
-# terraform apply tfplan
+# terraform apply tfplan  # the plan from 21.3
 
 # %%
 shop.report()
@@ -330,7 +335,7 @@ lab.predict("21.4", choice)
 # }
 
 # %% [markdown]
-# With `-auto-approve`, Terraform plans and applies in one step, and nobody reads the plan. Avoid that in production.
+# The next cell applies the change, and then asks AWS for the instance's class.
 
 # %% language="bash"
 # cd toyshop
@@ -345,8 +350,8 @@ lab.reveal("21.4")
 # %% [markdown]
 # ### 21.4 Resize now
 #
-# The **maintenance window** is a weekly half hour in which AWS may restart the instance [16.17]. The sale can't wait for
-# it. The AWS CLI has the option `--apply-immediately` for this. Add the matching argument to the instance.
+# The **maintenance window** is a weekly 30-minute period in which AWS may restart the instance [16.17]. The sale can't
+# wait that long. With the AWS CLI, you would pass `--apply-immediately`. Add the matching argument to the instance.
 
 # %% exercise="21.4"
 # %%writefile toyshop/instance.tf
@@ -367,13 +372,13 @@ resize_plan = shop.create_plan()
 lab.check("21.4")
 
 # %% [markdown]
-# Apply the plan, and read on while it runs. A plan shows `~` for a new tag and for a restart alike: **it never warns
-# about downtime**. An instance is unavailable while its class changes [1.34], and this is the shop's only one. In
-# production, resize a reader first, and then fail over to it.
+# Apply the plan, and read on while it runs. A plan shows the same `~` for a new tag as for a change that needs a
+# restart: **it never warns about downtime**. An instance is unavailable while its class changes [1.34], and this is the
+# shop's only one. In production, resize a reader first, and then fail over to it.
 
 # %% language="bash"
 # cd toyshop
-# terraform apply tfplan
+# terraform apply tfplan  # the plan from 21.4
 
 # %%
 shop.report()
@@ -381,8 +386,8 @@ shop.report()
 # %% [markdown]
 # ## 5 · AWS changes the cluster
 #
-# By default, AWS installs minor versions in the maintenance window [16.1]. The next cell does that now. A change like
-# this, made outside Terraform, is called **drift**.
+# By default, AWS installs minor version upgrades during a weekly maintenance window [16.1]. The next cell runs one now.
+# A change like this, made outside Terraform, is called **drift**.
 
 # %%
 shop.start_minor_upgrade()
@@ -411,7 +416,8 @@ lab.reveal("21.5")
 # %% [markdown]
 # ### 21.5 Accept the upgrade
 #
-# `engine_version` is missing from the answer cell. Add it, with a value for which the plan leaves the version alone.
+# `engine_version` is missing from the answer cell. Add it, and set it so that Terraform no longer tries to change the
+# version.
 
 # %% exercise="21.5"
 # %%writefile toyshop/cluster.tf
@@ -449,16 +455,17 @@ lab.check("21.5")
 # %% [markdown]
 # ## 6 · Close the shop
 #
-# During the sale, auto scaling (lesson 07) added a reader. The next cell recreates that situation.
+# **Auto scaling** (lesson 07) adds readers when the load is high. Suppose that it added one during the holiday sale.
+# The next cell sets that up.
 
 # %%
 shop.create_auto_scaled_reader()
 
 # %% [markdown]
-# Now the season is over. Your colleague deletes the files of the cluster and the instance, which also removes
+# Now the season is over. Your colleague deletes `cluster.tf` and `instance.tf`, which also removes
 # `prevent_destroy` [20.3]. Then they run `terraform destroy`, which deletes everything in the state.
 #
-# **Predict.** The cluster still has **deletion protection**, a setting with which AWS refuses to delete it. What gets
+# **Predict.** The cluster still has **deletion protection** turned on, so AWS refuses to delete it. What gets
 # deleted?
 #
 # - **a** nothing
@@ -487,7 +494,7 @@ lab.reveal("21.6")
 # Two things are in the way. The provider wants a name for the **final snapshot**, the last backup before the deletion
 # [20.8]. After that, AWS would refuse because of deletion protection.
 #
-# The answer cell restores the cluster's file, without `prevent_destroy`. Name the snapshot `toyshop-final`, and turn
+# The answer cell restores `cluster.tf`, without `prevent_destroy`. Name the snapshot `toyshop-final`, and turn
 # deletion protection off. Many examples set `skip_final_snapshot = true` instead. In production, that can leave you
 # without any backup.
 
@@ -496,11 +503,14 @@ lab.reveal("21.6")
 # resource "aws_rds_cluster" "toyshop" {
 #   cluster_identifier = "toyshop"
 #   engine             = "aurora-postgresql"
-#   engine_version     = "17.10"
+#   engine_version     = "17.11"
 #   database_name      = "toyshop"
 #   master_username    = "owner"
 #   master_password    = "wooden-trains-21"
 #   availability_zones = ["us-west-2a", "us-west-2b"]
+#
+#   backup_retention_period = 7
+#   copy_tags_to_snapshot   = true
 #
 #   ### BEGIN SOLUTION
 #   deletion_protection       = false
@@ -524,7 +534,7 @@ lab.check("21.6")
 
 # %% language="bash"
 # cd toyshop
-# terraform apply tfplan
+# terraform apply tfplan  # the plan from 21.6
 
 # %% [markdown]
 # ## 7 · Destroy
@@ -558,7 +568,7 @@ lab.reveal("21.7")
 #
 # 1. Delete the instance: `aws rds delete-db-instance --db-instance-identifier "$NAME"`.
 # 2. Wait until it is gone: `aws rds wait db-instance-deleted`, with the same option.
-# 3. Let Terraform destroy the cluster.
+# 3. Run `terraform destroy -auto-approve` again.
 
 # %% exercise="21.7" language="bash"
 # cd toyshop
@@ -575,8 +585,8 @@ lab.check("21.7")
 
 # %% [markdown]
 # The final snapshot isn't in Terraform's state either. It stays, and AWS bills you for it [11.5]. In production, keep it.
-# Here, delete it once the check has passed, so that you can repeat the lesson. The command prints the snapshot's last
-# status.
+# Here, delete it once the check has passed, so that you can repeat the lesson. The command prints the status from
+# before the deletion, `available`.
 
 # %% language="bash"
 # aws rds delete-db-cluster-snapshot --db-cluster-snapshot-identifier toyshop-final \
@@ -585,7 +595,7 @@ lab.check("21.7")
 # %% [markdown]
 # ## Summary
 #
-# - Read every plan. Look for `forces replacement`, and for the number to destroy. Then apply the saved plan.
+# - Read every plan. Look for `forces replacement`, and check how many resources it destroys. Then apply the saved plan.
 # - Protect a cluster with `prevent_destroy`, deletion protection and a final snapshot. None of them is enough alone.
 # - A successful apply may only have scheduled a change, and an update in place can still cause downtime.
 # - When AWS changes an argument, such as the AZs or the version, update your file or ignore that argument.
@@ -609,7 +619,7 @@ lab.check("21.7")
 # aws rds describe-db-instances --filters Name=db-cluster-id,Values=toyshop \
 #   --query "DBInstances[].[DBInstanceIdentifier, PendingModifiedValues]"
 #
-# # Has anything drifted? Does the cluster have instances that Terraform doesn't know?
+# # Has anything drifted? Does the cluster have instances that Terraform doesn't manage?
 # terraform plan -refresh-only
 # terraform state list
 # aws rds describe-db-clusters --db-cluster-identifier toyshop \

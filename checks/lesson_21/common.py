@@ -113,12 +113,12 @@ def require_prevent_destroy(plan: Document) -> None:
 
 def _require_original_cluster(region: RegionView, cluster: Document, resource_id: str, confirmed: int) -> str:
     """Raise Mistake `replaced` unless this is the cluster on which the shop opened, with all its orders."""
-    advice = "Its orders are gone. To go on with the new cluster, run the cell that opens the shop again."
+    advice = "Its orders are gone. To continue with the new cluster, run the cell that opens the shop again."
     if cluster["DbClusterResourceId"] != resource_id:
         raise Mistake(
             "replaced",
             f"`{CLUSTER}` has the resource ID {cluster['DbClusterResourceId']}, so it is a new cluster.",
-            f"The cluster {resource_id}, on which the shop opened.",
+            f"The original cluster, {resource_id}.",
             advice,
         )
     try:

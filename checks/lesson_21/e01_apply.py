@@ -15,7 +15,7 @@ aws rds wait db-cluster-deleted --db-cluster-identifier toyshop
     "21.1",
     "Apply the plan",
     hints=[
-        "A plan changes nothing. Which command carries it out?",
+        "A plan changes nothing. Which command makes the changes?",
         "`terraform apply` takes the name of a saved plan. The cell above saved it with `-out`.",
         "Write `terraform apply`, followed by the plan's file name. If Terraform says that the plan is stale, run "
         "the cell with `terraform plan` again first.",
@@ -23,8 +23,8 @@ aws rds wait db-cluster-deleted --db-cluster-identifier toyshop
     wrong={
         "no-cluster": Wrong(
             "%%bash\ncd toyshop\nterraform apply\n",
-            "Only an apply creates resources. Give it the saved plan, `tfplan`: without one, it asks for "
-            "confirmation, and a notebook can't answer.",
+            "Only an apply creates resources. Pass it the saved plan, `tfplan`. Otherwise, it asks for "
+            "confirmation, which you can't type in a notebook.",
         ),
         "not-terraform": Wrong(
             "%%bash\naws rds create-db-cluster --db-cluster-identifier toyshop --engine aurora-postgresql "

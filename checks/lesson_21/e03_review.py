@@ -58,7 +58,7 @@ def check_safe_changes(region: RegionView, evidence: Evidence) -> Passed:
     if missing := [name for name, value in _WANTED.items() if values.get(name) != value]:
         raise Mistake(
             "incomplete",
-            f"The plan lacks {len(missing)} of your colleague's {len(_WANTED)} safe changes.",
+            f"The plan is missing {len(missing)} of your colleague's {len(_WANTED)} safe changes.",
             "Every change that works in place.",
         )
     require_prevent_destroy(plan)

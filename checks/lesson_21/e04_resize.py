@@ -25,7 +25,7 @@ resource "aws_rds_cluster_instance" "first" {{
     needs=("21.1", "21.2"),
     hints=[
         "Which option of `aws rds modify-db-instance` skips the wait for the maintenance window?",
-        "The CLI's option is `--apply-immediately`. Terraform's arguments use underscores instead of dashes.",
+        "The CLI option is `--apply-immediately`. Terraform's arguments use underscores instead of dashes.",
         "Add one line, which sets `apply_immediately`.",
     ],
     wrong={
@@ -40,15 +40,15 @@ resource "aws_rds_cluster_instance" "first" {{
         ),
         "destroys": Wrong(
             _instance_cell("apply_immediately = true", identifier="toyshop-large"),
-            "That would delete the shop's only instance before the new one exists. Change nothing but the class and "
-            "the time at which it applies.",
+            "That would delete the shop's only instance before the new one exists. Keep the identifier, and only "
+            "add the argument that applies the change now.",
         ),
     },
     prediction=Prediction(
         "abc",
         "b",
         "By default, AWS only schedules a new class for the next maintenance window [1.34]. It accepted the request, "
-        "so Terraform reported success. Until then, every plan shows the same change again [20.4].",
+        "so Terraform reported success. Until that window, every plan shows the same change again [20.4].",
         tempting="**a**. People read `Apply complete!` as 'the change has happened'.",
         ask="Who is awake when this instance restarts?",
         question="You change only an Aurora instance's class in Terraform, and apply. What happens?",

@@ -21,7 +21,7 @@ _FIRST_VERSION = "17.10"
     variables=["drift_plan", "resource_id"],
     needs=("21.1", "21.2"),
     hints=[
-        "The cluster can't go back, so the file has to follow the cluster.",
+        "Aurora can't downgrade, so the file has to match the cluster.",
         "The plan above shows both versions. The one before the arrow is running now.",
         "Set `engine_version` to the running version, in quotes.",
     ],
@@ -33,12 +33,12 @@ _FIRST_VERSION = "17.10"
         ),
         "upgrade": Wrong(
             cluster_cell(*SAFE_CHANGES, LIFECYCLE, version='"18.6"'),
-            "That is another upgrade, which needs a rehearsal of its own, as in lesson 15. For now, only make the "
+            "That is another upgrade, which you should test first, as in lesson 15. For now, just make the "
             "file match the cluster.",
         ),
         "invalid": Wrong(
             cluster_cell(*SAFE_CHANGES, LIFECYCLE, version="'17.11'"),
-            "The error in the plan's output names the line. In Terraform's files, a line has the form "
+            "The error in the plan's output names the line. In a `.tf` file, a line has the form "
             '`name = "value"`, with double quotes.',
         ),
     },
@@ -60,7 +60,7 @@ def check_version(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "not-upgraded",
             f"`{CLUSTER}` still runs {running}.",
-            "The cluster has had its minor upgrade.",
+            "The cluster runs the next minor version.",
             "Run the cell with `shop.start_minor_upgrade()`, and then the plan again.",
         )
     resource = require_resource(plan, CLUSTER_TYPE)

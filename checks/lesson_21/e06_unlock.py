@@ -20,12 +20,12 @@ _SNAPSHOT = f'final_snapshot_identifier = "{FINAL_SNAPSHOT}"'
     wrong={
         "skips-snapshot": Wrong(
             cluster_cell("deletion_protection = false", "skip_final_snapshot = true", _LIFECYCLE),
-            "That makes the error go away, and the orders too: by default, the automated backups are deleted with "
+            "That avoids the error, but you would lose the orders: by default, the automated backups are deleted with "
             "the cluster [11.5]. Remove that line, and name a snapshot instead.",
         ),
         "no-snapshot-name": Wrong(
             cluster_cell("deletion_protection = false", "skip_final_snapshot = false", _LIFECYCLE),
-            "The provider doesn't make up a name for the snapshot. Set the argument that the error mentions, and run "
+            "The provider doesn't generate a name for the snapshot. Set the argument that the error mentions, and run "
             "your cell and the plan again.",
         ),
         "protected": Wrong(

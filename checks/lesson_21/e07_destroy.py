@@ -20,7 +20,7 @@ _EXPECTED = f"`{CLUSTER}` is gone, and its final snapshot exists."
     wrong={
         "instance-left": Wrong(
             "%%bash\ncd toyshop\nterraform destroy -auto-approve\n",
-            "Terraform only deletes what is in its state, however often you try. Delete this instance with the AWS "
+            "Terraform only deletes what is in its state, so retrying won't help. Delete this instance with the AWS "
             "CLI first, and wait until it is gone.",
         ),
         "stopped": Wrong(
@@ -63,11 +63,11 @@ def check_destroyed(region: RegionView, evidence: Evidence) -> Passed:
     for name, snapshot in region.snapshots().items():
         if snapshot.get("DbClusterResourceId") == resource_id:
             return Passed(
-                f"`{CLUSTER}` is gone. The snapshot `{name}` is from the cluster on which the shop opened."
+                f"`{CLUSTER}` is gone. The snapshot `{name}` is a backup of the shop's original cluster."
             )
     raise Mistake(
         "no-snapshot",
-        f"`{CLUSTER}` is gone, but there is no snapshot of the cluster on which the shop opened.",
+        f"`{CLUSTER}` is gone, but there is no snapshot of the shop's original cluster.",
         _EXPECTED,
         'In production, the orders would be lost. To try again, run `lab.set_up("21.7")`.',
     )
