@@ -25,7 +25,7 @@
 #
 # With **Terraform**, you describe your cluster in files, and Terraform makes the API calls. It treats a database like
 # any other resource: if it can't modify it, it deletes it and creates a new one. In this lesson, you change a toy
-# shop's cluster while the shop keeps selling.
+# shop's cluster while the shop stays online.
 #
 # The next cell uses Terraform if you have it installed. Otherwise, it downloads **OpenTofu**, an open-source fork.
 # The download is up to 343 MB, and takes 1.5 GB on disk.
@@ -36,8 +36,8 @@
 # | minutes | 12 | 8 | 9 | 7 | 7 | 9 | 8 |
 #
 # Have everybody run the first cell before the class, or run `python -m aurora_lab.course.terraform` as root on the
-# class's server. On a Mac or on Arm, learners install OpenTofu themselves. Each apply takes 30 to 70 seconds: use that
-# time for the questions to the class. Grading a notebook takes several minutes, and needs Linux on x86-64.
+# classroom server. On a Mac or on Arm, learners install OpenTofu themselves. Each apply takes 30 to 70 seconds: use
+# that time for the discussion questions. Grading a notebook takes several minutes, and needs Linux on x86-64.
 
 # %%
 import os
@@ -113,7 +113,8 @@ shop.set_up()  # after a kernel restart, run this cell again
 # Find the line that starts with `Plan:`. It should say 2 to add, and **0 to destroy**. Then **apply** the plan to
 # make these changes: run `terraform apply` with the name of the saved file.
 #
-# This takes a minute, because the provider waits 30 seconds after each change. Meanwhile, read the text below the check.
+# This takes a minute, because the provider waits 30 seconds after each change. Meanwhile, read the text below the
+# check.
 
 # %% exercise="21.1" language="bash"
 # cd toyshop
@@ -125,9 +126,9 @@ shop.set_up()  # after a kernel restart, run this cell again
 lab.check("21.1")
 
 # %% [markdown]
-# Terraform records what it has created in its **state**, the file `terraform.tfstate`. For each plan, it asks AWS about
-# the resources in the state, and compares the answers with your files [20.1]. The state contains the password as plain
-# text, so keep it out of Git [20.7].
+# Terraform records what it has created in its **state**, the file `terraform.tfstate`. On each plan, it refreshes those
+# resources from AWS and compares them with your configuration [20.1]. The state contains the password as plain text, so
+# keep it out of Git [20.7].
 #
 # | symbol in a plan | action | your data |
 # |---|---|---|
@@ -180,8 +181,8 @@ lab.reveal("21.2")
 #
 # Add a `lifecycle` block that stops this replacement, and also protects the cluster from later mistakes.
 #
-# After each edit, run your cell, the plan below it, and the check. `shop.create_plan()` runs the same plan command as in
-# part 1, and passes the result to the check. To protect the shop, it discards any plan that destroys something.
+# After each edit, run your cell, the plan below it, and the check. `shop.create_plan()` runs the same plan command as
+# in part 1, and passes the result to the check. To protect the shop, it discards any plan that destroys something.
 
 # %% exercise="21.2"
 # %%writefile toyshop/cluster.tf
@@ -257,8 +258,8 @@ lab.predict("21.3", choice)
 lab.reveal("21.3")
 
 # %% [markdown]
-# The shop's data is already encrypted, with a key that AWS owns [11.11]. `storage_encrypted` asks for a key in your own
-# account. To move to one, you restore a snapshot as a second cluster, as in lesson 12.
+# The shop's data is already encrypted, with a key that AWS owns [11.11]. `storage_encrypted` requests a KMS key in your
+# own account. To move to one, you restore a snapshot as a second cluster, as in lesson 12.
 #
 # ### 21.3 Keep the safe changes
 #
@@ -489,10 +490,10 @@ shop.report()
 lab.reveal("21.6")
 
 # %% [markdown]
-# ### 21.6 Prepare the deletion
+# ### 21.6 Prepare to delete the cluster
 #
 # Two things are in the way. The provider wants a name for the **final snapshot**, the last backup before the deletion
-# [20.8]. After that, AWS would refuse because of deletion protection.
+# [20.8]. Even then, AWS would reject the request because of deletion protection.
 #
 # The answer cell restores `cluster.tf`, without `prevent_destroy`. Name the snapshot `toyshop-final`, and turn
 # deletion protection off. Many examples set `skip_final_snapshot = true` instead. In production, that can leave you
@@ -584,8 +585,8 @@ lab.reveal("21.7")
 lab.check("21.7")
 
 # %% [markdown]
-# The final snapshot isn't in Terraform's state either. It stays, and AWS bills you for it [11.5]. In production, keep it.
-# Here, delete it once the check has passed, so that you can repeat the lesson. The command prints the status from
+# The final snapshot isn't in Terraform's state either. It stays, and AWS bills you for it [11.5]. In production, keep
+# it. Here, delete it once the check has passed, so that you can repeat the lesson. The command prints the status from
 # before the deletion, `available`.
 
 # %% language="bash"
@@ -597,21 +598,21 @@ lab.check("21.7")
 #
 # - Read every plan. Look for `forces replacement`, and check how many resources it destroys. Then apply the saved plan.
 # - Protect a cluster with `prevent_destroy`, deletion protection and a final snapshot. None of them is enough alone.
-# - A successful apply may only have scheduled a change, and an update in place can still cause downtime.
+# - A successful apply may only have scheduled a change, and an in-place update can still cause downtime.
 # - When AWS changes an argument, such as the AZs or the version, update your file or ignore that argument.
 # - Terraform only deletes what is in its state, and doesn't roll back a destroy that fails.
 
 # %% [markdown]
-# ## Commands for work
+# ## Commands to use at work
 #
-# In a folder with your `.tf` files. For a real cluster, replace `master_password` with
+# Run these in the directory that contains your `.tf` files. For a real cluster, replace `master_password` with
 # `manage_master_user_password = true`, so that the password stays out of your files [20.7].
 #
 # ```sh
 # terraform init
 # terraform plan -out=tfplan
 #
-# # What would be destroyed, and why? No output means nothing.
+# # What would be destroyed, and why? No output means nothing would be destroyed.
 # terraform show -no-color tfplan | grep -E "destroyed|replaced|forces replacement"
 # terraform apply tfplan
 #
@@ -627,7 +628,7 @@ lab.check("21.7")
 # ```
 
 # %% [markdown]
-# ## What was real
+# ## Real or simulated?
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
@@ -635,7 +636,7 @@ lab.check("21.7")
 # <!-- held by test_solution_passes_with_full_points | test_boto3_waiters_succeed_on_first_attempt -->
 # | the orders, and the downtime of a restart | instance classes: all are equally fast | machines of that size |
 # <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
-# | the minor upgrade | its timing: the lesson starts it | AWS picks the maintenance window in which it happens |
+# | the minor upgrade | the timing: the lesson triggers the upgrade | AWS picks the maintenance window in which it happens |
 # <!-- held by test_toy_shop_keeps_its_orders_through_the_upgrade_that_the_lesson_starts | test_toy_shop_keeps_its_orders_through_the_upgrade_that_the_lesson_starts -->
 
 # %% [markdown]
