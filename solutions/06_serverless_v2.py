@@ -643,7 +643,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## Real or simulated?
+# ## Real versus simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -721,7 +721,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# ## Real or simulated?
+# ## Real versus simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

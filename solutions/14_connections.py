@@ -768,7 +768,7 @@ lab.aws.remove_everything()
 # ```
 
 # %% [markdown]
-# ## Real or simulated?
+# ## Real versus simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -549,7 +549,7 @@ lab.progress()
 # `grep` drops whole lines, so check that these words don't occur in your data, triggers or routines.
 
 # %% [markdown]
-# ## Real or simulated?
+# ## Real versus simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -453,7 +453,7 @@ lab.check("19.7")
 # ```
 
 # %% [markdown]
-# ## Real or simulated?
+# ## Real versus simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

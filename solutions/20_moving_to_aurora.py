@@ -487,7 +487,7 @@ shop.delete_everything()
 # ```
 
 # %% [markdown]
-# ## Real or simulated?
+# ## Real versus simulated
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|

@@ -41,7 +41,7 @@ def test_random_log_positions_accept_rules_and_reject_constant() -> None:
 
 def test_random_quorums_accept_rules_and_reject_list_of_answers() -> None:
     trials = STORAGE.try_quorums(lambda v, vw, vr: v / 2 < vw <= 2 * v // 3 and v - vw < vr < 2 * v // 3)
-    assert "fewest copies: 6" in check("04.6", kept=VALID_DESIGNS, quorum_trials=trials)
+    assert "Minimum: 6 copies" in check("04.6", kept=VALID_DESIGNS, quorum_trials=trials)
     with pytest.raises(Mistake, match=r"^constant"):
         check(
             "04.6", kept=VALID_DESIGNS, quorum_trials=STORAGE.try_quorums(lambda *each: each in VALID_DESIGNS)
