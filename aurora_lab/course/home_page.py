@@ -95,7 +95,7 @@ def render_home_page(
     path: LearningPath | None = None,
 ) -> str:
     """Return the page as Markdown. `due_line` comes from `format_due_count`, and `shift` is the most recent shift."""
-    if path is None and not solved_at:
+    if path is None and shift is None and not solved_at:
         sections = [
             "# Learn Amazon Aurora, hands on",
             INTRODUCTION,
