@@ -35,12 +35,13 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
         writers: list[str] = []
         for number, cell in enumerate(cells):
             code_cell = code_cells.nth(number)
-            if number == indexes["answer", "01.7"]:
+            answer = strip_solution_markers(cell.source) if cell.role in LEARNER_ROLES else None
+            if answer and number == indexes["answer", "01.7"]:
+                # Only the newest map can be live, so the one at the end of this cell is left out.
+                answer = answer.replace("lab.map()", "")
                 code_cells.nth(indexes["answer", "01.5"]).get_by_role("button", name="Show it live").click()
                 writers.append(_writer_on_map(earlier_map))
-            run_cell(
-                page, code_cell, strip_solution_markers(cell.source) if cell.role in LEARNER_ROLES else None
-            )
+            run_cell(page, code_cell, answer)
             expect(code_cell.locator(".jp-InputPrompt")).to_have_text(EXECUTION_COUNT)
             if cell.role == "check":
                 expect_output(code_cell, f"{cell.exercise}", "passed")

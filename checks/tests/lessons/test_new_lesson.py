@@ -19,7 +19,7 @@ from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, first_unfinish
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
-from aurora_lab.grader.items import BY_CHECKPOINT
+from aurora_lab.grader.items import BY_CHECKPOINT, NO_ANSWER
 from support.commands import run_command
 from support.live.region import LocalRegion, start_local_region
 
@@ -108,7 +108,7 @@ def course(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CoursePaths]:
         yield places
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def region() -> Iterator[LocalRegion]:
     with start_local_region(scale=50.0) as local_region:
         yield local_region
@@ -237,7 +237,6 @@ def test_exercise_checkpoint_keeps_learner_answers_and_gives_no_credit(
     path = work / course.notebook_path("98").name
     path.write_text(notebooks.dumps(notebook))
     record = LessonRecord(region.home, "98")
-    record.path.unlink(missing_ok=True)
     record.record_pass("98.1")
     ProgressLog(region.home).record_pass("98.1")
 
@@ -261,11 +260,9 @@ def test_exercise_checkpoint_keeps_learner_answers_and_gives_no_credit(
         (True, ""),
         (True, ""),
         (False, BY_CHECKPOINT),
-        (False, "not-0"),
+        (False, NO_ANSWER),
     ]
     assert "has no exercise 98.99" in run_aurora_lab("checkpoint", "98.99", "--yes", **variables).stderr
-    region.rds.delete_db_cluster(DBClusterIdentifier="tiny", SkipFinalSnapshot=True)
-    region.rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="tiny")
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no pseudo-terminals of this kind")

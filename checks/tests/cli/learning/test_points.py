@@ -297,7 +297,8 @@ def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
     learner: Learner, jupyter: JupyterLab, tmp_path: Path
 ) -> None:
     with open_browser_page(jupyter.url) as page:
-        button, panel = page.get_by_role("button", name="Points"), page.locator(".aurora-lab-points")
+        button = page.get_by_role("button", name="Points", exact=True)  # not the glossary term "endpoints"
+        panel = page.locator(".aurora-lab-points")
         run_cell(page, find_code_cell(page, "version = ..."), VERSION_ANSWER)
         run_cell(page, find_code_cell(page, 'engine = "aurora-postgres"'), 'raise ValueError("<b>bold</b>")')
         button.click()
