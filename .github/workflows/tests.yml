@@ -64,7 +64,7 @@ jobs:
           uv run python -m aurora_lab.emulator.runtime.versions
           uv run python -m aurora_lab.emulator.runtime.mysql.binaries
       - name: The solutions of all lessons pass
-        run: uv run pytest -n 2 checks/tests/lessons/test_lessons.py::test_solution_passes_with_full_points
+        run: uv run pytest -n 2 tests/lessons/test_lessons.py::test_solution_passes_with_full_points
   ci:
     name: What only CI proves
     runs-on: ubuntu-latest

@@ -33,7 +33,7 @@ SCHEMA_VERSION = 1
 """The format of a region's state. It has been 1 in every release, including commit 0f9fba8.
 
 A new format needs a migration that names the last commit to write the old format, and a test that opens a home from
-that commit (`checks/tests/releases`).
+that commit (`tests/releases`).
 """
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS resource (

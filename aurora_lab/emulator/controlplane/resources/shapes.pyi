@@ -1,4 +1,4 @@
-"""What AWS shows of each kind of resource. Written by `checks/tests/support/scripts/generate_shapes.py`."""
+"""What AWS shows of each kind of resource. Written by `tests/support/scripts/generate_shapes.py`."""
 
 from typing import TypedDict
 

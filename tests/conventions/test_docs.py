@@ -1,0 +1,115 @@
+"""Tests that the docs have no broken links, stay short, and list the actual lessons and commands."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.cli.commands import COMMANDS
+from aurora_lab.cli.learning.workspace import Workspace
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.lesson_source import read_source
+from aurora_lab.course.places import read_catalog
+from support import ROOT
+
+READMES = [ROOT / "README.md", *ROOT.glob("[!.]*/README.md"), *ROOT.glob("docker/*/README.md")]
+MANUAL = [*ROOT.glob("docs/**/*.md"), *ROOT.glob(".github/*.md")]
+PAGES = sorted(str(page.relative_to(ROOT)) for page in (*READMES, *MANUAL))
+MAX_README_WORDS, MAX_CELL_WORDS = 1500, 30
+
+pytestmark = pytest.mark.house
+
+
+def read_page(page: str) -> str:
+    return (ROOT / page).read_text(encoding="utf-8")
+
+
+def without_code_blocks(text: str) -> str:
+    return re.sub(r"^```.*?^```$", "", text, flags=re.MULTILINE | re.DOTALL)
+
+
+def anchors(text: str) -> set[str]:
+    """Return the explicit anchors, and those that GitHub generates for the headings."""
+    headings = re.findall(r"^#+ (.+)$", without_code_blocks(text), re.MULTILINE)
+    generated = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    return generated | set(re.findall(r'<a (?:id|name)="([^"]+)"', text))
+
+
+def relative_links(page: str) -> list[str]:
+    targets = re.findall(r"\]\(([^)\s]+)\)", without_code_blocks(read_page(page)))
+    return [link for link in targets if not link.startswith("https://")]
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_relative_links_point_to_existing_files_and_headings(page: str) -> None:
+    for link in relative_links(page):
+        name, _, heading = link.partition("#")
+        target = (ROOT / page).parent / name if name else ROOT / page
+        assert target.exists(), link
+        assert not heading or heading in anchors(target.read_text(encoding="utf-8")), link
+
+
+def test_lessons_readme_is_copied_to_workspace_with_working_links(tmp_path: Path) -> None:
+    assert "README.md" in Workspace(tmp_path).refresh(ROOT / "lessons").copied
+    assert all((tmp_path / link.partition("#")[0]).exists() for link in relative_links("lessons/README.md"))
+    assert not any(link.startswith("..") for link in relative_links("lessons/README.md"))
+
+
+def test_readme_lesson_table_matches_catalog() -> None:
+    rows = re.findall(
+        r"^\| \[(\d\d) (.+?)\]\(lessons/(.+?)\) \| (\d+) \|", read_page("README.md"), re.MULTILINE
+    )
+    lessons = read_catalog(ROOT / "lessons")
+    assert rows == [(each.number, each.title, each.path.name, str(each.minutes)) for each in lessons]
+    hours = round(sum(each.minutes for each in lessons) / 60)
+    assert f"about {hours} hours" in read_page("README.md")
+
+
+def test_documented_commands_match_actual_commands() -> None:
+    text = "\n".join(map(read_page, PAGES))
+    documented = set(re.findall(r"(?:^ *|`|uv run )aurora-lab ([a-z]+)\b", text, re.MULTILINE))
+    assert documented == set(COMMANDS)
+
+
+def test_documented_example_lesson_and_check_load_and_match(tmp_path: Path) -> None:
+    (tmp_path / "lesson_90").mkdir()
+    for page, name in (("writing-lessons", "90_tea.py"), ("writing-checks", "lesson_90/e01_cluster.py")):
+        text = read_page(f"docs/contributing/{page}.md")
+        example, *_ = re.findall(r"^```python\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+        (tmp_path / name).write_text(example, encoding="utf-8")
+    cells = read_source(tmp_path / "90_tea.py").cells
+    lesson = load_lesson(tmp_path / "lesson_90")
+    assert {cell.exercise for cell in cells if cell.exercise} == set(lesson.exercises)
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_table_cells_and_readmes_are_within_their_word_limits(page: str) -> None:
+    text = read_page(page)
+    rows = re.findall(r"^\|.*", without_code_blocks(text), re.MULTILINE)
+    cells = [cell for row in rows for cell in re.split(r"(?<!\\)\|", row)]
+    assert [cell for cell in cells if len(cell.split()) > MAX_CELL_WORDS] == []
+    assert not page.endswith("README.md") or len(text.split()) <= MAX_README_WORDS
+
+
+def test_every_page_of_the_manual_is_reachable_from_the_readme() -> None:
+    reached, queue = set(), [ROOT / "README.md"]
+    while queue:
+        page = queue.pop()
+        if page.suffix == ".md" and page not in reached:
+            reached.add(page)
+            links = relative_links(str(page.relative_to(ROOT)))
+            queue += [(page.parent / link.partition("#")[0]).resolve() for link in links]
+    assert sorted(str(page.relative_to(ROOT)) for page in set(MANUAL) - reached) == []
+
+
+def test_source_files_named_in_the_manual_exist() -> None:
+    names = {
+        name for page in PAGES for name in re.findall(r"`((?:aurora_lab|tests)/[\w./]+)`", read_page(page))
+    }
+    assert [name for name in sorted(names) if not (ROOT / name).exists()] == []
+
+
+def test_compose_example_in_the_manual_matches_its_file() -> None:
+    assert read_page("docker/region/examples/compose.yml") in read_page("docs/applications/container.md")

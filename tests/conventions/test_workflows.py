@@ -1,0 +1,47 @@
+"""Tests for mistakes in the GitHub workflows that would otherwise show only on GitHub."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+import yaml
+
+from support import ROOT
+
+WORKFLOWS = {
+    path.name: yaml.safe_load(path.read_text(encoding="utf-8"))
+    for path in (ROOT / ".github" / "workflows").glob("*.yml")
+}
+JOBS = [job for workflow in WORKFLOWS.values() for job in workflow["jobs"].values()]
+
+pytestmark = pytest.mark.house
+
+
+def commands(job: dict[str, Any]) -> list[str]:
+    return [line for step in job["steps"] for line in step.get("run", "").splitlines()]
+
+
+def inputs(job: dict[str, Any], action: str) -> dict[str, Any]:
+    (step,) = (step for step in job["steps"] if step.get("uses", "").startswith(f"{action}@"))
+    return dict(step.get("with", {}))
+
+
+def test_publish_job_disables_uv_cache() -> None:
+    (job,) = (job for job in JOBS if any(line.startswith("uv publish") for line in commands(job)))
+    assert inputs(job, "astral-sh/setup-uv")["enable-cache"] is False
+
+
+def test_push_does_not_cancel_the_weekly_run() -> None:
+    assert "github.event_name" in WORKFLOWS["tests.yml"]["concurrency"]["group"]
+
+
+def test_jobs_that_run_the_suite_fetch_the_history() -> None:
+    jobs = [job for job in JOBS if {"uv run pytest", ".ci/run"}.intersection(commands(job))]
+    assert [inputs(job, "actions/checkout").get("fetch-depth") for job in jobs] == [0, 0]
+
+
+def test_macos_job_names_a_test_that_exists() -> None:
+    (job,) = (job for job in JOBS if job["runs-on"].startswith("macos"))
+    file, _, test = commands(job)[-1].split()[-1].partition("::")
+    assert f"def {test}(" in (ROOT / file).read_text(encoding="utf-8")

@@ -1,0 +1,153 @@
+"""Tests of the region's Docker image, used as docs/applications/container.md describes."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from support import ROOT
+from support.commands import run_command
+from support.live.debian_image import ensure_base_image
+from support.waiting import eventually
+
+EXAMPLES = ROOT / "docker" / "region" / "examples"
+IMAGE = "aurora-lab/region:0.1.0"
+WRITER = "aurora.cluster-clocalregion.us-west-2.rds.amazonaws.com"
+READER = "aurora.cluster-ro-clocalregion.us-west-2.rds.amazonaws.com"
+CA_FILE = "/data/certificates/global-bundle.pem"
+TIMEOUT_SECONDS = 300.0
+TESTCONTAINERS_ENVIRONMENT = {**os.environ, "TC_MAX_TRIES": "600", "TESTCONTAINERS_RYUK_DISABLED": "true"}
+"""Lets Testcontainers wait longer on a busy machine. Disables Ryuk, its cleanup container, to avoid an image pull."""
+
+pytestmark = [
+    pytest.mark.containers,
+    pytest.mark.timeout(2400),
+]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image(container_skip_reason: str | None) -> None:
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
+    if shutil.which("dpkg-query") is None:
+        pytest.skip("dpkg is not installed, and the base image is made of Debian's packages")
+    options = [
+        "--build-arg",
+        f"BASE={ensure_base_image()}",
+        "--tag",
+        IMAGE,
+        "--file",
+        "docker/region/Dockerfile",
+    ]
+    built = subprocess.run(
+        ["docker", "build", *options, "."],
+        cwd=ROOT,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=2000,
+        check=False,
+    )
+    assert built.returncode == 0, built.stdout[-3000:]
+
+
+def docker(*arguments: str) -> str:
+    result = run_command(["docker", *arguments], timeout=TIMEOUT_SECONDS)
+    assert result.returncode == 0, result.stderr
+    return result.stdout.strip()
+
+
+@contextmanager
+def run_container(*options: str) -> Iterator[str]:
+    """Start a container of the image, and yield its id once it is healthy."""
+    start = time.monotonic()
+    container = docker("run", "--detach", *options, IMAGE)
+    try:
+        eventually(lambda: health(container) == "healthy", "the container is healthy", TIMEOUT_SECONDS)
+        print(f"healthy after {time.monotonic() - start:.1f} s")
+        yield container
+    except BaseException:
+        print(docker("logs", container))
+        raise
+    finally:
+        docker("rm", "--force", "--volumes", container)
+
+
+def health(container: str) -> str:
+    return str(json.loads(docker("inspect", container))[0]["State"]["Health"]["Status"])
+
+
+def run_psql(container: str, sql: str, host: str = "localhost", **options: str) -> str:
+    """Run psql in the container, and return its output."""
+    settings = {"host": host, "user": "postgres", "password": "postgres", "sslmode": "require", **options}
+    return docker(
+        "exec", container, "psql", "-XAt", " ".join(f"{k}={v}" for k, v in settings.items()), "-c", sql
+    )
+
+
+def test_python_testcontainers_example_passes(tmp_path: Path) -> None:
+    shutil.copy(EXAMPLES / "test_failover.py", tmp_path)
+    result = run_command(
+        [sys.executable, "-m", "pytest", tmp_path], cwd=tmp_path, env=TESTCONTAINERS_ENVIRONMENT, timeout=900
+    )
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+def test_node_testcontainers_example_passes(tmp_path: Path) -> None:
+    if shutil.which("npm") is None:
+        pytest.skip("there is no npm")
+    shutil.copy(EXAMPLES / "package.json", tmp_path)
+    example = (EXAMPLES / "failover.test.js").read_text(encoding="utf-8")
+    with_timeout = example.replace(".start()", ".withStartupTimeout(600_000).start()")
+    (tmp_path / "failover.test.js").write_text(with_timeout, encoding="utf-8")
+    for command in (["npm", "install", "--no-audit", "--no-fund"], ["npm", "test"]):
+        result = run_command(command, cwd=tmp_path, env=TESTCONTAINERS_ENVIRONMENT, timeout=900)
+        assert result.returncode == 0, result.stdout + result.stderr
+
+
+def test_network_aliases_and_ports_reach_writer_and_reader() -> None:
+    network = docker("network", "create", f"aurora-lab-test-{os.getpid()}")
+    names = [word for name in (WRITER, READER, "database") for word in ("--network-alias", name)]
+    try:
+        with run_container("--network", network, *names) as container:
+            recovering = "SELECT pg_is_in_recovery()"
+            verified = {"sslmode": "verify-full", "sslrootcert": CA_FILE}
+            assert run_psql(container, recovering, WRITER, **verified) == "f"
+            assert run_psql(container, recovering, READER, **verified) == "t"
+            assert run_psql(container, recovering, "database") == "f"
+            assert run_psql(container, recovering, "database", port="5433") == "t"
+    finally:
+        docker("network", "rm", network)
+
+
+def test_container_stops_with_exit_code_0_and_volume_keeps_data() -> None:
+    volume = docker("volume", "create")
+    try:
+        with run_container("--volume", f"{volume}:/data") as container:
+            run_psql(container, "CREATE TABLE kept AS SELECT 42 AS answer")
+            start = time.monotonic()
+            docker("stop", "--time", "60", container)
+            print(f"stopped after {time.monotonic() - start:.1f} s")
+            assert docker("inspect", "--format", "{{.State.ExitCode}}", container) == "0"
+        with run_container("--volume", f"{volume}:/data") as container:
+            assert run_psql(container, "SELECT answer FROM kept") == "42"
+    finally:
+        docker("volume", "rm", volume)
+
+
+def test_reserved_user_name_prints_one_line_error() -> None:
+    result = run_command(
+        ["docker", "run", "--rm", "--env", "POSTGRES_USER=rdsadmin", IMAGE], timeout=TIMEOUT_SECONDS
+    )
+    assert result.returncode == 1
+    assert "MasterUsername" in result.stderr
+    assert len(result.stderr.splitlines()) == 1

@@ -1,0 +1,36 @@
+"""Tests that every dependency has a wheel for each supported system, so no compiler is needed."""
+
+from __future__ import annotations
+
+import os
+import shutil
+
+import pytest
+
+from aurora_lab.emulator.runtime import package_cache
+from support import ROOT
+from support.commands import run_command
+
+PROJECT = ROOT / "pyproject.toml"
+"""The full package's dependencies include those of `aurora-lab-region`, so this one file covers both."""
+SYSTEMS = ("x86_64-apple-darwin", "aarch64-apple-darwin", "x86_64-manylinux_2_28", "aarch64-manylinux_2_28")
+
+pytestmark = pytest.mark.ci("wheels for other systems", unless="pyproject.toml")
+
+
+@pytest.mark.parametrize("system", SYSTEMS)
+def test_every_dependency_has_wheel_for_each_supported_system(system: str) -> None:
+    uv = os.environ.get("UV") or shutil.which("uv")
+    if uv is None:
+        pytest.skip("uv, which resolves the dependencies, was not found")
+    # `--no-config` ignores uv's pins in pyproject.toml, because neither pip nor `uv tool install` reads them.
+    command = [uv, "pip", "compile", "--quiet", "--no-config", "--no-header", "--no-annotate"]
+    command += ["--python-platform", system]
+    environment = {**os.environ, "MACOSX_DEPLOYMENT_TARGET": "15.0"}
+    resolved = run_command([*command, PROJECT], env=environment, timeout=200)
+    assert resolved.returncode == 0, resolved.stderr
+    packages = f"{resolved.stdout}\n{package_cache.RATTLER_PACKAGE}\n"
+    wheels = run_command(
+        [*command, "--no-deps", "--only-binary", ":all:", "-"], env=environment, input=packages, timeout=200
+    )
+    assert wheels.returncode == 0, wheels.stderr

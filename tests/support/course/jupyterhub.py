@@ -1,0 +1,158 @@
+"""Runs a class's JupyterHub, and signs in learners who call the hub and their own JupyterLab."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import urllib.error
+import urllib.parse
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from http.cookiejar import CookieJar
+from pathlib import Path
+from typing import Any
+
+import websocket
+
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from support import ROOT
+from support.course.jupyterlab import TIMEOUT_SECONDS, learner_environment
+from support.temp_folders import temporary_server_folder
+from support.waiting import eventually
+
+WORKSHOP = ROOT / "docker" / "workshop"
+
+
+@dataclass(frozen=True)
+class HubUser:
+    """A signed-in learner. `run_in_kernel` and `run_in_terminal` accept it in place of a `JupyterLab`."""
+
+    hub_url: str
+    name: str
+    token: str
+    browser: urllib.request.OpenerDirector
+    """Holds the session's cookies."""
+
+    def call_api(self, path: str, body: dict[str, Any] | None = None, token: str | None = None) -> Any:
+        return self._request(f"user/{self._quoted_name}/{path}", body, token=token)
+
+    def open_websocket(self, path: str) -> websocket.WebSocket:
+        url = f"ws{self.hub_url.removeprefix('http')}/user/{self._quoted_name}/{path}"
+        header = {"Authorization": f"token {self.token}"}
+        return websocket.create_connection(url, timeout=TIMEOUT_SECONDS, header=header)
+
+    def start_server(self) -> None:
+        """Have the hub start the learner's server unless it is running, and wait until it is ready."""
+        if not self._is_server_ready():
+            self._request(f"hub/api/users/{self._quoted_name}/server", {})
+        eventually(self._is_server_ready, f"the server of {self.name} starts", TIMEOUT_SECONDS)
+
+    def call_hub_api(self, path: str, body: dict[str, Any] | None = None) -> Any:
+        """Call the hub's REST API under this learner's path."""
+        return self._request(f"hub/api/users/{self._quoted_name}/{path}", body)
+
+    def fetch_page(self, path: str) -> str:
+        with self.browser.open(f"{self.hub_url}/{path}", timeout=TIMEOUT_SECONDS) as response:
+            return str(response.read().decode())
+
+    def _is_server_ready(self) -> bool:
+        servers = self._request(f"hub/api/users/{self._quoted_name}")["servers"]
+        return bool(servers.get("", {}).get("ready"))
+
+    @property
+    def _quoted_name(self) -> str:
+        return urllib.parse.quote(self.name)
+
+    def _request(self, path: str, body: dict[str, Any] | None = None, token: str | None = None) -> Any:
+        request = urllib.request.Request(
+            f"{self.hub_url}/{path}",
+            data=None if body is None else json.dumps(body).encode(),
+            headers={"Authorization": f"token {token or self.token}"},
+        )
+        with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as response:
+            text = response.read().decode()
+        return json.loads(text) if response.headers.get_content_type() == "application/json" else text
+
+
+def sign_in(hub_url: str, name: str, password: str) -> HubUser:
+    """Submit the hub's login form. Raise HTTPError if the hub rejects it."""
+    browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor(CookieJar()))
+    with browser.open(f"{hub_url}/hub/login", timeout=TIMEOUT_SECONDS) as page:
+        match = re.search(r'name="_xsrf" value="([^"]+)"', page.read().decode())
+    assert match, "the login page has no form with an XSRF token"
+    fields = {"username": name, "password": password, "_xsrf": match[1]}
+    # The default redirect would start the learner's server. Leave that to `start_server`.
+    form = urllib.parse.urlencode(fields).encode()
+    with browser.open(f"{hub_url}/hub/login?next=/hub/home", form, timeout=TIMEOUT_SECONDS) as page:
+        home = page.read().decode()
+    xsrf = re.search(r'xsrf_token: "([^"]+)"', home)
+    user = re.search(r'user: ("[^"]+")', home)
+    assert xsrf and user, home
+    username = json.loads(user[1])
+    request = urllib.request.Request(
+        f"{hub_url}/hub/api/users/{urllib.parse.quote(username)}/tokens",
+        data=b"{}",
+        headers={"X-XSRFToken": xsrf[1], "Content-Type": "application/json"},
+    )
+    with browser.open(request, timeout=TIMEOUT_SECONDS) as response:
+        return HubUser(hub_url, username, json.load(response)["token"], browser)
+
+
+@dataclass
+class Hub:
+    process: subprocess.Popen[bytes]
+    url: str
+    folder: Path
+
+    def home(self, name: str) -> Home:
+        return Home(self.folder / "learners" / name / "region")
+
+
+@contextmanager
+def start_hub(config: Path = WORKSHOP / "jupyterhub_config.py") -> Iterator[Hub]:
+    """Run the hub with `config` on free ports."""
+    with temporary_server_folder() as folder:
+        yield from _run_hub(folder, config)
+
+
+def _run_hub(folder: Path, config: Path) -> Iterator[Hub]:
+    with socket.socket() as first, socket.socket() as second, socket.socket() as third:
+        for probe in (first, second, third):
+            probe.bind(("127.0.0.1", 0))
+        public_port, hub_port, proxy_api_port = (probe.getsockname()[1] for probe in (first, second, third))
+    url = f"http://127.0.0.1:{public_port}"
+    command = [sys.executable, "-m", "jupyterhub", "-f", str(config)]
+    command += [f"--JupyterHub.bind_url={url}", f"--JupyterHub.hub_port={hub_port}"]
+    command += [f"--ConfigurableHTTPProxy.api_url=http://127.0.0.1:{proxy_api_port}"]
+    base_env = learner_environment(folder)
+    path = os.pathsep.join((str(Path(sys.executable).parent), base_env["PATH"]))
+    log_file = folder / "hub.log"
+    with log_file.open("wb") as log:
+        process = subprocess.Popen(
+            command, env={**base_env, "PATH": path, "WORKSHOP_FOLDER": str(folder)}, stdout=log, stderr=log
+        )
+    try:
+
+        def is_running() -> bool:
+            assert process.poll() is None, log_file.read_text()
+            return "JupyterHub is now running" in log_file.read_text()
+
+        eventually(is_running, f"the hub starts; see {log_file}", TIMEOUT_SECONDS)
+        yield Hub(process, url, folder)
+    finally:
+        process.send_signal(signal.SIGINT)
+        try:
+            process.wait(TIMEOUT_SECONDS)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            process.wait()
+        for home in folder.glob("learners/*/region"):
+            client.stop_region(Home(home))

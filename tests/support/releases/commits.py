@@ -1,0 +1,75 @@
+"""The released commits. Their public surfaces must still be offered, and their homes must open without loss.
+
+To add a release, list its commit below, and save the output of `releases/surface.py` in `releases/surfaces/`.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+import tarfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from aurora_lab.emulator.client import client
+from support.live.region import LocalRegion, make_short_temp_folder
+from support.releases.release_homes import ensure_home_archive
+
+RELEASES = {
+    "0f9fba8": (),
+    "e6aeac2": ("services",),
+    "361d4cf6": ("services", "mysql", "progress"),
+    "0f7fcccb": ("services", "mysql", "progress"),
+}
+"""The released commits, each with the arguments of `releases/fill_home.py` for its home."""
+STORAGE_CODE_PATHS = (
+    *(
+        "aurora_lab/emulator/controlplane/store.py",
+        "aurora_lab/emulator/controlplane/home.py",
+        "aurora_lab/emulator/controlplane/resources/documents.py",
+        "aurora_lab/emulator/controlplane/moto/persistence/",
+    ),
+    *("aurora_lab/emulator/dataplane/", "aurora_lab/course/progress.py"),
+    *("tests/support/releases/release_homes.py", "tests/releases/fill_home.py"),
+)
+"""The code that reads and writes a home's files."""
+
+
+def releases_with(feature: str) -> list[str]:
+    return [release for release, features in RELEASES.items() if feature in features]
+
+
+def home_marks() -> list[pytest.MarkDecorator]:
+    """Return the marks for tests that open a release's home.
+
+    Building a home takes minutes, so they run locally only if storage code has changed. Every CI run includes them.
+    """
+    return [
+        pytest.mark.user,
+        pytest.mark.ci("homes of earlier releases", unless=STORAGE_CODE_PATHS, every=1),
+        pytest.mark.timeout(1800),
+    ]
+
+
+@contextmanager
+def open_release_home(release: str) -> Iterator[LocalRegion]:
+    """Start the current region on the home that `release` has left."""
+    archive_path = ensure_home_archive(release, RELEASES[release])
+    folder = make_short_temp_folder()
+    region = LocalRegion(folder / "home")
+    try:
+        with tarfile.open(archive_path) as archive:
+            # Debian 12's Python 3.11.2 has no extraction filters, and the default filter of 3.14 changes owners.
+            trust = {"filter": "fully_trusted"} if hasattr(tarfile, "fully_trusted_filter") else {}
+            archive.extractall(folder, numeric_owner=True, **trust)
+        # Make the home's template look outdated, as it is after most updates.
+        for template in list((region.home.data / "template").glob("*-*")):
+            outdated_name = re.sub(r"\.\d+-[0-9a-f]{12}", ".0-0123456789ab", template.name)
+            template.rename(template.with_name(outdated_name))
+        region.start()
+        yield region
+    finally:
+        client.stop_region(region.home)
+        shutil.rmtree(folder)
