@@ -28,7 +28,10 @@ def current_path(name: str) -> str | None:
     if old in MOVED:
         return MOVED[old] and _PREFIX + MOVED[old]
     package, _, module = old.rpartition(".")
-    return f"{_PREFIX}{MOVED[package]}.{module}" if MOVED.get(package) else None
+    if not MOVED.get(package):
+        return None
+    moved = f"{_PREFIX}{MOVED[package]}.{module}"
+    return current_path(moved) or moved  # it may have left that package since
 
 
 class MovedModuleFinder:

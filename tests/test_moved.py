@@ -97,7 +97,7 @@ def test_no_old_module_path_hides_a_current_module() -> None:
 
 
 def test_old_and_new_path_import_the_same_module_object() -> None:
-    assert import_module("aurora_lab.region.home") is import_module("aurora_lab.emulator.controlplane.home")
+    assert import_module("aurora_lab.region.home") is import_module("aurora_lab.common.home")
 
 
 def test_python_m_runs_a_module_by_its_old_path() -> None:

@@ -14,19 +14,19 @@ import click
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
-from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.common.disk import DISK_FULL_ERRNOS
+from aurora_lab.common.environment import Audience, replace_environment
+from aurora_lab.common.home import Home, RegionInfo, default_home
+from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.course.places import CourseError
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.client.client import RegionError, ReleaseAge
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo, default_home
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
-from aurora_lab.emulator.runtime.environment import Audience, replace_environment
 
 if TYPE_CHECKING:
     from rich.console import Console

@@ -17,8 +17,8 @@ from aurora_lab.cli import context
 from aurora_lab.cli.encoding import json_needs_ascii
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
+from aurora_lab.common.environment import isolated_environment
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.environment import isolated_environment
 from aurora_lab.testing.cluster import (
     CLUSTER_CLASSES,
     MYSQL,

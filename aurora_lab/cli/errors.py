@@ -11,8 +11,8 @@ from pathlib import Path
 
 import click
 
-from aurora_lab.emulator.controlplane.home import default_home
-from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
+from aurora_lab.common.disk import DISK_FULL_ERRNOS
+from aurora_lab.common.home import default_home
 
 PERMISSION_ERRNOS = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
 

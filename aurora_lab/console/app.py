@@ -13,6 +13,7 @@ from markupsafe import Markup, escape
 from werkzeug.exceptions import HTTPException
 from werkzeug.routing import BaseConverter, ValidationError
 
+from aurora_lab.common.home import DEFAULT_REGION, RegionInfo
 from aurora_lab.console import context
 from aurora_lab.console.aws import aws_regions
 from aurora_lab.console.databases import ENGINE_NAMES
@@ -20,7 +21,6 @@ from aurora_lab.console.errors import ConsoleError, NotFoundError
 from aurora_lab.console.host import Host, NavEntry
 from aurora_lab.console.pages import databases, details, forms, lists, logs, query
 from aurora_lab.console.security import install_guards
-from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, RegionInfo
 
 MAX_REQUEST_BYTES = 1 << 20
 NAVIGATION = (

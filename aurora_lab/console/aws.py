@@ -16,9 +16,9 @@ from botocore.config import Config
 from botocore.configprovider import BOTOCORE_DEFAUT_SESSION_VARIABLES
 from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError, WaiterError
 
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 from aurora_lab.console.errors import ApiError, ConsoleError, RegionUnavailableError
 from aurora_lab.console.steps import Call, Document, Poll, ResponsePath, Step, Variable, Wait, plain, value_at
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 
 T = TypeVar("T")
 

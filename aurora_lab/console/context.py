@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from flask import current_app, g, url_for
 
+from aurora_lab.common.home import RegionInfo
 from aurora_lab.console.aws import NOT_RUNNING_MESSAGE, Aws, Connection
 from aurora_lab.console.databases import Database
 from aurora_lab.console.errors import RegionUnavailableError
-from aurora_lab.emulator.controlplane.home import RegionInfo
 
 FIND_REGION_KEY = "AURORA_FIND_REGION"
 CONNECTION_KEY = "aurora_connection"

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status
 
 FACTS_FILE = Path(__file__).with_name("facts.md")
 _SECTION = re.compile(r"^## (\d+)\. (.+)$")

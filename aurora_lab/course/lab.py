@@ -16,40 +16,46 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.course.cards import Card, DisplayedCard, Status, format_passed_title, with_checkpoint_notice
-from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError, is_being_graded
-from aurora_lab.course.editions import select_edition_of_file
-from aurora_lab.course.error_advice import describe_error
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError, is_being_graded
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE
+from aurora_lab.course.checkpoints.resume import is_answered_by_checkpoint, resume_lesson
+from aurora_lab.course.display.cards import (
+    Card,
+    DisplayedCard,
+    Status,
+    format_passed_title,
+    with_checkpoint_notice,
+)
+from aurora_lab.course.display.error_advice import describe_error
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.facts import UnknownFactError, load_facts
-from aurora_lab.course.home_page import record_solved
-from aurora_lab.course.kernel_connection import connect_to_region, print_to_stderr
-from aurora_lab.course.kernel_guard import find_notebook_name
-from aurora_lab.course.lesson_record import InvalidEvidenceError, LessonRecord, to_json_evidence
-from aurora_lab.course.notebooks import NotebookError
-from aurora_lab.course.output import print_line
+from aurora_lab.course.formats.editions import select_edition_of_file
+from aurora_lab.course.formats.notebooks import NotebookError
+from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
+from aurora_lab.course.kernel.kernel_guard import find_notebook_name
+from aurora_lab.course.overview.home_page import record_solved
+from aurora_lab.course.overview.review import read_prediction
+from aurora_lab.course.overview.review_prompt import review_in_notebook
 from aurora_lab.course.places import CatalogEntry, CourseError, CoursePaths, find_places, read_catalog
-from aurora_lab.course.progress import ProgressLog, format_lesson_progress, progress_card
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import DEFAULT_BUDGET_DOLLARS, DEFAULT_EXPIRY_HOURS
 from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
+from aurora_lab.course.records.lesson_record import InvalidEvidenceError, LessonRecord, to_json_evidence
+from aurora_lab.course.records.progress import ProgressLog, format_lesson_progress, progress_card
 from aurora_lab.course.region_view import DNS_TTL_SECONDS
-from aurora_lab.course.resume import is_answered_by_checkpoint, resume_lesson
-from aurora_lab.course.review import read_prediction
-from aurora_lab.course.review_prompt import review_in_notebook
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import build_drill_magic
 from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.helpers import LabHelpers
 from aurora_lab.course.scenarios.mysql_helpers import MySqlHelpers
-from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE
 from aurora_lab.course.views.live_map import FETCH_TIMEOUT_SECONDS, LiveMap, LiveMapManager
 from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.moved import old_names
 
 if TYPE_CHECKING:
@@ -348,7 +354,7 @@ class Lab(LabHelpers, MySqlHelpers):
             raise CourseError(
                 f"`lab.set_up` only works in a notebook. In a terminal, run `aurora-lab {exercise}`."
             )
-        from aurora_lab.course.exercise_setup import set_up_exercise  # noqa: PLC0415 - imports boto3
+        from aurora_lab.course.checkpoints.exercise_setup import set_up_exercise  # noqa: PLC0415 - imports boto3
 
         card = set_up_exercise(find_places(), exercise, shell.user_ns, delete_clusters)
         if card.status is Status.PASS:
@@ -623,7 +629,7 @@ def connect() -> Lab:
     lab = Lab(home, _notebook_variables, checker)
     shell = _ipython_shell()
     if shell is not None:
-        from aurora_lab.course.ipython_setup import configure_ipython  # noqa: PLC0415 - needs IPython
+        from aurora_lab.course.kernel.ipython_setup import configure_ipython  # noqa: PLC0415 - needs IPython
 
         configure_ipython(shell)
         shell.register_magic_function(lab.real_aws.run_cell, magic_kind="cell", magic_name="real_aws")

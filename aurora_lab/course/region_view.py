@@ -23,6 +23,7 @@ import psycopg
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.client.metering import (
     CloudWatchMetrics,
@@ -30,7 +31,6 @@ from aurora_lab.emulator.client.metering import (
     UnknownClusterError,
     measure_cluster_usage,
 )
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, parse_host_name
 from aurora_lab.moved import old_names
 

@@ -12,8 +12,8 @@ import os
 import subprocess
 from pathlib import Path
 
+from aurora_lab.common.environment import PYTHON_COMMAND
 from aurora_lab.emulator.runtime import ownership
-from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND
 
 KERNEL_PACKAGES = (
     "awscli",

@@ -18,16 +18,16 @@ from typing import IO, Any
 
 import psutil
 
+from aurora_lab.common.environment import PYTHON_COMMAND, UTF8_LOCALE, isolated_environment
+from aurora_lab.common.home import DEFAULT_REGION
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import DEFAULT_REGION
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.certificates import create_shared_ca
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, UTF8_LOCALE, isolated_environment
 from aurora_lab.emulator.runtime.select import select_runtime
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.grader.bytecode import compile_packages
 
 INHERITED_VARIABLES = ("TZ",)

@@ -41,7 +41,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.orphans import kill_orphans
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.grader.sandbox import supervisor
@@ -60,7 +60,7 @@ PRELOADED_MODULES = (
     ),
     *(
         "aurora_lab.emulator.controlplane.lab_api.api",
-        "aurora_lab.emulator.controlplane.rds.provider",
+        "aurora_lab.emulator.controlplane.rds_api.provider",
         "aurora_lab.emulator.runtime.embedded",
     ),
     *(

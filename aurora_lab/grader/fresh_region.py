@@ -10,17 +10,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
-from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.common.environment import Audience, internal_environment, jupyter_environment
+from aurora_lab.common.home import Home, RegionInfo
+from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.course.places import WORKSPACE_ENV_VAR
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.cleanup import destroy_temporary_region
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.runtime import ownership, postgis
-from aurora_lab.emulator.runtime.environment import Audience, internal_environment, jupyter_environment
 from aurora_lab.grader.forked import NOTHING_SHARED, SharedResources
 
 GRADING_SCALE = 100.0

@@ -18,12 +18,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from aurora_lab.course.notebooks import MAX_NOTEBOOK_BYTES
+from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.common.home import Home
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
 from aurora_lab.emulator.client.cleanup import destroy_temporary_region
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import ownership
-from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.forked import (
     LOAD_POLL_SECONDS,
     NOTHING_SHARED,
@@ -36,7 +36,7 @@ from aurora_lab.grader.fresh_region import GRADING_SCALE
 NOTEBOOK_TIMEOUT_SECONDS = 900.0
 REPORT_FILE = "report.json"
 
-PYTEST_PLUGINS = ("aurora_lab.course.light_schema", "nbval.plugin", "aurora_lab.course.grade_plugin")
+PYTEST_PLUGINS = ("aurora_lab.course.formats.light_schema", "nbval.plugin", "aurora_lab.course.grade_plugin")
 """The last item is the entry point name of `plugin.py`."""
 GRADER_MODULES = ("pytest", *PYTEST_PLUGINS, "aurora_lab.grader.notebook")
 """The modules that the fork server preloads for pytest."""

@@ -10,9 +10,9 @@ from typing import Any, Protocol, cast
 
 import pytest
 
-from aurora_lab.course.answers import CodeCell, ExerciseBlock
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, Verdict
 from aurora_lab.course.exercises import Exercise, Wrong
-from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, Verdict
+from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock
 from aurora_lab.grader.kernel import sanitize_line
 from aurora_lab.grader.lesson_info import extra_exercise_ids
 from aurora_lab.grader.stash_keys import REPORT_KEY

@@ -19,7 +19,7 @@ from typing import Any
 from jupyter_client.blocking.client import BlockingKernelClient
 from nbval.kernel import RunningKernel  # type: ignore[import-untyped]
 
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.grader.sandbox.base import SandboxedProcess
 
 POLL_SECONDS = 0.25

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from typing import Any
 
-from aurora_lab.course import light_schema  # noqa: F401 - must precede any import of jsonschema
+from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
 
 # isort: split
 
@@ -20,17 +20,17 @@ import pytest
 from nbval.kernel import CURRENT_ENV_KERNEL_NAME  # type: ignore[import-untyped]
 from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError, find_comment_markers, find_metadata_tags  # type: ignore[import-untyped]
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
+from aurora_lab.common.environment import isolated_environment, use_environment
 from aurora_lab.course.exercises import Lesson, load_lesson
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.cell_matching import detect_lesson, read_shift_seed
+from aurora_lab.course.formats.notebooks import NotebookError
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError
-from aurora_lab.course.lesson_record import LessonRecord
-from aurora_lab.course.notebooks import NotebookError
 from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.runtime.environment import isolated_environment, use_environment
 from aurora_lab.grader.fresh_region import fresh_region
 from aurora_lab.grader.stash_keys import HAS_RESULT_KEY, POSITION_KEY
 from aurora_lab.grader.waiter import OperationWaiter

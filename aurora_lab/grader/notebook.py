@@ -9,32 +9,36 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
 from typing import Any
 
-from aurora_lab.course import light_schema  # noqa: F401 - must precede any import of jsonschema
+from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
 
 # isort: split
 
 import pytest
 from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError  # type: ignore[import-untyped]
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.answer_transcript import AnswerTranscript, format_outputs
-from aurora_lab.course.answers import CodeCell, ExerciseBlock, merge_answers
-from aurora_lab.course.cell_matching import detect_lesson
-from aurora_lab.course.editions import select_edition
-from aurora_lab.course.exercises import CheckLoadError, Exercise, Lesson, Wrong, load_lesson
-from aurora_lab.course.lesson_source import LEARNER_ROLES
-from aurora_lab.course.notebooks import NotebookError
-from aurora_lab.course.own_words import build_word_substitution, parse_submission_key, write_lesson_variant
-from aurora_lab.course.places import CourseError, CoursePaths, find_places
-from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
-from aurora_lab.course.solution_fallback import (
+from aurora_lab.common.environment import isolated_environment
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.checking.verdicts import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, run_check
+from aurora_lab.course.checkpoints.solution_fallback import (
     SOLUTION_ROLE,
     build_namespace_restore_cell,
     load_solution_blocks,
 )
-from aurora_lab.course.verdicts import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, run_check
-from aurora_lab.emulator.runtime.environment import isolated_environment
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.course.exercises import CheckLoadError, Exercise, Lesson, Wrong, load_lesson
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answer_transcript import AnswerTranscript, format_outputs
+from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock, merge_answers
+from aurora_lab.course.formats.cell_matching import detect_lesson
+from aurora_lab.course.formats.editions import select_edition
+from aurora_lab.course.formats.lesson_source import LEARNER_ROLES
+from aurora_lab.course.formats.notebooks import NotebookError
+from aurora_lab.course.formats.own_words import (
+    build_word_substitution,
+    parse_submission_key,
+    write_lesson_variant,
+)
+from aurora_lab.course.places import CourseError, CoursePaths, find_places
+from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from aurora_lab.grader.copied_values import CopiedValueTranslator
 from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.fresh_region import GRADING_SCALE, FreshRegion, fresh_region

@@ -107,7 +107,7 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
     if parent.config.option.grade and file_path.suffix == ".ipynb":
         # Every pytest run in this environment loads the plugin, so import these only when they are needed.
-        from aurora_lab.course.cell_matching import is_shift_notebook  # noqa: PLC0415
+        from aurora_lab.course.formats.cell_matching import is_shift_notebook  # noqa: PLC0415
         from aurora_lab.grader.notebook import SubmissionCollector  # noqa: PLC0415
 
         collector_class = SubmissionCollector
@@ -176,7 +176,7 @@ def _uses_nbval(config: pytest.Config) -> bool:
 
 
 def _is_lesson(path: Path) -> bool:
-    from aurora_lab.course.kernel_guard import is_lesson_notebook  # noqa: PLC0415
+    from aurora_lab.course.kernel.kernel_guard import is_lesson_notebook  # noqa: PLC0415
 
     return path.suffix == ".ipynb" and is_lesson_notebook(path)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
-from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids, format_points_breakdown
 

@@ -13,17 +13,19 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
-from aurora_lab.emulator.runtime.environment import use_environment
+from aurora_lab.common.environment import use_environment
 from aurora_lab.grader.notebook import SubmissionCollector
 
 # isort: split
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.answers import CodeCell, ExerciseBlock, merge_answers
-from aurora_lab.course.cell_matching import read_shift_seed
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.checking.verdicts import Verdict
 from aurora_lab.course.exercises import Evidence, Exercise, Lesson, Passed
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock, merge_answers
+from aurora_lab.course.formats.cell_matching import read_shift_seed
 from aurora_lab.course.shift import collateral_damage
 from aurora_lab.course.shift.planning import PlannedIncident, plan_shift
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER
@@ -33,9 +35,7 @@ from aurora_lab.course.shift.submission import (
     find_diagnosis_comment,
     format_login_kwargs,
 )
-from aurora_lab.course.verdicts import Verdict
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.items import NO_ANSWER, NO_ANSWER_MESSAGE, ExerciseItem
 
 IMPACT_TIMEOUT_SECONDS = 20.0

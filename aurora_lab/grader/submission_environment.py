@@ -18,21 +18,21 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course.checker import describe_exercise, grading_info_path
+from aurora_lab.common.environment import Audience
+from aurora_lab.common.home import Home
+from aurora_lab.common.ports import is_port_free
+from aurora_lab.course.checking.checker import describe_exercise, grading_info_path
 from aurora_lab.course.exercises import Lesson
-from aurora_lab.course.kernel_connection import find_psql_folder
-from aurora_lab.course.terraform import ensure_terraform
+from aurora_lab.course.iac.terraform import ensure_terraform
+from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
 from aurora_lab.emulator.client import launchers
 from aurora_lab.emulator.client.client import RegionError, endpoint_socket_addresses
 from aurora_lab.emulator.client.environment import activation_change
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
-from aurora_lab.emulator.runtime.ports import is_port_free
 from aurora_lab.grader import aws_server
 from aurora_lab.grader.forked import INHERITED_VARIABLES
 from aurora_lab.grader.fresh_region import FreshRegion

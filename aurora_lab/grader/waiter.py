@@ -12,10 +12,10 @@ from dataclasses import replace
 from time import sleep
 from typing import Any
 
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Pending
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
-from aurora_lab.course.verdicts import Verdict, run_check
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 STALL_TIMEOUT_SECONDS = 20.0
 """How long an operation may show no progress on an idle machine."""

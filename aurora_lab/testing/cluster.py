@@ -14,10 +14,10 @@ from typing import Any
 
 import psycopg
 
+from aurora_lab.common.home import Home
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses, endpoint_socket_addresses
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.moved import old_names
 from aurora_lab.testing.temporary_region import (
     aws_client,

@@ -7,11 +7,11 @@ from pathlib import Path
 from types import MappingProxyType
 from urllib.parse import quote, urlencode
 
+from aurora_lab.common.environment import Audience
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.environment import NODE_CA_VARIABLE, activation_change
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
-from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.testing.cluster import LOGIN_VARIABLES, MYSQL, POSTGRESQL, Login, ProgramCluster
 from aurora_lab.testing.temporary_region import require_region_info
 

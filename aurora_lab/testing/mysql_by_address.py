@@ -14,8 +14,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from aurora_lab.common.home import Home, default_home
 from aurora_lab.emulator.client.client import RegionError, endpoint_ip_addresses
-from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.testing.port_redirects import apply_port_redirect, fetch_port_redirects
 
 

@@ -16,11 +16,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from aurora_lab.common.environment import NO_DOTFILES_VARIABLE
+from aurora_lab.common.home import Home, default_home
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
-from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 from aurora_lab.testing.mysql_by_address import replace_hosts_with_addresses
 from aurora_lab.testing.name_resolution import resolvable_endpoints

@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.client import call_lab_api
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints.names import normalize_host
 
 PortRedirects = Mapping[str, Sequence[int]]

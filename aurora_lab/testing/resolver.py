@@ -10,8 +10,8 @@ import socket
 from contextlib import suppress
 from typing import Any
 
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client.client import RegionError, endpoint_ip_addresses
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.endpoints.addresses import LOOPBACK
 from aurora_lab.emulator.endpoints.names import DSQL_DOMAIN, RDS_DOMAIN, normalize_host
 from aurora_lab.testing.port_redirects import fetch_port_redirects

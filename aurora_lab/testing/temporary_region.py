@@ -19,9 +19,7 @@ from typing import IO, Any
 import psutil
 from filelock import FileLock
 
-from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.cleanup import clean_up_orphans
-from aurora_lab.emulator.controlplane.home import (
+from aurora_lab.common.home import (
     DEFAULT_REGION,
     DUMMY_KEY,
     DUMMY_SECRET,
@@ -29,6 +27,8 @@ from aurora_lab.emulator.controlplane.home import (
     Home,
     RegionInfo,
 )
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.controlplane.orphans import kill_orphans
 from aurora_lab.emulator.endpoints.certificates import create_shared_ca
 from aurora_lab.emulator.runtime import ownership

@@ -14,7 +14,7 @@ import psycopg
 from psycopg import pq
 from psycopg.pq.abc import PGconn
 
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout
 
 HEARTBEAT_SQL = b"SELECT lab_drill_beat()"
 PROBE_INTERVAL_SECONDS = 0.05

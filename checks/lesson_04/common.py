@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
-from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..common import (

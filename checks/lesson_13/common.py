@@ -14,7 +14,10 @@ from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    SERVERLESS_CLASS,
+    vcpus_and_memory,
+)
 from aurora_lab.models.billing import bill
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.plan import read_plan

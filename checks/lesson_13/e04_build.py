@@ -2,7 +2,7 @@ from collections import Counter
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
-from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import SERVERLESS_CLASS
 from aurora_lab.models.usage import ClusterUsage
 
 from ..common import format_names, require_cluster

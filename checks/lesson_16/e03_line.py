@@ -1,10 +1,10 @@
 import time
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.pizzeria_schema import TILLS
 from aurora_lab.course.scenarios.pizzeria_workloads import PAID_LATE_MESSAGE
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 from .common import (
     POLL_SECONDS,

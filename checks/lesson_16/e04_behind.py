@@ -1,6 +1,6 @@
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 from .common import (
     POLL_SECONDS,

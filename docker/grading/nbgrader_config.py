@@ -9,8 +9,8 @@ from contextlib import ExitStack
 
 from nbgrader.preprocessors import Execute
 
-from aurora_lab.course.verdicts import CHECK_CRASHED_PREFIX
-from aurora_lab.emulator.runtime.environment import use_environment
+from aurora_lab.common.environment import use_environment
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED_PREFIX
 from aurora_lab.grader.forked import sharing
 from aurora_lab.grader.fresh_region import fresh_region
 

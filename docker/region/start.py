@@ -22,13 +22,13 @@ import click
 import psycopg
 from psycopg import sql
 
+from aurora_lab.common.home import DEFAULT_REGION, DUMMY_KEY, DUMMY_SECRET, Home
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, DUMMY_KEY, DUMMY_SECRET, Home
-from aurora_lab.emulator.controlplane.resources.documents import REGION
+from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.endpoints import names
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, Login, ProgramCluster, create_parameter_group
 
 API_PORT, WRITER_PORT, READER_PORT = 4566, 5432, 5433

@@ -15,7 +15,7 @@ from jupyterhub.services.auth import HubOAuthCallbackHandler, HubOAuthenticated
 from tornado.ioloop import IOLoop
 from tornado.web import Application, HTTPError, RequestHandler, authenticated
 
-from aurora_lab.course.classroom import (
+from aurora_lab.course.overview.classroom import (
     NoClassError,
     learner_homes,
     projector_view_json,

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import psutil
 
-from aurora_lab.course.classroom import stop_regions
+from aurora_lab.course.overview.classroom import stop_regions
 
 c = get_config()  # noqa: F821 - defined by JupyterHub
 

@@ -11,7 +11,7 @@ import click.testing
 import pytest
 
 from aurora_lab.cli.main import main
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from support.fakes.lab_api import RunCli, StubLabApi, serve_stub_lab_api
 
 

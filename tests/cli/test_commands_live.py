@@ -14,10 +14,10 @@ from pathlib import Path
 import psutil
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.client.environment import program_folders
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.processes import is_alive
 from support import ROOT, marks
 from support.commands import run_command

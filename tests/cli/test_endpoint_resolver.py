@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.testing.resolver import EndpointResolver, install_resolver
 from support import marks
 from support.fakes.lab_api import DOMAIN, StubLabApi

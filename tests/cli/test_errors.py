@@ -12,7 +12,7 @@ import pytest
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import explain_os_error
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.common.home import Home, RegionInfo
 from support import marks
 from support.fakes.lab_api import RunCli
 from support.temp_folders import fill_disk, mount_small_disk

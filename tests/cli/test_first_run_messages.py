@@ -9,8 +9,8 @@ import pytest
 
 from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.region.doctor import check_ports
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.grader.sandbox.process import ProcessSandbox
 from support import marks
 from support.fakes.lab_api import RunCli, StubLabApi

@@ -19,7 +19,7 @@ from aurora_lab import cli
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import connect
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support import marks

@@ -14,8 +14,8 @@ from pathlib import Path
 import psutil
 import pytest
 
+from aurora_lab.common.home import SHARED_MEMORY_DIR, Home
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import SHARED_MEMORY_DIR, Home
 from aurora_lab.emulator.runtime.processes import is_alive, process_tree
 from support import ROOT, marks
 from support.temp_folders import temporary_server_folder

@@ -10,7 +10,7 @@ import pytest
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.cli.learning.workspace import Workspace
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import read_source
+from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import read_catalog
 from support import ROOT
 

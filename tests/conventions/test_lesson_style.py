@@ -14,7 +14,7 @@ from aurora_lab.cli.authoring.outline import (
     read_steps,
 )
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import OPTIONAL_HEADING, REAL_AWS
+from aurora_lab.course.formats.lesson_source import OPTIONAL_HEADING, REAL_AWS
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.old_names import RENAMED_METHODS
 from support.course.lesson_sources import load_source

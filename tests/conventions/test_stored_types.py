@@ -13,8 +13,8 @@ from support import ROOT, marks
 from support.scripts.generate_shapes import STUB_FILE, generate_stub
 
 CODE_WITH_TYPOS = """
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE
 from aurora_lab.emulator.controlplane.store import Store
 
 
@@ -45,7 +45,7 @@ def test_generated_shapes_stub_is_up_to_date() -> None:
     )
 
 
-@marks.slow("aurora_lab/emulator/controlplane/resources/")
+@marks.slow("aurora_lab/emulator/controlplane/schema/")
 def test_mypy_reports_each_misspelled_document_field(tmp_path: Path) -> None:
     file = tmp_path / "slips.py"
     file.write_text(CODE_WITH_TYPOS, encoding="utf-8")

@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import pytest
 
-from aurora_lab.course.lesson_source import read_source
+from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import read_catalog
 from support import ROOT
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course import verdicts as verdict_module
+from aurora_lab.course.checking import verdicts as verdict_module
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, run_check
 from aurora_lab.course.exercises import (
     Exercise,
     Mistake,
@@ -19,7 +20,6 @@ from aurora_lab.course.exercises import (
 )
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.region_view import RegionGoneError, SqlError
-from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, run_check
 from support.fakes.clock import FakeClock
 
 CHECKS = """

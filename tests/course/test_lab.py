@@ -15,15 +15,15 @@ from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Card, Status
-from aurora_lab.course.checker import CheckerUnavailableError, grading_info_path
+from aurora_lab.common.home import Home, RegionInfo
+from aurora_lab.course.checking.checker import CheckerUnavailableError, grading_info_path
+from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError, Lab
-from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, find_places
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 
 EXERCISE_INFO = {
     "id": "99.1",
@@ -355,7 +355,7 @@ def test_fault_card_is_displayed_once_at_any_position_in_cell(tmp_path: Path) ->
 from pathlib import Path
 from IPython.core.interactiveshell import InteractiveShell
 from aurora_lab.course.lab import Lab
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 lab = Lab(Home(Path({str(tmp_path)!r})), dict, None)
 InteractiveShell.instance(user_ns={{"lab": lab}}).run_cell({cell!r} + "\\nlab.mend()")
 InteractiveShell.instance().run_cell({cell!r})

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from aurora_lab.course.home_page import render_home_page
+from aurora_lab.common.home import Home
 from aurora_lab.course.learning_paths import LEARNING_PATHS
+from aurora_lab.course.overview.home_page import render_home_page
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.progress import ProgressLog, next_exercise
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.course.records.progress import ProgressLog, next_exercise
 
 LESSONS = read_catalog(find_places().lessons)
 HALF_DAY = LEARNING_PATHS["half-day"]

@@ -16,7 +16,7 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course import notebooks
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.grader import grade
 from aurora_lab.grader.batch import default_job_count, grade_notebooks

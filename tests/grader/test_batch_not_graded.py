@@ -14,9 +14,9 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course import notebooks
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
-from aurora_lab.course.verdicts import CHECK_CRASHED
 from aurora_lab.grader import batch
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.course.verdicts import TOO_SLOW
+from aurora_lab.course.checking.verdicts import TOO_SLOW
 from aurora_lab.grader import batch, grade
 from aurora_lab.grader.batch import RETRY_TIMEOUT_FACTOR, TOO_BUSY_MESSAGE, grade_notebooks
 from aurora_lab.grader.forked import SharedResources
@@ -107,7 +107,7 @@ def test_report_of_slow_lesson_extends_the_timeout(
     process = Mock(**{"wait.side_effect": [None, None, 0]})
     monkeypatch.setattr(grade, "_start_pytest", lambda *_: process)
     ticks = itertools.count(step=100)
-    monkeypatch.setattr("aurora_lab.emulator.runtime.timeouts.monotonic", lambda: next(ticks))
+    monkeypatch.setattr("aurora_lab.common.timeouts.monotonic", lambda: next(ticks))
     (tmp_path / grade.REPORT_FILE).write_text(report)
     with suppress(grade.PytestTimeoutError):
         grade.run_pytest([], tmp_path, 1.0, None)

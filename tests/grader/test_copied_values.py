@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.answer_transcript import format_outputs
 from aurora_lab.course.exercises import Copied, Mistake
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answer_transcript import format_outputs
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.copied_values import CopiedValueTranslator

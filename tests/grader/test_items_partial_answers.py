@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course import notebooks
+from aurora_lab.course.checkpoints.solution_fallback import build_namespace_restore_cell, load_solution_blocks
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import COURSE_ENV_VAR, find_places
-from aurora_lab.course.solution_fallback import build_namespace_restore_cell, load_solution_blocks
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT

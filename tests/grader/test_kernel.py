@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.runtime import timeouts
+from aurora_lab.common import timeouts
 from aurora_lab.grader import kernel as kernel_module
 from aurora_lab.grader.kernel import GradingKernel
 

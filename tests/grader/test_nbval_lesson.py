@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course import notebooks
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.course.shift.submission import build_submission_notebook
 from support.commands import run_command

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.cell_matching import detect_lesson, read_shift_seed
 from aurora_lab.course.shift.incidents import CAUSES
 from aurora_lab.course.shift.planning import plan_shift
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, Diagnosis, Outcome

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course import notebooks
+from aurora_lab.common import timeouts
+from aurora_lab.course.checking.verdicts import Verdict
 from aurora_lab.course.exercises import Exercise, Mistake, Passed, Pending
-from aurora_lab.course.lesson_source import strip_solution_markers
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
-from aurora_lab.course.verdicts import Verdict
-from aurora_lab.emulator.runtime import timeouts
 from aurora_lab.grader import waiter as waiter_module
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.editions import archive_edition, list_editions, read_solution, select_edition
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.editions import archive_edition, list_editions, read_solution, select_edition
 from aurora_lab.course.places import CoursePaths, find_places
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
 from support.course.lesson_sources import skip_without_mysql

@@ -28,7 +28,7 @@ aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgr
   --master-username "$PGUSER" --master-user-password "$PGPASSWORD" --database-name library > /dev/null
 aws rds wait db-cluster-available --db-cluster-identifier library"""
 
-CARD_WITH_PRICES = """from aurora_lab.course.cards import Card, Status
+CARD_WITH_PRICES = """from aurora_lab.course.display.cards import Card, Status
 Card(Status.FAIL, "Prices", (("Seen", "It is $0.225 instead of $0.10 a GB."),))"""
 
 CELL_MARKER = '  # lab.predict("05.1"'
@@ -81,7 +81,7 @@ def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
     prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
     run_cell(lesson_page, prediction, CARD_WITH_PRICES)
     expect_output(
-        find_code_cell(lesson_page, "from aurora_lab.course.cards"), "It is $0.225 instead of $0.10 a GB."
+        find_code_cell(lesson_page, "from aurora_lab.course.display.cards"), "It is $0.225 instead of $0.10 a GB."
     )
 
 

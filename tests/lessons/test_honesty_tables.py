@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.lesson_source import HELD_BY
+from aurora_lab.course.formats.lesson_source import HELD_BY
 from aurora_lab.course.places import find_places
 
 PLACES = find_places()

@@ -7,7 +7,7 @@ import re
 import pytest
 from playwright.sync_api import Locator, expect
 
-from aurora_lab.course.lesson_source import LEARNER_ROLES, read_source, strip_solution_markers
+from aurora_lab.course.formats.lesson_source import LEARNER_ROLES, read_source, strip_solution_markers
 from aurora_lab.course.places import find_places
 from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve_lesson
 

@@ -11,7 +11,7 @@ import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.verdicts import run_check
+from aurora_lab.course.checking.verdicts import run_check
 
 LESSON = load_lesson(find_places().checks_path("06"))
 START = datetime(2026, 12, 1, 12, tzinfo=UTC)

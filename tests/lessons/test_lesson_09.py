@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.verdicts import Verdict, run_check
+from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.models.plan import read_plan
 from support.course.lesson_sources import load_source
 

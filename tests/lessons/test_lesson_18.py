@@ -11,12 +11,12 @@ import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.cli.authoring.build import build_solved_notebook, execute_notebook, find_failed_checks
-from aurora_lab.course import notebooks
-from aurora_lab.course.answers import read_stored_output
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answers import read_stored_output
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.mysql_helpers import MYSQL_OPTIONAL_MESSAGE, MYSQL_REQUIRED_MESSAGE
-from aurora_lab.course.standalone_exercise import build_standalone_exercise
+from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import BIN_VARIABLE
 from aurora_lab.grader import submission_environment

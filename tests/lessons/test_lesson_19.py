@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.answer_insertion import BASH_MAGIC, BOTO3, CLI, insert_calls
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answer_insertion import BASH_MAGIC, BOTO3, CLI, insert_calls
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.verdicts import run_check
+from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
 from support import marks
 from support.console_client import CONFIRMED, ConsoleClient, Page, open_app, text_of

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course import notebooks
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.verdicts import Verdict, run_check
+from aurora_lab.course.checking.verdicts import Verdict, run_check
 from support.plugins.terraform_lessons import terraform_lessons
 
 PLACES = find_places()

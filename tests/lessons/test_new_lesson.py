@@ -11,12 +11,12 @@ from pathlib import Path
 import pexpect  # type: ignore[import-untyped]
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.classroom import read_class_status
-from aurora_lab.course.kernel_runner import KernelRunner
-from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.overview.classroom import read_class_status
+from aurora_lab.course.kernel.kernel_runner import KernelRunner
+from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, first_unfinished_lesson, read_catalog
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
 from aurora_lab.grader.items import BY_CHECKPOINT, NO_ANSWER

@@ -17,7 +17,7 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.verdicts import CHECK_CRASHED
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED
 from aurora_lab.grader import grade as grading
 from support import TESTS_FOLDER
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, skip_without_programs

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from aurora_lab.course.facts import load_facts
-from aurora_lab.emulator.controlplane.metadata.instance_classes import vcpus_and_memory
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import vcpus_and_memory
 from aurora_lab.models.price_book import PriceBookError, item_unit, parse_price_book, price_book
 from aurora_lab.models.usage import DPUS_PER_BYTE_READ, DPUS_PER_BYTE_WRITTEN
 

@@ -22,10 +22,10 @@ from aurora_lab.cli.authoring.build import (
     read_repository_url,
     reuse_outputs,
 )
-from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.ipython_setup import enable_system_assign
-from aurora_lab.course.lesson_source import read_source
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import read_source
+from aurora_lab.course.kernel.ipython_setup import enable_system_assign
 from aurora_lab.course.places import find_places
 from aurora_lab.course.views.cluster_map import ClusterMap
 from aurora_lab.course.views.live_map import LiveMap

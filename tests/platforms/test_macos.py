@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.client import stop_region
-from aurora_lab.emulator.controlplane.home import Home
 from support import ROOT, SCRIPTS_FOLDER
 from support.commands import run_command
 from support.plugins.terraform_lessons import terraform_lessons

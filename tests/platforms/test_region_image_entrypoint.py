@@ -16,9 +16,9 @@ import psutil
 import psycopg
 import pytest
 
+from aurora_lab.common.home import Home
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.ports import find_free_port
 from aurora_lab.testing.cluster import ProgramCluster
 from support import ROOT
 from support.live.region import make_short_temp_folder, template_folder

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.terraform import Terraform, ensure_terraform
+from aurora_lab.course.iac.terraform import Terraform, ensure_terraform
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.commands import run_command

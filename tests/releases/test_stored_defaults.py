@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.parameters import aurora
 from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
 from aurora_lab.emulator.controlplane.strict_mode import STRICT_SQL_MODE

@@ -10,8 +10,8 @@ import botocore.configloader
 import psycopg
 import pytest
 
+from aurora_lab.common.home import DUMMY_KEY
 from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, configure_shell_clients
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY
 from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.commands import run_command

@@ -12,7 +12,7 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.course.progress import FORGOTTEN, PASSED, REMEMBERED, ProgressLog
+from aurora_lab.course.records.progress import FORGOTTEN, PASSED, REMEMBERED, ProgressLog
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from support.live.mysql_cluster import require_mysql_runtime
 from support.live.region import LocalRegion, eventually, unique_name

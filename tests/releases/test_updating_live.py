@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.kernel_connection import OUTDATED_REGION_WARNING, connect_to_region
+from aurora_lab.course.kernel.kernel_connection import OUTDATED_REGION_WARNING, connect_to_region
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import ReleaseAge
 from aurora_lab.emulator.controlplane import release

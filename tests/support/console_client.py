@@ -8,9 +8,9 @@ from bs4 import BeautifulSoup, Tag
 from flask import Flask
 from werkzeug.datastructures import MultiDict
 
+from aurora_lab.common.home import DEFAULT_REGION, RegionInfo
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
-from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, RegionInfo
 
 PASSWORD = "console-password-1"
 LOGIN = {"Master password": PASSWORD, "Confirm master password": PASSWORD}

@@ -34,7 +34,7 @@ experiments = _ci_unless_changed(
     "the lessons' experiments",
     "aurora_lab/course/scenarios/",
     "aurora_lab/course/lab.py",
-    "aurora_lab/course/waiting.py",
+    "aurora_lab/course/scenarios/waiting.py",
 )
 grading = _ci_unless_changed("grading", "aurora_lab/grader/", "aurora_lab/cli/learning/points")
 mysql = _ci_unless_changed(

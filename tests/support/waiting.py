@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout
 
 T = TypeVar("T")
 

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.testing import mysql_client
 from aurora_lab.testing.name_resolution import (

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.endpoints import addresses, names
 from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Record, Resolver, Zone

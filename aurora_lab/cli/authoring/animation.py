@@ -13,15 +13,15 @@ from functools import partial
 from itertools import pairwise
 from typing import Any
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Status
+from aurora_lab.common.home import Home
+from aurora_lab.common.timeouts import StallTimeout, wait_or_raise
+from aurora_lab.course.display.cards import Status
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import CoursePaths
 from aurora_lab.course.views import drawing, svg_map
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise
 from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, POSTGRESQL_ENGINE_PARAMS
 from aurora_lab.testing.temporary_region import aws_client, temporary_region
 

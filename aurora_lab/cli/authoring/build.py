@@ -22,7 +22,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course import light_schema  # noqa: F401 - must precede any import of jsonschema
+from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
 
 # isort: split
 
@@ -32,13 +32,11 @@ from nbclient.exceptions import CellExecutionError
 from nbval.kernel import CURRENT_ENV_KERNEL_NAME, NbvalKernelspecManager  # type: ignore[import-untyped]
 
 from aurora_lab.cli.authoring.lint import lint_lesson
-from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Status, build_unchecked_card
-from aurora_lab.course.checkpoint import run_lesson_setup
+from aurora_lab.course.checkpoints.checkpoint import run_lesson_setup
+from aurora_lab.course.display.cards import Status, build_unchecked_card
 from aurora_lab.course.exercises import Lesson, load_lesson
-from aurora_lab.course.kernel_connection import print_to_stderr
-from aurora_lab.course.kernel_runner import KernelRunner
-from aurora_lab.course.lesson_source import (
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import (
     GIVEN,
     INSTRUCTOR,
     LEARNER_ROLES,
@@ -50,6 +48,8 @@ from aurora_lab.course.lesson_source import (
     read_source,
     strip_solution,
 )
+from aurora_lab.course.kernel.kernel_connection import print_to_stderr
+from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.places import CourseError, CoursePaths
 from aurora_lab.course.views.stored_map import strip_widgets
 from aurora_lab.grader.fresh_region import fresh_region

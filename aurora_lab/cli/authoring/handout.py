@@ -14,7 +14,7 @@ from functools import cache
 from itertools import accumulate
 from pathlib import Path
 
-from aurora_lab.course.own_words import WORD_TABLE_FILE, lessons_with_variants, write_lesson_variant
+from aurora_lab.course.formats.own_words import WORD_TABLE_FILE, lessons_with_variants, write_lesson_variant
 from aurora_lab.course.places import CourseError, CoursePaths
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.variants import ClassVariants

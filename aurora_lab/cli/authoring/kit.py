@@ -20,7 +20,7 @@ from aurora_lab.cli.authoring.outline import (
     read_steps,
 )
 from aurora_lab.course.exercises import Lesson, load_lesson
-from aurora_lab.course.lesson_source import LessonSource, read_source
+from aurora_lab.course.formats.lesson_source import LessonSource, read_source
 from aurora_lab.course.places import CoursePaths
 
 CITATION = re.compile(r"\s?\[\d+\.\d+\]")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from aurora_lab.course.exercises import Exercise, Lesson
 from aurora_lab.course.facts import load_facts
-from aurora_lab.course.lesson_source import (
+from aurora_lab.course.formats.lesson_source import (
     GIVEN,
     INSTRUCTOR,
     LEARNER_ROLES,

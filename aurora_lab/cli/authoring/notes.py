@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from aurora_lab.cli.authoring.outline import MINUTES_TABLE, Step, read_steps
 from aurora_lab.course.exercises import Lesson
-from aurora_lab.course.lesson_source import INSTRUCTOR, LessonSource
+from aurora_lab.course.formats.lesson_source import INSTRUCTOR, LessonSource
 
 
 def format_instructor_notes(source: LessonSource, lesson: Lesson) -> str:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_lab.course.exercises import Exercise, Lesson
-from aurora_lab.course.lesson_source import (
+from aurora_lab.course.formats.lesson_source import (
     GIVEN,
     INSTRUCTOR,
     OPTIONAL_HEADING,
@@ -17,7 +17,7 @@ from aurora_lab.course.lesson_source import (
     SOLUTION_END,
     LessonSource,
 )
-from aurora_lab.course.review import parse_prediction
+from aurora_lab.course.overview.review import parse_prediction
 
 SUMMARY_HEADING, COMMANDS_HEADING = "Summary", "Commands to use at work"
 MINUTES_TABLE = re.compile(r"^\| exercise \|(.+)\|\n.*\n\| minutes \|(.+)\|$", re.MULTILINE)

@@ -19,7 +19,7 @@ from aurora_lab.cli.bench.failover import (
     trigger_failover,
 )
 from aurora_lab.cli.bench.region import PASSWORD, USER
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise, wait_until
+from aurora_lab.common.timeouts import wait_or_raise, wait_until
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.temporary_region import psycopg_options
 from aurora_lab.testing.write_probe import ProbeSession, WriteProbe, longest_gap

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_lab.cli.bench.region import ROUNDS, time_call
 from aurora_lab.cli.bench.report import MEBIBYTE, ResultRow
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser, supports_reflinks
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:

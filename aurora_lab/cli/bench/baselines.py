@@ -13,12 +13,12 @@ from statistics import median
 import psycopg
 
 from aurora_lab.cli.bench.region import time_call
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
+from aurora_lab.common.ports import find_free_port
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec
-from aurora_lab.emulator.runtime.ports import find_free_port
 from aurora_lab.emulator.runtime.select import select_runtime
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 
 ROUNDS = 3
 TIMEOUT_SECONDS = 60.0

@@ -16,8 +16,8 @@ import psycopg
 
 from aurora_lab.cli.bench.region import PASSWORD, USER, BenchRegion
 from aurora_lab.cli.bench.report import ResultRow
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.testing.cluster import ProgramCluster, create_cluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill.findings import Limits

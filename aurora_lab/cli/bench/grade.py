@@ -32,7 +32,7 @@ import psutil
 from rich.console import Console
 from rich.table import Table
 
-from aurora_lab.course import notebooks
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.batch import default_job_count, grade_notebooks

@@ -25,7 +25,7 @@ from aurora_lab.cli.bench.pgbench import (
 )
 from aurora_lab.cli.bench.region import PASSWORD, TIMEOUT_SECONDS, USER, wait_until_connectable
 from aurora_lab.cli.bench.report import ResultRow
-from aurora_lab.emulator.runtime.ports import find_free_port
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client
 

@@ -15,11 +15,11 @@ import psutil
 import psycopg
 from jupyter_client.manager import KernelManager
 
+from aurora_lab.common.environment import jupyter_environment
+from aurora_lab.common.home import Home
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import background_tools, processes, resource_usage
-from aurora_lab.emulator.runtime.environment import jupyter_environment
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, Login, ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client, require_region_info
 

@@ -14,9 +14,9 @@ import psutil
 from aurora_lab.cli.bench.failover import trigger_failover
 from aurora_lab.cli.bench.region import ROUNDS
 from aurora_lab.cli.bench.report import MEBIBYTE, ResultRow
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.runtime.processes import parse_setting, process_tree, read_command_line
 from aurora_lab.emulator.runtime.resource_usage import cpu_seconds
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.temporary_region import require_region_info
 
 if TYPE_CHECKING:

@@ -12,10 +12,10 @@ from aurora_lab.cli.bench.failover import measure_downtime
 from aurora_lab.cli.bench.pgbench import build_tls_login, router_and_server_addresses, run_pgbench
 from aurora_lab.cli.bench.region import time_call
 from aurora_lab.cli.bench.report import ResultRow
+from aurora_lab.common.ports import find_free_port
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.runtime.base import ServerSpec
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
-from aurora_lab.emulator.runtime.ports import find_free_port
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 from aurora_lab.testing.cluster import ProgramCluster
 

@@ -24,13 +24,13 @@ from aurora_lab.cli.bench.pgbench import (
     router_and_server_addresses,
     run_pgbench,
 )
+from aurora_lab.common.ports import find_free_port
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.dataplane.connections import connect
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, QUORUM_COMMIT_STANDBYS
 from aurora_lab.emulator.runtime.base import BackgroundTool, BackgroundToolSpec, ServerSpec
-from aurora_lab.emulator.runtime.ports import find_free_port
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:

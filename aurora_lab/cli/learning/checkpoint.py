@@ -16,12 +16,12 @@ from aurora_lab.cli import context
 from aurora_lab.cli.learning.open import prepare_workspace
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
-from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import find_places
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.progress import ProgressLog
 
 if TYPE_CHECKING:
-    from aurora_lab.course.notebooks import Notebook
+    from aurora_lab.course.formats.notebooks import Notebook
 
 
 @click.command("checkpoint")
@@ -40,10 +40,11 @@ def checkpoint_command(
 
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
-    from aurora_lab.course import checkpoint, notebooks  # noqa: PLC0415 - boto3 is slow to import
-    from aurora_lab.course.editions import select_edition_of_file  # noqa: PLC0415
+    from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - boto3 is slow to import
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
-    from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
+    from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - boto3 is slow to import
+    from aurora_lab.course.formats.editions import select_edition_of_file  # noqa: PLC0415
+    from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
 
     paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
@@ -100,7 +101,8 @@ def _fill_in_answers(
 
     An unreadable notebook is first replaced with the original.
     """
-    from aurora_lab.course import checkpoint, notebooks  # noqa: PLC0415 - slow import
+    from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - slow import
+    from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - slow import
 
     path, now = workspace.folder / lesson.name, datetime.now().astimezone()
     try:

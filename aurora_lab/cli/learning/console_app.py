@@ -8,10 +8,10 @@ from urllib.parse import quote
 import flask
 from flask.typing import ResponseReturnValue
 
+from aurora_lab.common.home import Home
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
 from aurora_lab.course.views.console_map import MAP_NAV_ENTRY, add_map_page
-from aurora_lab.emulator.controlplane.home import Home
 
 SCRIPT = Path(__file__).with_name("console_host.js")
 SCRIPT_PATH = f"host/{SCRIPT.name}"

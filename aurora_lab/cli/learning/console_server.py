@@ -19,9 +19,15 @@ from jupyter_server.utils import url_path_join
 from tornado import web
 from tornado.wsgi import WSGIContainer
 
-from aurora_lab.course.answer_insertion import BOTO3, CLI, LANGUAGE_NAMES, InsertionError, insert_calls
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.formats.answer_insertion import (
+    BOTO3,
+    CLI,
+    LANGUAGE_NAMES,
+    InsertionError,
+    insert_calls,
+)
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home, default_home
 
 CONSOLE_PATH = "aurora-lab/console"
 MAX_THREADS = 16
@@ -119,7 +125,7 @@ class ConsoleCallsHandler(APIHandler):
 
 
 def _insert_and_record(request: dict[str, str]) -> dict[str, str]:
-    from aurora_lab.course.console_calls import record_calls  # noqa: PLC0415 - slow to import
+    from aurora_lab.course.kernel.console_calls import record_calls  # noqa: PLC0415 - slow to import
 
     try:
         insertion = insert_calls(request["source"], request["title"], request, request["language"])

@@ -11,13 +11,13 @@ from jupyter_server.base.handlers import APIHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 
-from aurora_lab.course.cards import Card, Status
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import find_places
-from aurora_lab.course.progress import ProgressLog
-from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.course.records.progress import ProgressLog
 
 
 def render_references() -> dict[str, Any]:
@@ -52,7 +52,7 @@ class LearningPathHandler(APIHandler):
     @web.authenticated
     @authorized
     def post(self) -> None:
-        from aurora_lab.course.home_page import refresh_home_page  # noqa: PLC0415 - slow import
+        from aurora_lab.course.overview.home_page import refresh_home_page  # noqa: PLC0415 - slow import
 
         body: Any = self.get_json_body()
         path_id = body.get("id") if isinstance(body, dict) else None

@@ -170,7 +170,7 @@ class JupyterSession:
 
 def import_lab_app() -> Any:
     """Import and return JupyterLab's application class. This takes a second or two."""
-    from aurora_lab.course import light_schema  # noqa: F401, PLC0415 - saves 2 s, half of the startup time
+    from aurora_lab.course.formats import light_schema  # noqa: F401, PLC0415 - saves 2 s, half of the startup time
 
     # isort: split
     from jupyterlab.labapp import LabApp  # noqa: PLC0415

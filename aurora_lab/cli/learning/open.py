@@ -17,6 +17,9 @@ from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.reverse_proxy import detect_reverse_proxy
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.common.disk import DISK_FULL_ERRNOS
+from aurora_lab.common.environment import Audience, jupyter_environment, replace_environment
+from aurora_lab.common.home import Home
 from aurora_lab.course.glossary import read_glossary
 from aurora_lab.course.places import (
     GLOSSARY_PAGE,
@@ -26,10 +29,7 @@ from aurora_lab.course.places import (
     first_unfinished_lesson,
     read_catalog,
 )
-from aurora_lab.course.progress import ProgressLog
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
-from aurora_lab.emulator.runtime.environment import Audience, jupyter_environment, replace_environment
+from aurora_lab.course.records.progress import ProgressLog
 
 EXERCISE_PATTERN = r"\d\d?\.\d+"
 EXIT_MESSAGE = "JupyterLab has stopped. The region keeps running; stop it with `aurora-lab stop`."
@@ -139,7 +139,7 @@ def _print_address(address: str, open_browser: bool) -> None:
 def update_home_page(home: Home, paths: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
     """Write the learner's home page. Return a message about the review questions that are due."""
     # Imported late, because it needs modules that JupyterLab has loaded by now.
-    from aurora_lab.course import home_page  # noqa: PLC0415
+    from aurora_lab.course.overview import home_page  # noqa: PLC0415
 
     with suppress(OSError):  # an unwritable folder is reported elsewhere, and the lesson still opens
         due_message = home_page.write_home_page(home, paths, folder)

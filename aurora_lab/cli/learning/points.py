@@ -15,22 +15,22 @@ from aurora_lab.cli.learning.watch import print_card
 from aurora_lab.cli.learning.workspace import find_lesson, list_lessons, resolve_workspace
 from aurora_lab.cli.options import home_option, workspace_option
 from aurora_lab.cli.sanitize import escape_controls
-from aurora_lab.course import notebooks
-from aurora_lab.course.answers import changed_given_cells, merge_answers, read_stored_output
-from aurora_lab.course.cards import Card, Status
-from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
-from aurora_lab.course.editions import select_edition
+from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.exercises import Exercise, load_lesson
-from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.own_words import (
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answers import changed_given_cells, merge_answers, read_stored_output
+from aurora_lab.course.formats.cell_matching import detect_lesson, read_shift_seed
+from aurora_lab.course.formats.editions import select_edition
+from aurora_lab.course.formats.notebooks import Notebook, NotebookError
+from aurora_lab.course.formats.own_words import (
     VARIANT_METADATA_KEY,
     build_word_substitution,
     parse_submission_key,
     submission_file_name,
 )
+from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.places import CoursePaths, find_places
-from aurora_lab.course.plaintext import read_lesson_file
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.batch import grade_notebooks

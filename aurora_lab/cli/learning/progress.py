@@ -10,10 +10,10 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
+from aurora_lab.common.home import Home
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.progress import ProgressLog, progress_card
+from aurora_lab.course.records.progress import ProgressLog, progress_card
 from aurora_lab.course.shift.record import income_sparkline, load_recent_shift
-from aurora_lab.emulator.controlplane.home import Home
 
 
 @click.command("progress")

@@ -13,11 +13,11 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, workspace_option
-from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.common.home import Home
 from aurora_lab.course.places import find_places
-from aurora_lab.course.progress import PROGRESS, ProgressLog
+from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.progress import PROGRESS, ProgressLog
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 
 
@@ -41,7 +41,7 @@ def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None
 
 def reset_lesson(lesson: LessonFile, workspace: Workspace) -> None:
     """Reset a lesson's notebook and its recorded progress, and back up both. Raise OSError on failure."""
-    from aurora_lab.course import home_page  # noqa: PLC0415 - slow, and a region reset doesn't need it
+    from aurora_lab.course.overview import home_page  # noqa: PLC0415 - slow, and a region reset doesn't need it
 
     now = datetime.now().astimezone()
     backup = workspace.reset_lesson(lesson, now)

@@ -6,9 +6,9 @@ import click
 
 from aurora_lab.cli import context
 from aurora_lab.cli.options import home_option
-from aurora_lab.course.cards import TEXT_WIDTH, Card
+from aurora_lab.course.display.cards import TEXT_WIDTH, Card
+from aurora_lab.course.overview.review_prompt import ask_due_questions
 from aurora_lab.course.places import find_places
-from aurora_lab.course.review_prompt import ask_due_questions
 
 
 @click.command("review")

@@ -20,8 +20,10 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message, with_user_invocation
 from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
-from aurora_lab.course import home_page, notebooks
-from aurora_lab.course.own_words import VARIANT_METADATA_KEY, derive_shift_seed, read_course_key
+from aurora_lab.common.home import Home
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.own_words import VARIANT_METADATA_KEY, derive_shift_seed, read_course_key
+from aurora_lab.course.overview import home_page
 from aurora_lab.course.places import find_places
 from aurora_lab.course.shift.incidents import CAUSES
 from aurora_lab.course.shift.planning import PlannedIncident, plan_replay, plan_shift
@@ -37,7 +39,6 @@ from aurora_lab.course.shift.report import render_shift_report
 from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS, Shop, recreate_cluster
 from aurora_lab.course.shift.submission import INCIDENT_COUNT, build_submission_notebook, format_login_kwargs
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.cluster import ProgramCluster
 
 MIN_MINUTES, DEFAULT_MINUTES = 3, 45

@@ -14,12 +14,13 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.jupyter import JupyterSession
-from aurora_lab.course import checkpoint, notebooks
+from aurora_lab.common.timeouts import StallTimeout, load_factor
+from aurora_lab.course.checkpoints import checkpoint
+from aurora_lab.course.checkpoints.standalone_exercise import StandaloneExercise, build_standalone_exercise
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.kernel_runner import KernelRunner
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.places import CoursePaths
-from aurora_lab.course.standalone_exercise import StandaloneExercise, build_standalone_exercise
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor
 
 CELL_TIMEOUT_SECONDS = 120.0
 KERNEL_READY_SECONDS = 60.0

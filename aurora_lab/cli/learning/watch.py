@@ -16,11 +16,11 @@ from aurora_lab.cli.keys import EndOfInputError, key_reader
 from aurora_lab.cli.learning.open import choose_lesson, prepare_workspace
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
-from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.places import CoursePaths, find_places
 
 if TYPE_CHECKING:
-    from aurora_lab.course.watch_loop import WatchLoop
+    from aurora_lab.course.watch.watch_loop import WatchLoop
 
 POLL_SECONDS = 0.15
 """How often to check whether the file was saved."""
@@ -60,15 +60,15 @@ def watch_command(
 
 def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, text: bool) -> None:
     # These imports are slow, so they come after the region's start.
-    from aurora_lab.course import notebooks  # noqa: PLC0415
-    from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
-    from aurora_lab.course.editions import read_solution, select_edition_of_file  # noqa: PLC0415
-    from aurora_lab.course.file_watcher import LessonFileWatcher  # noqa: PLC0415
-    from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
-    from aurora_lab.course.lesson_record import LessonRecord  # noqa: PLC0415
-    from aurora_lab.course.plaintext import notebook_to_text  # noqa: PLC0415
-    from aurora_lab.course.progress import ProgressLog  # noqa: PLC0415
-    from aurora_lab.course.watch_loop import TerminalLab, WatchContext, WatchLoop  # noqa: PLC0415
+    from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
+    from aurora_lab.course.formats import notebooks  # noqa: PLC0415
+    from aurora_lab.course.formats.editions import read_solution, select_edition_of_file  # noqa: PLC0415
+    from aurora_lab.course.formats.plaintext import notebook_to_text  # noqa: PLC0415
+    from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
+    from aurora_lab.course.records.lesson_record import LessonRecord  # noqa: PLC0415
+    from aurora_lab.course.records.progress import ProgressLog  # noqa: PLC0415
+    from aurora_lab.course.watch.file_watcher import LessonFileWatcher  # noqa: PLC0415
+    from aurora_lab.course.watch.watch_loop import TerminalLab, WatchContext, WatchLoop  # noqa: PLC0415
 
     home = context.get_home()
     checker = CheckerClient(home)

@@ -15,14 +15,14 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import aws_region_option, home_option
-from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.common.environment import NO_DOTFILES_VARIABLE, isolated_environment
+from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.controlplane.dsql.auth_tokens import generate_admin_token
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import generate_auth_token
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE, isolated_environment
 from aurora_lab.testing import mysql_client
 
 CLUSTER_ENDPOINTS = ("writer", "reader")

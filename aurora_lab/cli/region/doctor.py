@@ -28,13 +28,13 @@ from aurora_lab.cli.invocation import with_user_invocation
 from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
-from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.common.environment import PROXY_VARIABLES, Audience, is_variable_dropped
+from aurora_lab.common.home import Home
+from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
-from aurora_lab.emulator.runtime.environment import PROXY_VARIABLES, Audience, is_variable_dropped
 
 MIN_AWS_CLI_V1 = (1, 46)
 COURSE_CHECKS = frozenset({"JupyterLab", "Browser"})

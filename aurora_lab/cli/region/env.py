@@ -15,7 +15,7 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.options import home_option
-from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.emulator.client.environment import EnvironmentChange, activation_change, deactivation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
 

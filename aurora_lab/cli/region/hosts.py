@@ -12,8 +12,8 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.endpoints import hosts_file
 
 RERUN_HINT = "Run it again after creating or deleting clusters or instances."

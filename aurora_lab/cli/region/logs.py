@@ -14,8 +14,8 @@ from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.cli.sanitize import escape_controls
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE
+from aurora_lab.common.home import Home
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
 from aurora_lab.emulator.controlplane.server_logs.files import (
     SCAN_CHUNK_BYTES,
     read_last_lines,

@@ -16,8 +16,8 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 
 if TYPE_CHECKING:
+    from aurora_lab.common.home import Home
     from aurora_lab.course.views.map_frames import FrameSequence
-    from aurora_lab.emulator.controlplane.home import Home
 
 
 POLL_SECONDS = 0.25

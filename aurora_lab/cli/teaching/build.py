@@ -25,7 +25,7 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
     LESSON is a number (default: all lessons). The solved notebook is executed in a temporary region.
     """
     from aurora_lab.cli.authoring.build import build_lesson_files  # noqa: PLC0415 - slow import
-    from aurora_lab.course.lesson_source import SourceError  # noqa: PLC0415 - slow import
+    from aurora_lab.course.formats.lesson_source import SourceError  # noqa: PLC0415 - slow import
 
     paths = find_places()
     if film:
@@ -53,7 +53,7 @@ def notes_command(lesson: str) -> None:
     """Print the instructor's notes of LESSON (a number) as Markdown: tasks, minutes, answers, known mistakes."""
     from aurora_lab.cli.authoring.notes import format_instructor_notes  # noqa: PLC0415
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415 - slow import
-    from aurora_lab.course.lesson_source import SourceError, read_source  # noqa: PLC0415
+    from aurora_lab.course.formats.lesson_source import SourceError, read_source  # noqa: PLC0415
 
     paths = find_places()
     (number,) = _resolve_lesson_numbers(paths, (lesson,))
@@ -70,7 +70,7 @@ def notes_command(lesson: str) -> None:
 def kit_command(folder: Path, lessons: tuple[str, ...]) -> None:
     """Write slides and printable notes for each LESSON (default: all) to FOLDER. They work offline, in a browser."""
     from aurora_lab.cli.authoring.kit import write_kit  # noqa: PLC0415 - slow import
-    from aurora_lab.course.lesson_source import SourceError  # noqa: PLC0415
+    from aurora_lab.course.formats.lesson_source import SourceError  # noqa: PLC0415
 
     paths = find_places()
     if folder.name.isdecimal() and not folder.exists():

@@ -15,7 +15,8 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.workspace import find_lesson
-from aurora_lab.course.classroom import (
+from aurora_lab.common.home import Home
+from aurora_lab.course.overview.classroom import (
     LearnerStatus,
     NoClassError,
     count_predictions,
@@ -23,10 +24,9 @@ from aurora_lab.course.classroom import (
     learner_homes,
     read_class_status,
 )
+from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
-from aurora_lab.course.review import read_prediction
 from aurora_lab.course.shift.record import income_sparkline
-from aurora_lab.emulator.controlplane.home import Home
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
@@ -205,6 +205,6 @@ def _checkpoint_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> 
         raise CommandError(
             "The checkpoint failed for: " + "; ".join(f"{name} ({error})" for name, error in failed.items())
         )
-    from aurora_lab.course.checkpoint import reload_instructions  # noqa: PLC0415 - boto3 is slow to import
+    from aurora_lab.course.checkpoints.checkpoint import reload_instructions  # noqa: PLC0415 - boto3 is slow to import
 
     click.echo(f"Tell the learners: {reload_instructions(goal if '.' in goal else '')}")

@@ -11,7 +11,7 @@ import click
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import RUNTIMES
-from aurora_lab.course.own_words import lessons_with_variants
+from aurora_lab.course.formats.own_words import lessons_with_variants
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.batch import default_job_count
 from aurora_lab.grader.distributed import DistributedGradingError

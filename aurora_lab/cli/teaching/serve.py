@@ -17,9 +17,9 @@ from aurora_lab.cli.learning.open import (
     update_home_page,
 )
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.common.environment import Audience
 from aurora_lab.course.places import HOME_PAGE, find_places
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.grader import forked
 
 HUB_URL_VARIABLE = "JUPYTERHUB_SERVICE_URL"

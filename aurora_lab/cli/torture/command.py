@@ -48,9 +48,9 @@ from aurora_lab.cli.torture.target import (
     running_target,
 )
 from aurora_lab.cli.torture.upgrades import UpgradeInjector
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS
 
 T = TypeVar("T")

@@ -25,7 +25,7 @@ from itertools import islice
 from time import monotonic
 from typing import NamedTuple
 
-from aurora_lab.emulator.runtime.timeouts import load_factor
+from aurora_lab.common.timeouts import load_factor
 
 MAX_DOWNTIME_SECONDS = 60.0
 MAX_STALENESS_SECONDS = 10.0

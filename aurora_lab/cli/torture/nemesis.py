@@ -44,10 +44,10 @@ from aurora_lab.cli.torture.target import (
     is_dead_or_frozen,
 )
 from aurora_lab.cli.torture.upgrades import UpgradeInjector
+from aurora_lab.common.timeouts import wait_or_raise, wait_until
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, READ_QUORUM
 from aurora_lab.emulator.runtime.processes import freeze
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise, wait_until
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS
 
 SLOW_REBOOT = "slow reboot"

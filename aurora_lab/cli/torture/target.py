@@ -16,8 +16,8 @@ import psycopg
 from botocore.exceptions import BotoCoreError, ClientError
 from psycopg import sql
 
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime.processes import (
     find_postmasters,

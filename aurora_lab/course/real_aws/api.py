@@ -19,7 +19,9 @@ import boto3  # type: ignore[import-untyped]
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.home import RegionInfo
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.real_aws.backup_tags import enable_backup_tagging
 from aurora_lab.course.real_aws.errors import RealAwsError, translate_aws_errors
 from aurora_lab.course.real_aws.free_plan import adapt_to_free_plan, is_on_free_plan
@@ -51,8 +53,6 @@ from aurora_lab.course.real_aws.session import (
     validate_keys_for_endpoint,
 )
 from aurora_lab.course.real_aws.teardown import POLL_SECONDS, TEARDOWN_STALL_SECONDS, Teardown
-from aurora_lab.emulator.controlplane.home import RegionInfo
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.models.price_book import PriceBook, price_book
 from aurora_lab.models.price_list import book_from_price_list
 from aurora_lab.moved import old_names

@@ -14,10 +14,10 @@ import boto3  # type: ignore[import-untyped]
 import botocore.session
 from botocore.credentials import RefreshableCredentials
 
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 from aurora_lab.course.real_aws.credentials import build_botocore_session, original_environment
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError, translate_aws_errors
 from aurora_lab.emulator.client.environment import is_lab_environment
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 
 PRICE_REGION = "us-east-1"
 """The Region of the prices in the fact table."""

@@ -14,6 +14,7 @@ from typing import Any
 from botocore.exceptions import BotoCoreError, ClientError, HTTPClientError, SSLError
 from botocore.exceptions import ConnectionError as ClientConnectionError
 
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.real_aws.costs import format_total_cost
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError, to_real_aws_error
 from aurora_lab.course.real_aws.resource_kinds import (
@@ -26,7 +27,6 @@ from aurora_lab.course.real_aws.resource_kinds import (
     ResourceKind,
 )
 from aurora_lab.course.real_aws.resources import RegionScan, Resource, find_resources
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 TEARDOWN_STALL_SECONDS = 1800.0
 POLL_SECONDS = 15.0

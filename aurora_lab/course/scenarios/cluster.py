@@ -10,17 +10,22 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.course.cards import Status
-from aurora_lab.course.output import print_line
-from aurora_lab.course.rows import Rows
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.cards import Status
+from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.rows import Rows
 from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
 from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
 from aurora_lab.course.scenarios.old_names import OLD_NAMES, resolve_old_name
 from aurora_lab.course.scenarios.shown_calls import create_client
-from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending, query_with_retry, wait_while
+from aurora_lab.course.scenarios.waiting import (
+    cluster_progress_probe,
+    poll_while_pending,
+    query_with_retry,
+    wait_while,
+)
 from aurora_lab.emulator.client.client import region_status
-from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 DEFAULT_INSTANCE_CLASS, SERVERLESS_CLASS, MYSQL_ENGINE = "db.t4g.medium", "db.serverless", "aurora-mysql"
 QUERY_RETRY_SECONDS = 15.0

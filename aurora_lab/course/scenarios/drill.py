@@ -6,12 +6,12 @@ import os
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
 from aurora_lab.course.scenarios.trials import CREATE_TRIALS_SQL, SEEDS
-from aurora_lab.emulator.controlplane.home import Home, default_home
 
 if TYPE_CHECKING:
     from aurora_lab.course.scenarios.random_cuts import RandomCuts

@@ -16,10 +16,10 @@ from typing import Any
 
 from rich.console import Console
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.timeouts import wait_or_raise
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.random_cuts import RandomCuts, RelayedCluster, open_relay
 from aurora_lab.emulator.runtime import ownership
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import report

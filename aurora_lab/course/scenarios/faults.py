@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from aurora_lab.course.cards import Card, Status
+from aurora_lab.common.home import Home
+from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.scenarios import global_database
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.lab_api.fault_requests import (
     ACTION_DESCRIPTIONS,
     DEFAULT_ACTIONS,

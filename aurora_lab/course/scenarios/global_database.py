@@ -6,7 +6,7 @@ from collections import defaultdict
 from functools import partial
 from typing import Any
 
-from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending, wait_while
+from aurora_lab.course.scenarios.waiting import cluster_progress_probe, poll_while_pending, wait_while
 
 Document = dict[str, Any]
 

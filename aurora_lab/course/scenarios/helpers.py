@@ -12,18 +12,18 @@ from contextlib import ExitStack, closing, contextmanager
 from threading import Event, Thread
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.course.cards import Card, DisplayedCard, Status
-from aurora_lab.course.output import print_line
-from aurora_lab.course.rows import Rows
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.cards import Card, DisplayedCard, Status
+from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.rows import Rows
 from aurora_lab.course.scenarios.lesson_11 import Sale, Sell, run_conflict_trials
 from aurora_lab.course.scenarios.load_plot import show_database_load
 from aurora_lab.course.scenarios.replays import replay_trial
 from aurora_lab.course.scenarios.shown_calls import create_client
-from aurora_lab.course.waiting import is_permanent_error, query_with_retry, wait_while
+from aurora_lab.course.scenarios.waiting import is_permanent_error, query_with_retry, wait_while
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.moved import old_names
 
 if TYPE_CHECKING:

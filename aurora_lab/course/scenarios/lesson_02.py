@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.global_database import Document
 from aurora_lab.course.scenarios.helpers import QUERY_RETRY_SECONDS, ZONES, wait_until_available
-from aurora_lab.course.waiting import query_with_retry
+from aurora_lab.course.scenarios.waiting import query_with_retry
 
 PRIMARY, REPLICA, REPLICA_ZONE = "rds-shop", "rds-copy", "us-west-2c"
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.views import plot_style

@@ -10,10 +10,10 @@ from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 from threading import Event, Thread
 
-from aurora_lab.course.output import overwrite_line, print_line
+from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
-from aurora_lab.course.waiting import poll_while_pending
 
 MIN_ACUS = 0.5
 BURN_CPU_SQL = """do $$ declare ends timestamptz := clock_timestamp() + interval '0.4 s';

@@ -12,13 +12,13 @@ from functools import cached_property
 from itertools import groupby, pairwise
 from typing import Any
 
-from aurora_lab.course.output import overwrite_line, print_line
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.global_database import Document
+from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
-from aurora_lab.course.waiting import poll_while_pending
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 AUTO_SCALING_SECONDS = 25.0
 """Stall timeout for the number of readers to change."""

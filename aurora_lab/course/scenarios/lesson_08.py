@@ -10,7 +10,8 @@ from contextlib import contextmanager
 from threading import Event, Thread, Timer
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios import attempts_plot
 from aurora_lab.course.scenarios.attempts import (
     ATTEMPT_PAUSE_SECONDS,
@@ -25,13 +26,12 @@ from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.faults import injected_faults
 from aurora_lab.course.scenarios.helpers import ZONES
 from aurora_lab.course.scenarios.trials import ConnectionCutScenario
-from aurora_lab.course.waiting import (
+from aurora_lab.course.scenarios.waiting import (
     REPORT_AFTER_SECONDS,
     cluster_progress_probe,
     is_permanent_error,
     poll_while_pending,
 )
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
 """How long a client runs if no attempt fails, and its stall timeout while attempts are failing."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
 from aurora_lab.course.views.cluster_bill import compute_cluster_bill
-from aurora_lab.course.waiting import poll_while_pending
-from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.models.billing import bill
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.plan_table import PlanError

@@ -14,13 +14,13 @@ from typing import Any
 import psycopg
 from botocore.exceptions import ClientError
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.timeouts import wait_until
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.cluster import QUERY_RETRY_SECONDS, LabCluster
 from aurora_lab.course.scenarios.faults import inject_fault
-from aurora_lab.course.waiting import query_with_retry
+from aurora_lab.course.scenarios.waiting import query_with_retry
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.moved import keep_old_names
 
 Sell = Callable[[str, str], int]

@@ -15,9 +15,9 @@ from functools import cached_property
 from itertools import pairwise
 from typing import Any
 
-from aurora_lab.course.output import overwrite_line, print_line
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 Sale = Callable[[Any, str], object]
 Sell = Callable[[Any, Sale, str], object]

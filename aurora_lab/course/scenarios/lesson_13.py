@@ -15,12 +15,12 @@ from itertools import pairwise
 from threading import Event, Thread
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.trials import ConnectionCutScenario
+from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
-from aurora_lab.course.waiting import poll_while_pending
 
 SendReport = Callable[[int], object]
 

@@ -17,10 +17,10 @@ from contextlib import suppress
 from threading import Barrier, BoundedSemaphore, BrokenBarrierError
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.waiting import PERMANENT_CONNECT_ERROR, wait_while
+from aurora_lab.course.scenarios.waiting import PERMANENT_CONNECT_ERROR, wait_while
 
 CUSTOMERS, CONCURRENT_CUSTOMERS = 42, 7
 """The number of customers in a rush, and how many of them order concurrently."""

@@ -12,7 +12,8 @@ from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from threading import Event
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import (
     ATTEMPT_PAUSE_SECONDS,
     INCIDENT_DELAY_SECONDS,
@@ -23,8 +24,7 @@ from aurora_lab.course.scenarios.attempts import (
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.global_database import Document
-from aurora_lab.course.waiting import cluster_progress_probe, is_permanent_error, wait_while
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.course.scenarios.waiting import cluster_progress_probe, is_permanent_error, wait_while
 
 CHANGE_SECONDS = 110.0
 """Stall timeout for a change to the cluster or to its blue/green deployment."""

@@ -10,7 +10,8 @@ from contextlib import suppress
 from random import Random
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.timeouts import load_factor, wait_until
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, ProgramFactory, find_incident_error
 from aurora_lab.course.scenarios.pizzeria_programs import Program, running_programs, stop_programs
@@ -26,8 +27,7 @@ from aurora_lab.course.scenarios.pizzeria_schema import (
     TILLS,
 )
 from aurora_lab.course.scenarios.pizzeria_workloads import CheckoutWork, ScooterTrackingWork, dry_run_work
-from aurora_lab.course.waiting import wait_while
-from aurora_lab.emulator.runtime.timeouts import load_factor, wait_until
+from aurora_lab.course.scenarios.waiting import wait_while
 from aurora_lab.moved import keep_old_names
 
 CALL_DELAY_SECONDS = 8.0

@@ -15,12 +15,12 @@ from itertools import cycle
 from threading import Event
 from typing import Any, NamedTuple
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.timeouts import wait_until
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
-from aurora_lab.course.waiting import poll_while_pending
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 LOTS = 5000
 BIDDERS, BIDDERS_WITHOUT_LAG = 30, 25

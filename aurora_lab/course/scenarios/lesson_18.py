@@ -11,10 +11,10 @@ from pathlib import Path
 from threading import Event, Thread
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.common.timeouts import wait_until
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.trials import MAX_CALL_SECONDS, call_with_timeout
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 GRADES = "(1,1,81),(2,1,74),(3,2,95),(4,2,88),(5,3,67),(6,3,79),(7,4,90),(8,4,85)"
 DUMP = f"""\

@@ -15,13 +15,13 @@ from pathlib import Path
 from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.checkout import Checkout
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.helpers import ZONES, wait_until_available
+from aurora_lab.course.scenarios.waiting import poll_while_pending, query_with_retry
 from aurora_lab.course.views import plot_style
-from aurora_lab.course.waiting import poll_while_pending, query_with_retry
 
 if TYPE_CHECKING:
     from psycopg import Connection

@@ -8,15 +8,15 @@ import time
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course import terraform_plans
-from aurora_lab.course.checker import is_being_graded
-from aurora_lab.course.output import print_line
+from aurora_lab.common.environment import replace_environment
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.checking.checker import is_being_graded
+from aurora_lab.course.display.output import print_line
+from aurora_lab.course.iac import terraform_plans
+from aurora_lab.course.iac.terraform import ensure_terraform
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.terraform import ensure_terraform
-from aurora_lab.course.waiting import cluster_progress_probe, wait_while
-from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.course.scenarios.waiting import cluster_progress_probe, wait_while
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import replace_environment
 
 NEXT_MINOR_VERSION = "17.11"
 AUTO_SCALED_PREFIX = "application-autoscaling-"

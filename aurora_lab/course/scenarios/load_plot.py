@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import cycle
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.views import plot_style
 
 MAX_WAIT_EVENTS, MAX_STATEMENTS = 6, 5

@@ -5,12 +5,12 @@ from __future__ import annotations
 from contextlib import suppress
 from threading import Timer
 
-from aurora_lab.course.output import print_line
-from aurora_lab.course.short_errors import shorten_tracebacks
+from aurora_lab.common.home import Home
+from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.short_errors import shorten_tracebacks
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError
 from aurora_lab.emulator.client.launchers import write_mysql_launchers
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.moved import old_names
 
 DOWNLOAD_NOTICE_SECONDS = 3.0

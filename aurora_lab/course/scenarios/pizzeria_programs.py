@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable
 from threading import Event, Thread
 from typing import Any
 
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.course.scenarios.attempts import summarize_error
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
 Session = Any
 """A psycopg connection. It is typed as Any, so that psycopg can be imported lazily."""

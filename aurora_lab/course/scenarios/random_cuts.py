@@ -6,8 +6,8 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 
-from aurora_lab.course.output import overwrite_line, print_line
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, RESPONSE_LOST, CutRelay, plan_cuts
 from aurora_lab.testing.drill import duplicates as duplicates_module

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from itertools import groupby
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 
 _latest_replay: list[Callable[[int], None]] = []
 """Holds at most one function, which replays a seed of this kernel's latest trials."""

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from aurora_lab.course.output import print_line
+from aurora_lab.course.display.output import print_line
 
 READ_ONLY_OPERATION = re.compile(r"Describe|List|Get|Download|Head|Filter|Lookup|BatchGet|Receive")
 SECRET_PARAMETER = re.compile(r"Password$|^SecretString$")

@@ -15,11 +15,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from aurora_lab.course.output import overwrite_line, print_line
+from aurora_lab.common.timeouts import StallTimeout, wait_until
+from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.moved import old_names
 from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, RESPONSE_LOST, CutRelay, plan_cuts
 

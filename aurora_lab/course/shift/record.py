@@ -15,10 +15,10 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS_BY_NAME
 from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.cluster import Login, ProgramCluster
 
 SHIFT_LESSON_NUMBER, SHIFT_TITLE = "99", "A night on call"

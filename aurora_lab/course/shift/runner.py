@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
 
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.shift import record
 from aurora_lab.course.shift.clients import PRICE_DOLLARS
 from aurora_lab.course.shift.collateral_damage import capture_baseline, find_collateral_damage
@@ -17,7 +18,6 @@ from aurora_lab.course.shift.planning import PlannedIncident
 from aurora_lab.course.shift.record import Diagnosis, Outcome, ShiftRecord, parse_diagnosis
 from aurora_lab.course.shift.report import format_elapsed
 from aurora_lab.course.shift.shop import SALES_WINDOW_SECONDS, Shop
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 log = logging.getLogger(__name__)
 

@@ -11,6 +11,8 @@ from itertools import chain, count, islice
 from random import Random
 from typing import Any
 
+from aurora_lab.common.home import Home
+from aurora_lab.common.timeouts import StallTimeout, wait_or_raise
 from aurora_lab.course.scenarios import pizzeria_schema, pizzeria_workloads
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.pizzeria_incidents import READ_STOCK_SQL
@@ -23,8 +25,6 @@ from aurora_lab.course.shift.clients import (
     build_order_lookup,
 )
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise
 from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, Login, ProgramCluster, create_cluster
 from aurora_lab.testing.temporary_region import aws_client
 

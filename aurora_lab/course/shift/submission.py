@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.notebooks import Notebook
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS_BY_NAME
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, Diagnosis, Outcome, parse_diagnosis
 from aurora_lab.course.shift.report import format_elapsed

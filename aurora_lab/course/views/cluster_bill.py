@@ -8,6 +8,7 @@ from fractions import Fraction
 from html import escape
 from typing import TYPE_CHECKING, Any
 
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.course.views.bill_picture import bill_image
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.metering import (
@@ -16,14 +17,13 @@ from aurora_lab.emulator.client.metering import (
     MetricSource,
     measure_cluster_usage,
 )
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.models.billing import Bill, bill
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.money import format_money
 from aurora_lab.models.price_book import PriceBook
 
 if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.home import RegionInfo
+    from aurora_lab.common.home import RegionInfo
 
 
 @dataclass(frozen=True, slots=True)

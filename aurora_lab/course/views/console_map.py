@@ -10,6 +10,7 @@ from pathlib import Path
 
 import flask
 
+from aurora_lab.common.home import Home
 from aurora_lab.console.host import NavEntry
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.course.views.live_map import FETCH_TIMEOUT_SECONDS
@@ -19,7 +20,6 @@ from aurora_lab.course.views.svg_map import NARROW_WIDTH, STYLE_ATTRIBUTE, WIDTH
 from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home
 
 MAP_NAV_ENTRY = NavEntry("Live map", "map")
 MIN_WIDE_PIXELS = 740

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from aurora_lab.course.lesson_record import LessonRecord
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.common.home import Home
+from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.views.text_map import LiveState
-from aurora_lab.emulator.controlplane.home import Home
 
 STORAGE_LESSON = "04"
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import psutil
 
+from aurora_lab.common.home import SHARED_MEMORY_DIR, Home
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import SHARED_MEMORY_DIR, Home
 from aurora_lab.emulator.controlplane.orphans import kill_orphans, stop_orphans
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership, package_cache

@@ -21,14 +21,14 @@ from typing import IO, Any, Protocol
 import psutil
 from filelock import FileLock, Timeout
 
-from aurora_lab.emulator.controlplane.home import TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.emulator.runtime.package_cache import cache_folder
 from aurora_lab.emulator.runtime.processes import is_alive
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
 START_STALL_SECONDS = 180.0
 """The stall timeout for a region's start, which may have to download PostgreSQL first."""

@@ -1,6 +1,6 @@
 """Computes the environment variables that point AWS clients, libpq and the shell at the region, and undoes them.
 
-`Home.environment` has the region's address, and `runtime/environment.py` says which of the user's settings are kept.
+`Home.environment` has the region's address, and `common/environment.py` says which of the user's settings are kept.
 This module combines the two, and puts the lab's programs on the PATH.
 """
 
@@ -15,10 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.client.aws_cli import has_only_local_endpoints
-from aurora_lab.emulator.client.launchers import lab_bin_folders
-from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, DUMMY_KEY, Home, RegionInfo
-from aurora_lab.emulator.runtime.environment import (
+from aurora_lab.common.environment import (
     LOOPBACK_HOSTS,
     MISSING_FILE,
     Audience,
@@ -28,6 +25,9 @@ from aurora_lab.emulator.runtime.environment import (
     no_proxy_for_loopback,
     notebook_variables,
 )
+from aurora_lab.common.home import DEFAULT_REGION, DUMMY_KEY, Home, RegionInfo
+from aurora_lab.emulator.client.aws_cli import has_only_local_endpoints
+from aurora_lab.emulator.client.launchers import lab_bin_folders
 
 SAVED_VARIABLE = "AURORA_LAB_SAVED"
 """The variable that stores the user's original values, for `--unset` and for credential helpers."""

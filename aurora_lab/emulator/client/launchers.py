@@ -22,10 +22,10 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
-from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 MYSQL_PROGRAMS = ("mysql", "mysqldump")
 MYSQL_CLIENT_MODULE = "aurora_lab.testing.mysql_client"

@@ -14,8 +14,7 @@ from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_cluster_available
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags, store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     BRANCH,
     CLUSTER,
     INSTANCE,
@@ -26,7 +25,8 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     find_cluster,
     is_branch_cluster,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,

@@ -25,11 +25,13 @@ from typing import Any
 
 import psutil
 
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo, derive_fault_key
+from aurora_lab.common.disk import is_disk_full_error
+from aurora_lab.common.home import Home, RegionInfo, derive_fault_key
+from aurora_lab.common.ports import NoFreePortError
 from aurora_lab.emulator.controlplane.home_lock import HomeLock, HomeLockedError
 from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.release import record_release, release_version
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, REGION
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, REGION
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.endpoints import peers
@@ -37,9 +39,7 @@ from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES, LOOPBACK, Pu
 from aurora_lab.emulator.endpoints.certificates import copy_shared_ca
 from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.disk import is_disk_full_error
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
-from aurora_lab.emulator.runtime.ports import NoFreePortError
 from aurora_lab.emulator.runtime.processes import is_alive
 from aurora_lab.emulator.runtime.select import select_runtime
 
@@ -233,7 +233,7 @@ def _start_http_server(
 
 
 def _preload_rds_api() -> None:
-    import_module("aurora_lab.emulator.controlplane.rds.provider")
+    import_module("aurora_lab.emulator.controlplane.rds_api.provider")
     psycopg.pq.version()
 
 

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from filelock import FileLock, Timeout
 
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.common.home import Home, RegionInfo
 
 log = logging.getLogger(__name__)
 

@@ -26,7 +26,7 @@ MAX_HELD_RESPONSES = 32
 
 
 _PROVIDER_PATHS: Final = {
-    "rds": "aurora_lab.emulator.controlplane.rds.provider:RdsProvider",
+    "rds": "aurora_lab.emulator.controlplane.rds_api.provider:RdsProvider",
     "application-autoscaling": "aurora_lab.emulator.controlplane.autoscaling.provider:ScalingProvider",
     "dsql": "aurora_lab.emulator.controlplane.dsql.provider:DsqlProvider",
     "rds-data": "aurora_lab.emulator.controlplane.data_api.provider:DataApiProvider",

@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
-from aurora_lab.emulator.controlplane.resources.shapes import MasterUserSecret
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.schema.shapes import MasterUserSecret
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent

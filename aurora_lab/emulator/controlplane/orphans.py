@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, Server
 

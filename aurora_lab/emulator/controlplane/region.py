@@ -10,6 +10,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from aurora_lab.common.home import DEFAULT_REGION, Home
+from aurora_lab.common.ports import find_free_port, is_port_free
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.dns_records import build_dns_records
 from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_lag_ms
@@ -18,12 +20,11 @@ from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, affected_resource_ids
 from aurora_lab.emulator.controlplane.engines.versions import VersionManager
-from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, Home
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
 from aurora_lab.emulator.controlplane.orphans import stop_orphaned_mysql_servers
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
 from aurora_lab.emulator.controlplane.region_manager import ManagedRegion, RegionManager
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     REGION,
@@ -49,7 +50,6 @@ from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
 from aurora_lab.emulator.runtime.base import Runtime
-from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
 log = logging.getLogger(__name__)
 

@@ -10,8 +10,8 @@ import logging
 import threading
 from abc import abstractmethod
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.api.models import load_partitions
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.state.region_state import RegionDirectory, RegionState
 
 log = logging.getLogger(__name__)

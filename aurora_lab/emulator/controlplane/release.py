@@ -12,13 +12,13 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.resources.documents import REGION
+from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.store import Store
 
 DISTRIBUTIONS = ("aurora-lab", "aurora-lab-region")
 """The distributions that contain this package: the whole lab, and the region alone (`docker/region`)."""
 PACKAGE_DIR = Path(__file__).resolve().parents[2]
-REGION_PACKAGES = ("models", "emulator")
+REGION_PACKAGES = ("common", "models", "emulator")
 """The packages that a region's process runs. Changes elsewhere don't require a restart."""
 EXCLUDED_FOLDERS = frozenset({"__pycache__", "_course"})
 """Folders without source: Python's compiled files, and the lessons, which only an installed package has."""

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import ClassVar, Generic
 
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
-from aurora_lab.emulator.controlplane.resources.documents import TAGS
+from aurora_lab.emulator.controlplane.schema.documents import TAGS
 from aurora_lab.emulator.controlplane.snapshots import IN_PROGRESS_STATUSES, S, SnapshotKind
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState

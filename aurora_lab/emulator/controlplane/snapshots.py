@@ -9,14 +9,14 @@ from typing import Any, Final, Generic, TypeVar
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.api.long_polling import long_poll
 from aurora_lab.emulator.controlplane.controllers.scheduling import WAITER_HOLD_SECONDS
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags, store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_SNAPSHOT,
     INSTANCE_SNAPSHOT,
     ClusterSnapshot,
     InstanceSnapshot,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters, apply_filters, public_fields

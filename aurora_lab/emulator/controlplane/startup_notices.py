@@ -6,7 +6,7 @@ CLI.
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 
 NOTICES_FILE = "notices.txt"
 

@@ -12,7 +12,7 @@ from contextlib import suppress
 from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values, user_parameter_values
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_PARAMETER_GROUP,
     Cluster,

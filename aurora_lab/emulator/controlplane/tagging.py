@@ -13,8 +13,13 @@ from aurora_lab.emulator.controlplane.alarms import ALARM
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
-from aurora_lab.emulator.controlplane.metadata.subnets import EC2_SECURITY_GROUP
-from aurora_lab.emulator.controlplane.metadata.tags import (
+from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET, LOG_GROUP
+from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
+from aurora_lab.emulator.controlplane.notifications.subscriptions import EVENT_RULE, SNS_TOPIC
+from aurora_lab.emulator.controlplane.schema.documents import TAGS
+from aurora_lab.emulator.controlplane.secrets_manager import SECRET
+from aurora_lab.emulator.controlplane.simple_resources.subnets import EC2_SECURITY_GROUP
+from aurora_lab.emulator.controlplane.simple_resources.tags import (
     add_tags,
     list_tags,
     remove_tags_by_key,
@@ -22,11 +27,6 @@ from aurora_lab.emulator.controlplane.metadata.tags import (
     tags_to_dict,
     tags_to_list,
 )
-from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET, LOG_GROUP
-from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
-from aurora_lab.emulator.controlplane.notifications.subscriptions import EVENT_RULE, SNS_TOPIC
-from aurora_lab.emulator.controlplane.resources.documents import TAGS
-from aurora_lab.emulator.controlplane.secrets_manager import SECRET
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import GLOBAL_DATABASE

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane.configuration import render_parameters_conf
 from aurora_lab.emulator.dataplane.parameters import filter_parameters
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, ParameterError
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 RELOAD_TIMEOUT_SECONDS = 5.0
 """A reload normally takes milliseconds."""

@@ -8,6 +8,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers, EventMessages
 from aurora_lab.emulator.dataplane.health_check import LagTracker, WalSample
 from aurora_lab.emulator.dataplane.layout import ClusterLayout, WriterState
@@ -25,7 +26,6 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.runtime.base import Server
 from aurora_lab.emulator.runtime.cancellation import kill_processes_on_path
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 ABORT_READERS_TIMEOUT_SECONDS = 20.0
 

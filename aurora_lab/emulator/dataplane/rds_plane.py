@@ -17,13 +17,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane.configuration import quote_setting
 from aurora_lab.emulator.dataplane.layout import WriterState
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
 from aurora_lab.emulator.dataplane.quorum_commit import NodeStatus
 from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotReachableError
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 PLANNED_STOP_SECONDS = 5.0
 """How long the primary may take to stop cleanly at a planned failover; then it is killed."""

@@ -10,6 +10,8 @@ from functools import partial
 from pathlib import Path
 from time import sleep
 
+from aurora_lab.common.ports import is_port_free
+from aurora_lab.common.timeouts import POLL_SECONDS, StallTimeout, wait_until
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, InstanceRecord, is_storage_server
@@ -24,8 +26,6 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from aurora_lab.emulator.dataplane.wal_files import copy_wal_for_lagging_nodes
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
-from aurora_lab.emulator.runtime.ports import is_port_free
-from aurora_lab.emulator.runtime.timeouts import POLL_SECONDS, StallTimeout, wait_until
 
 log = logging.getLogger(__name__)
 

@@ -42,6 +42,7 @@ from pathlib import Path
 from secrets import token_hex
 from time import monotonic
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import power_cut, readers, wal_files
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.configuration import build_restore_command
@@ -54,7 +55,6 @@ from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.dataplane.wal_files import SEGMENT_PATTERN
 from aurora_lab.emulator.dataplane.wal_replay import RECOVERY_SIGNAL, REPLAY_STALL_SECONDS
 from aurora_lab.emulator.runtime.base import ToolError
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 PLANNED_STOP_SECONDS = 5.0
 """The timeout for a writer's clean stop in a planned failover. It is then killed, which loses no commits."""

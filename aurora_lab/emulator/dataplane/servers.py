@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers, EventMessages
 from aurora_lab.emulator.dataplane.configuration import (
     PostgresqlConf,
@@ -28,7 +29,6 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 REPLICATION_USER = "rdsrepladmin"
 NO_TIMEOUT_OPTIONS = "-c idle_session_timeout=0 -c statement_timeout=0 -c lock_timeout=0"

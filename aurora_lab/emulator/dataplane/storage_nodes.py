@@ -34,6 +34,7 @@ from secrets import token_hex
 from time import monotonic
 from typing import Any
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.health_check import WalSample
@@ -53,7 +54,6 @@ from aurora_lab.emulator.dataplane.quorum_commit import (
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import BackgroundTool, BackgroundToolSpec
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 log = logging.getLogger(__name__)
 QUORUM_TIMEOUT_SECONDS = 20.0

@@ -14,6 +14,7 @@ from typing import Any
 
 from filelock import FileLock
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane import connections
 from aurora_lab.emulator.dataplane.configuration import (
     DEFAULT_LIMITS,
@@ -27,7 +28,6 @@ from aurora_lab.emulator.runtime import locales, rdsutils
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.extensions import REMOVED_EXTENSIONS
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
-from aurora_lab.emulator.runtime.ports import find_free_port
 
 PgSettingsRow = dict[str, Any]
 

@@ -20,6 +20,7 @@ from contextlib import suppress
 from pathlib import Path
 from time import time
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane import connections, power_cut
 from aurora_lab.emulator.dataplane.configuration import render_pg_hba_conf
 from aurora_lab.emulator.dataplane.layout import BootstrapRecord, WriterState
@@ -41,7 +42,6 @@ from aurora_lab.emulator.dataplane.wal_replay import read_redo_segment
 from aurora_lab.emulator.runtime import processes, rdsutils
 from aurora_lab.emulator.runtime.base import Runtime, ServerSpec, ToolError
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
-from aurora_lab.emulator.runtime.ports import find_free_port
 
 UPGRADE_TIMEOUT_SECONDS = 3600.0
 """Generous, because `pg_upgrade` copies all data."""

@@ -14,6 +14,7 @@ from itertools import chain
 from pathlib import Path
 from time import sleep, time
 
+from aurora_lab.common.timeouts import POLL_SECONDS, StallTimeout
 from aurora_lab.emulator.dataplane import connections, wal, wal_replay
 from aurora_lab.emulator.dataplane.configuration import render_passfile
 from aurora_lab.emulator.dataplane.connections import (
@@ -41,7 +42,6 @@ from aurora_lab.emulator.dataplane.types import (
 from aurora_lab.emulator.dataplane.volume_size import fingerprint_volume
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
-from aurora_lab.emulator.runtime.timeouts import POLL_SECONDS, StallTimeout
 
 IAM_GRANTORS_SQL = """
 SELECT pg_catalog.pg_get_userbyid(grantor) FROM pg_catalog.pg_auth_members

@@ -35,6 +35,7 @@ from dataclasses import replace
 from pathlib import Path
 from time import monotonic, time
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import wal_files, wal_replay
 from aurora_lab.emulator.dataplane.connections import first_error_line
 from aurora_lab.emulator.dataplane.images import BackupError
@@ -63,7 +64,6 @@ from aurora_lab.emulator.dataplane.wal_files import (
 )
 from aurora_lab.emulator.runtime.files import supports_reflinks
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 BASE_INTERVAL_BYTES = 128 << 20
 """The approximate maximum amount of WAL between two base backups. Replaying it takes a few seconds."""

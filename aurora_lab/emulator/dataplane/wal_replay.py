@@ -14,6 +14,8 @@ from itertools import chain
 from pathlib import Path
 from secrets import token_hex
 
+from aurora_lab.common.ports import find_free_port
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import connections, wal, wal_files
 from aurora_lab.emulator.dataplane.configuration import DEFAULT_LIMITS
 from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR, AdminConnection
@@ -27,8 +29,6 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive, segment_num
 from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN
 from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
-from aurora_lab.emulator.runtime.ports import find_free_port
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 REPLAY_STALL_SECONDS = 120.0
 """The stall timeout for a replay. Replaying 128 MB of WAL takes about a second."""

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
+from aurora_lab.common.ports import find_free_port, is_port_free
 
 MAX_HASH_ATTEMPTS = 8
 """The number of IP addresses that are tried for a name. Two names collide with a chance of one in sixteen million."""

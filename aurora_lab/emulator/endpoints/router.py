@@ -27,6 +27,7 @@ from datetime import datetime
 from functools import partial
 from pathlib import Path
 
+from aurora_lab.common.timeouts import load_factor
 from aurora_lab.emulator.endpoints.addresses import (
     ALL_INTERFACES,
     LOOPBACK,
@@ -39,7 +40,6 @@ from aurora_lab.emulator.endpoints.dns import Resolver
 from aurora_lab.emulator.endpoints.forwarder import ForwarderThread
 from aurora_lab.emulator.endpoints.forwarder_process import ForwarderProcess, create_forwarder
 from aurora_lab.emulator.endpoints.refusal import Refusal, create_refusal_context
-from aurora_lab.emulator.runtime.timeouts import load_factor
 
 HANDSHAKE_TIMEOUT_SECONDS = 15.0
 BACKEND_TIMEOUT_SECONDS = 60.0

@@ -12,6 +12,7 @@ from typing import Any
 
 from testcontainers.core.container import DockerContainer
 
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.emulator.runtime import container_engine, files, image, probe, processes
 from aurora_lab.emulator.runtime.base import (
     BackgroundTool,
@@ -30,7 +31,6 @@ from aurora_lab.emulator.runtime.server_log import (
     startup_failure_message,
     startup_timeout_message,
 )
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.emulator.runtime.tool_containers import ToolContainers
 from aurora_lab.emulator.runtime.zone_containers import ZoneContainers
 

@@ -15,6 +15,8 @@ from pathlib import Path
 
 import psutil
 
+from aurora_lab.common.ports import is_port_free
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.runtime import (
     background_tools,
     files,
@@ -37,7 +39,6 @@ from aurora_lab.emulator.runtime.base import (
 )
 from aurora_lab.emulator.runtime.binaries import Binaries, find_binaries
 from aurora_lab.emulator.runtime.nss_wrapper import user_name_environment
-from aurora_lab.emulator.runtime.ports import is_port_free
 from aurora_lab.emulator.runtime.server_log import (
     HOST,
     ServerLog,
@@ -45,7 +46,6 @@ from aurora_lab.emulator.runtime.server_log import (
     startup_failure_message,
     startup_timeout_message,
 )
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 
 POLL_SECONDS = 0.004

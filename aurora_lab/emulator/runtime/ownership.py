@@ -23,8 +23,8 @@ from typing import Any
 
 import psutil
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.runtime import processes
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 OWNER_VARIABLE = "AURORA_LAB_OWNER"
 """The environment variable that names the owner of a child process."""

@@ -24,8 +24,8 @@ from weakref import WeakKeyDictionary
 
 import psutil
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.runtime.base import ServerSpec
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 PROC = Path("/proc")
 _EXITED_STATES = {psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD}

@@ -7,9 +7,9 @@ import os
 import shutil
 from pathlib import Path
 
+from aurora_lab.common.ports import is_port_free
 from aurora_lab.emulator.runtime import files
 from aurora_lab.emulator.runtime.base import ServerSpec
-from aurora_lab.emulator.runtime.ports import is_port_free
 
 HOST = "127.0.0.1"
 """Servers listen only on loopback."""

@@ -18,6 +18,7 @@ from typing import Any
 import psutil
 from testcontainers.core.container import DockerContainer
 
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.runtime import background_tools, container_engine, files
 from aurora_lab.emulator.runtime.base import (
     BackgroundTool,
@@ -27,7 +28,6 @@ from aurora_lab.emulator.runtime.base import (
 )
 from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX
 from aurora_lab.emulator.runtime.image import NodeImage
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
 _START_TIMEOUT_SECONDS = 10.0
 _KILL_TIMEOUT_SECONDS = 5.0

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 import aurora_lab
-from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.grader.sandbox import supervisor
 
 MEBIBYTE = 1 << 20

@@ -17,8 +17,8 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
+from aurora_lab.common.environment import PYTHON_COMMAND
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND
 from aurora_lab.grader.forked import NOTHING_SHARED, SharedResources
 from aurora_lab.grader.sandbox.base import Sandbox, SandboxError
 from aurora_lab.grader.sandbox.process import ProcessSandbox

@@ -7,11 +7,11 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
-from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.common.home import Home
 from aurora_lab.course.places import CatalogEntry
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import SHIFT_TITLE, load_recent_shift
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.grader.submissions.gradebook import escape_formula, write_csv
 
 HEADER = ("learner", "lesson", "solved", "of", "done", "exercises", "first solved", "last solved")

@@ -20,7 +20,7 @@ from io import StringIO
 from itertools import islice, product
 from pathlib import Path
 
-from aurora_lab.course.notebooks import decode_text
+from aurora_lab.course.formats.notebooks import decode_text
 
 MAX_TABLE_BYTES = 10_000_000
 HEADER_SEARCH_ROWS = 50

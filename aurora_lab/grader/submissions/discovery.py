@@ -27,7 +27,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 from zipfile import BadZipFile, ZipFile, ZipInfo
 
-from aurora_lab.course.notebooks import MAX_NOTEBOOK_BYTES
+from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
 
 MAX_FILES = 20_000
 """The limit per run, including the files in zips."""

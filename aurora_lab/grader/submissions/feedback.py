@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
 
-from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import extra_exercise_ids, format_points_breakdown

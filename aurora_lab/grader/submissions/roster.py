@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from aurora_lab.course.own_words import derive_learner_key
+from aurora_lab.course.formats.own_words import derive_learner_key
 from aurora_lab.grader.submissions.column_roles import ColumnRole, detect_column_roles, normalize_text
 from aurora_lab.grader.submissions.csv_tables import DEFAULT_DIALECT, CsvDialect, TableError, read_csv_table
 

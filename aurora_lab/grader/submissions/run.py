@@ -9,12 +9,12 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
-from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.own_words import VARIANT_METADATA_KEY, submission_file_name
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.cell_matching import detect_lesson, read_shift_seed
+from aurora_lab.course.formats.notebooks import Notebook, NotebookError
+from aurora_lab.course.formats.own_words import VARIANT_METADATA_KEY, submission_file_name
+from aurora_lab.course.formats.plaintext import text_to_notebook
 from aurora_lab.course.places import CourseError, find_places
-from aurora_lab.course.plaintext import text_to_notebook
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.batch import grade_notebooks

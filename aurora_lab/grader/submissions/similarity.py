@@ -19,8 +19,8 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from pathlib import Path
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.editions import list_editions
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.editions import list_editions
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.grader.report import Submission
 

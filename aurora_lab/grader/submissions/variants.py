@@ -9,11 +9,11 @@ from functools import cached_property
 from itertools import count
 from typing import Any, Protocol
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.editions import select_edition
-from aurora_lab.course.lesson_source import LEARNER_ROLES
-from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.own_words import (
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.editions import select_edition
+from aurora_lab.course.formats.lesson_source import LEARNER_ROLES
+from aurora_lab.course.formats.notebooks import Notebook, NotebookError
+from aurora_lab.course.formats.own_words import (
     VARIANT_METADATA_KEY,
     WORD_TABLE_FILE,
     build_word_substitution,

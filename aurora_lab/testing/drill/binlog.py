@@ -20,10 +20,10 @@ from typing import Any
 
 import pymysql
 
+from aurora_lab.common.timeouts import load_factor, wait_until
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.dataplane.mysql.binlog import list_binlog_files
 from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
-from aurora_lab.emulator.runtime.timeouts import load_factor, wait_until
 from aurora_lab.testing.cluster import MySqlCluster
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,

@@ -12,8 +12,8 @@ import time
 from collections import Counter
 from contextlib import suppress
 
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.drill.recorder import Recorder
 

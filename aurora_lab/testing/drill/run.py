@@ -11,8 +11,8 @@ import psycopg
 import pymysql
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.drill import duplicates, lost_writes, sockets
 from aurora_lab.testing.drill.examples import detect_driver

@@ -14,8 +14,8 @@ from typing import Any, Protocol
 from psycopg.conninfo import make_conninfo
 from psycopg.errors import InsufficientPrivilege
 
+from aurora_lab.common.timeouts import StallTimeout, wait_or_raise, wait_until
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise, wait_until
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,

@@ -21,8 +21,8 @@ import psycopg
 from filelock import FileLock
 from psycopg import sql
 
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.endpoints import names
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.connection_env import build_connection_variables
 from aurora_lab.testing.drill.incidents import UnsupportedIncidentError

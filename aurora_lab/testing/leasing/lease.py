@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from functools import cached_property
 
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter
 
 FIRST_HEARTBEAT_TIMEOUT_SECONDS = 30.0

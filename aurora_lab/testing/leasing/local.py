@@ -12,11 +12,11 @@ from typing import Any
 import psycopg
 import pymysql
 
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.emulator.endpoints.addresses import SocketAddress
-from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster, create_cluster
 from aurora_lab.testing.connection_env import (
     build_connection_variables,

@@ -21,7 +21,7 @@ from itertools import count
 from socketserver import ThreadingTCPServer
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.emulator.runtime.environment import isolated_environment
+from aurora_lab.common.environment import isolated_environment
 from aurora_lab.testing.temporary_region import start_region_in_background
 
 if TYPE_CHECKING:

@@ -21,10 +21,10 @@ from aurora_lab.cli.authoring.build import (
     strip_outputs,
 )
 from aurora_lab.cli.main import main
-from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.exercises import Lesson, load_lesson
-from aurora_lab.course.lesson_source import LessonSource, SourceCell
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import LessonSource, SourceCell
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
 from support.course.lesson_sources import copy_course, load_source
 

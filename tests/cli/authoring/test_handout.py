@@ -11,7 +11,7 @@ import pytest
 
 from aurora_lab.cli.authoring.handout import write_handout
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import find_solution
+from aurora_lab.course.formats.lesson_source import find_solution
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
 from support.commands import run_command
 from support.course.lesson_sources import load_source

@@ -11,7 +11,7 @@ import pytest
 
 from aurora_lab.cli.authoring.lint import lint_lesson
 from aurora_lab.course.exercises import Lesson, Prediction, Wrong, load_lesson
-from aurora_lab.course.lesson_source import LessonSource, SourceCell, find_solution
+from aurora_lab.course.formats.lesson_source import LessonSource, SourceCell, find_solution
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 

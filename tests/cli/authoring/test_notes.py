@@ -13,9 +13,9 @@ from aurora_lab.cli.authoring.lint import lint_lesson
 from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.authoring.outline import read_steps
 from aurora_lab.cli.main import main
-from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import read_source
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 

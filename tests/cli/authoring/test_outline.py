@@ -6,7 +6,7 @@ from pathlib import Path
 
 from aurora_lab.cli.authoring.outline import read_section, read_steps
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import read_source
+from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import find_places
 
 SOURCE = """\

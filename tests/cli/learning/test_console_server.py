@@ -15,9 +15,9 @@ from urllib.parse import urlencode, urlsplit
 import psutil
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.lab import CONSOLE_PAGES
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from support.commands import run_command
 from support.course.jupyterlab import TIMEOUT_SECONDS, JupyterLab, learner_environment, start_jupyterlab
 from support.temp_folders import temporary_server_folder

@@ -26,7 +26,7 @@ from aurora_lab.cli.learning.jupyter import (
     reserve_port,
     standalone_server_arguments,
 )
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
+from aurora_lab.common.home import DUMMY_KEY, Home
 from support import marks
 from support.aws_cli import write_fake_aws_cli
 from support.commands import run_command

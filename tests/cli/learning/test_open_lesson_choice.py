@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.learning.open import choose_lesson
-from aurora_lab.course.progress import ProgressLog
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
+from aurora_lab.course.records.progress import ProgressLog
 from support import marks
 from support.fakes.lab_api import RunCli
 

@@ -23,13 +23,13 @@ from playwright.sync_api import expect
 
 from aurora_lab.cli.authoring.handout import write_handout
 from aurora_lab.cli.main import main
-from aurora_lab.course import notebooks
-from aurora_lab.course.lesson_source import strip_solution_markers
-from aurora_lab.course.own_words import derive_learner_key, derive_numbered_key, write_lesson_variant
+from aurora_lab.common.home import Home
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import strip_solution_markers
+from aurora_lab.course.formats.own_words import derive_learner_key, derive_numbered_key, write_lesson_variant
+from aurora_lab.course.formats.plaintext import notebook_to_text
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
-from aurora_lab.course.plaintext import notebook_to_text
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.processes import is_alive
 from support import marks
 from support.commands import run_command

@@ -11,12 +11,12 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course.cell_matching import read_shift_seed
-from aurora_lab.course.notebooks import read
+from aurora_lab.common.home import Home
+from aurora_lab.course.formats.cell_matching import read_shift_seed
+from aurora_lab.course.formats.notebooks import read
 from aurora_lab.course.places import HOME_PAGE
 from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
-from aurora_lab.emulator.controlplane.home import Home
 from support import marks
 from support.live.region import eventually, start_local_region
 

@@ -11,13 +11,13 @@ from pathlib import Path
 import pexpect  # type: ignore[import-untyped]
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import find_solution
+from aurora_lab.course.formats.lesson_source import find_solution
+from aurora_lab.course.formats.plaintext import replace_answer
 from aurora_lab.course.places import find_places
-from aurora_lab.course.plaintext import replace_answer
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from support.course.lesson_sources import load_source
 from support.live.region import make_short_temp_folder
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.startup_notices import add_startup_notice
 from support import marks
 from support.fakes.lab_api import RunCli

@@ -13,8 +13,8 @@ from dataclasses import replace
 import psutil
 import pytest
 
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from support import marks
 from support.fakes.lab_api import RunCli
 

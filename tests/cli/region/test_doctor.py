@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.cli.region import doctor
 from aurora_lab.cli.region.doctor import Level
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from support import marks
 from support.fakes.lab_api import RunCli
 

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.region import doctor
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import launchers
 from aurora_lab.emulator.client.environment import activation_change, deactivation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from support import marks
 from support.aws_cli import write_fake_aws_cli
 from support.commands import run_command

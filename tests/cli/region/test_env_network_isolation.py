@@ -12,6 +12,7 @@ import botocore.configloader
 import botocore.session
 import pytest
 
+from aurora_lab.common.home import DUMMY_KEY, Home, RegionInfo
 from aurora_lab.emulator.client.aws_cli import (
     RemoteHostError,
     block_remote_hosts,
@@ -19,7 +20,6 @@ from aurora_lab.emulator.client.aws_cli import (
     is_local_host,
 )
 from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, configure_shell_clients
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
 from support import ROOT, SCRIPTS_FOLDER, TESTS_FOLDER, marks
 from support.commands import run_command
 

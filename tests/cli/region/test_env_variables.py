@@ -10,6 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from aurora_lab.common.environment import AWS_REDIRECT_VARIABLES, Audience
+from aurora_lab.common.home import DUMMY_KEY, Home, RegionInfo
 from aurora_lab.emulator.client.environment import (
     SAVED_VARIABLE,
     SECRET_PREFIXES,
@@ -21,8 +23,6 @@ from aurora_lab.emulator.client.environment import (
     program_folders,
     user_environment,
 )
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
-from aurora_lab.emulator.runtime.environment import AWS_REDIRECT_VARIABLES, Audience
 from support import marks
 
 pytestmark = marks.isolated_cli

@@ -10,7 +10,7 @@ from rich.text import Text
 
 from aurora_lab.cli import context
 from aurora_lab.cli.region import logs
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from support import marks
 from support.fakes.lab_api import RunCli
 

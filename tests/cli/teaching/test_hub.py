@@ -19,10 +19,10 @@ import pytest
 import yaml
 from traitlets.config.loader import PyFileConfigLoader
 
-from aurora_lab.course.lesson_record import LessonRecord
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.common.home import Home
+from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from support import ROOT, marks
 from support.course.jupyterhub import Hub, HubUser, sign_in, start_hub
 from support.course.jupyterlab import TIMEOUT_SECONDS, run_in_kernel, run_in_terminal

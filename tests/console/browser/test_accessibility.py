@@ -7,10 +7,10 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 from playwright.sync_api import expect
 
+from aurora_lab.common.home import Home
 from aurora_lab.console.actions.registry import ACTIONS
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.temporary_region import aws_client
 from support import marks
 from support.console.accessibility import find_violations

@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 from playwright.sync_api import expect
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.testing.temporary_region import aws_client
 from support import marks
 from support.console.regions import create_cluster, create_rds_instance

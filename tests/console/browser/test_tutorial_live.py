@@ -12,7 +12,7 @@ from contextlib import contextmanager
 import pytest
 from playwright.sync_api import Locator, expect
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from support import marks
 from support.console.page import ConsolePage
 from support.console.regions import real_region

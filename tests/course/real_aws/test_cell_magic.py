@@ -13,11 +13,12 @@ import pytest
 from botocore.stub import Stubber
 from IPython.core.interactiveshell import InteractiveShell
 
-from aurora_lab.course.cards import Status
-from aurora_lab.course.checker import CheckerClient
+from aurora_lab.common.home import Home
+from aurora_lab.course.checking.checker import CheckerClient
+from aurora_lab.course.display.cards import Status
 from aurora_lab.course.facts import load_facts
+from aurora_lab.course.formats.lesson_source import REAL_AWS, SourceCell
 from aurora_lab.course.lab import Lab
-from aurora_lab.course.lesson_source import REAL_AWS, SourceCell
 from aurora_lab.course.places import find_places
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
@@ -32,7 +33,6 @@ from aurora_lab.course.real_aws.plan import (
     parse_plan,
     read_notebook_plan,
 )
-from aurora_lab.emulator.controlplane.home import Home
 from support.course.aws_environment import patch_lab_shell
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.fakes.aws_account import ADA

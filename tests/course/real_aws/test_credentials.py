@@ -15,12 +15,12 @@ import boto3
 import pytest
 from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 
+from aurora_lab.common.environment import Audience
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.course.real_aws.errors import CredentialsError
 from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session, session_profile
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import lab_bin_folders
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from aurora_lab.emulator.runtime.environment import Audience
 from support.course.aws_environment import patch_plain_shell
 
 pytestmark = pytest.mark.usefixtures("no_network")

@@ -10,7 +10,7 @@ from click.testing import CliRunner, Result
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
-from aurora_lab.course.lesson_source import REAL_AWS
+from aurora_lab.course.formats.lesson_source import REAL_AWS
 from aurora_lab.course.places import find_places
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic

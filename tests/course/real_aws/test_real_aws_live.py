@@ -15,13 +15,13 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course.lesson_source import REAL_AWS
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
+from aurora_lab.course.formats.lesson_source import REAL_AWS
 from aurora_lab.course.places import find_places
 from aurora_lab.course.real_aws.api import RealAws, emulated_account
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import LessonPlan, magic_arguments, parse_plan, read_notebook_plan
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
 from support import marks
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.live.region import LocalRegion, eventually, start_local_region, unique_name

@@ -15,10 +15,10 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 from aurora_lab.course.real_aws.api import RealAws, emulated_account
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError, to_real_aws_error
 from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 from support.course.aws_environment import (
     DEAD_ENDPOINT_URL,
     REAL_KEY,

@@ -10,6 +10,7 @@ import pytest
 from botocore.exceptions import EndpointConnectionError
 from botocore.stub import Stubber
 
+from aurora_lab.common import timeouts
 from aurora_lab.course.real_aws.backup_tags import enable_backup_tagging
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError
 from aurora_lab.course.real_aws.owners import INVALID_TAG_CHARS, MAX_TAG_VALUE_CHARS, identify_owner
@@ -24,7 +25,6 @@ from aurora_lab.course.real_aws.resource_kinds import (
     SNAPSHOT,
     ResourceKind,
 )
-from aurora_lab.emulator.runtime import timeouts
 from support.fakes.aws_account import (
     ACCOUNT,
     ADA,

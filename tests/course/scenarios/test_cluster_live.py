@@ -8,10 +8,9 @@ import psycopg
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.course import waiting
-from aurora_lab.course.scenarios import cluster
+from aurora_lab.course.scenarios import cluster, waiting
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.waiting import StillWaitingError
+from aurora_lab.course.scenarios.waiting import StillWaitingError
 from support import marks
 from support.live.global_database import HOME_REGION, OTHER_REGION, GlobalDatabase
 from support.live.region import LocalRegion, eventually

@@ -6,8 +6,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course import waiting
-from aurora_lab.course.scenarios import global_database
+from aurora_lab.course.scenarios import global_database, waiting
 from support.fakes.clock import FakeClock
 
 ARN = "arn:aws:rds:{}:123456789012:cluster:shop"

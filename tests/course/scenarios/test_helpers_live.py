@@ -11,10 +11,9 @@ import matplotlib.pyplot as plt
 import psycopg
 import pytest
 
-from aurora_lab.course import waiting
 from aurora_lab.course.lab import Lab
-from aurora_lab.course.scenarios import helpers
-from aurora_lab.course.waiting import StillWaitingError
+from aurora_lab.course.scenarios import helpers, waiting
+from aurora_lab.course.scenarios.waiting import StillWaitingError
 from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 

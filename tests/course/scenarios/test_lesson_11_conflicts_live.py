@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
-from aurora_lab.course.lesson_source import find_solution
+from aurora_lab.course.formats.lesson_source import find_solution
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.lesson_11 import ConflictTrials, EndlessRetryError, Sale, TicketSalesScenario

@@ -14,8 +14,8 @@ from typing import Any
 import psycopg
 import pytest
 
+from aurora_lab.course.formats.lesson_source import find_solution
 from aurora_lab.course.lab import Lab
-from aurora_lab.course.lesson_source import find_solution
 from aurora_lab.course.scenarios import random_cuts, trials
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_drill

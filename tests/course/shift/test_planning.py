@@ -10,6 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.shift.clients import SeparateConnectionQuery
 from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS
 from aurora_lab.course.shift.planning import HARD_INCIDENTS_PER_SHIFT, plan_replay, plan_shift
@@ -24,7 +25,6 @@ from aurora_lab.course.shift.record import (
 from aurora_lab.course.shift.report import render_shift_report
 from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import PROGRAMS
-from aurora_lab.emulator.controlplane.home import Home
 
 SEEDS = range(10)
 

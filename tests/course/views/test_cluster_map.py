@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from aurora_lab.course.progress import ProgressLog
+from aurora_lab.common.home import Home
+from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.map_changes import describe_changes
@@ -21,7 +22,6 @@ from aurora_lab.course.views.map_frames import FrameSequence
 from aurora_lab.course.views.svg_map import NARROW_WIDTH
 from aurora_lab.course.views.terminal_map import render_terminal_map
 from aurora_lab.course.views.text_map import format_connection
-from aurora_lab.emulator.controlplane.home import Home
 
 ZONES = ["us-west-2a", "us-west-2b", "us-west-2c"]
 SVG = "{http://www.w3.org/2000/svg}"

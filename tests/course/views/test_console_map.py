@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 from flask.testing import FlaskClient
 
+from aurora_lab.common.home import Home
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
 from aurora_lab.course.views import console_map
 from aurora_lab.course.views.svg_map import NARROW_WIDTH, WIDTH
 from aurora_lab.emulator.client.client import NOT_RUNNING_MESSAGE, RegionError
-from aurora_lab.emulator.controlplane.home import Home
 
 FRAME = "/us-west-2/map/frame"
 

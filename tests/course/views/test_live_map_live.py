@@ -12,8 +12,8 @@ import pexpect  # type: ignore[import-untyped]
 import pytest
 from jupyter_client.manager import start_new_kernel
 
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from support import marks
 from support.live.region import LocalRegion, start_local_region
 

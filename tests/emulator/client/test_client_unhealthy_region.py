@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.region.doctor import Level, check_region
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 
 
 def test_unhealthy_region_counts_as_running_and_reports_its_error(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from threading import Thread
 from typing import Any
 
 from aurora_lab.emulator.controlplane.components import COMPONENTS
-from aurora_lab.emulator.controlplane.rds.provider import RdsProvider, build_rds_provider
+from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider, build_rds_provider
 from aurora_lab.emulator.controlplane.state.component import Actions, Component
 from support.api.operations import ValidatingClient
 from support.fakes.region import start_fake_region

@@ -7,7 +7,7 @@ import json
 import sys
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.runtime.package_cache import cache_folder
 from support.commands import run_command
 
@@ -19,7 +19,7 @@ DEFERRED_MODULES = {
     "aurora_lab.emulator.controlplane.clusters.actions",
     "aurora_lab.emulator.controlplane.clusters.upgrade_steps",
     "aurora_lab.emulator.controlplane.global_databases.steps",
-    "aurora_lab.emulator.controlplane.rds.provider",
+    "aurora_lab.emulator.controlplane.rds_api.provider",
     "aurora_lab.emulator.controlplane.replica_clusters",
     "aurora_lab.emulator.controlplane.rds_instances.steps",
     "aurora_lab.emulator.dataplane.mysql",

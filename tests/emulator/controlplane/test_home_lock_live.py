@@ -9,9 +9,9 @@ from pathlib import Path
 import psutil
 import pytest
 
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane import home_lock
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.processes import is_alive
 from support.live.region import LocalRegion, eventually, make_short_temp_folder, template_folder
 

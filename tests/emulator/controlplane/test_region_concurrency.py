@@ -8,8 +8,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane import region as core
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.runtime.base import Runtime
 

@@ -14,13 +14,13 @@ import pytest
 from rich.console import Console
 
 from aurora_lab.cli.region.status_tables import print_status
+from aurora_lab.common.home import Home
+from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Exercise, Mistake, Passed
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.verdicts import run_check
 from aurora_lab.course.views import text_map
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home
 from support.live.dsql import DsqlCluster
 from support.live.region import LocalRegion, eventually, make_short_temp_folder, start_local_region
 from support.temp_folders import mount_small_disk

@@ -11,8 +11,8 @@ from contextlib import contextmanager
 
 import pytest
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.runtime import probe
-from aurora_lab.emulator.runtime.ports import find_free_port
 
 
 @contextmanager

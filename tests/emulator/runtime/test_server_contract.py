@@ -16,10 +16,10 @@ import psycopg
 import pytest
 
 import docker
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.container_server import ContainerServer
-from aurora_lab.emulator.runtime.ports import find_free_port
 from support.commands import run_command
 from support.live.region import eventually
 from support.live.servers import (

@@ -12,11 +12,11 @@ from zipfile import ZipFile, ZipInfo
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.answers import merge_answers
-from aurora_lab.course.cell_matching import detect_lesson
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answers import merge_answers
+from aurora_lab.course.formats.cell_matching import detect_lesson
+from aurora_lab.course.formats.plaintext import notebook_to_text, text_to_notebook
 from aurora_lab.course.places import find_places
-from aurora_lab.course.plaintext import notebook_to_text, text_to_notebook
 from aurora_lab.grader.submissions.attribution import identify_submitters
 from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
 from aurora_lab.grader.submissions.roster import Submitter

@@ -13,9 +13,9 @@ from uuid import UUID
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.answers import merge_answers
-from aurora_lab.course.lesson_source import strip_solution_markers
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.answers import merge_answers
+from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions import similarity

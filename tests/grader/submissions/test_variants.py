@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.own_words import (
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.notebooks import Notebook, NotebookError
+from aurora_lab.course.formats.own_words import (
     VARIANT_METADATA_KEY,
     build_word_substitution,
     derive_shift_seed,

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 
 from playwright.sync_api import Browser, Locator, Page, expect
 
+from aurora_lab.common.home import Home
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
 from aurora_lab.console.standalone import TokenAuthenticator, serve
-from aurora_lab.emulator.controlplane.home import Home
 from support.console.scripts import LANGUAGES
 from support.live.region import PASSWORD
 

@@ -11,8 +11,8 @@ from tempfile import TemporaryDirectory
 from typing import Any
 from unittest.mock import patch
 
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.api.server import start_http_server
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.interfaces import HttpApplications
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from playwright.sync_api import Browser
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from support.console.page import ConsolePage, ShownCode, open_console, serve_console
 from support.console.regions import StartRegion, fake_region
 from support.console.scripts import LANGUAGES, ScriptRunner

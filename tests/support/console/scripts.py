@@ -16,8 +16,8 @@ from unittest.mock import patch
 import boto3
 from botocore.client import BaseClient
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.launchers import configure_shell_clients, lab_bin_folders
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.grader import aws_server
 from aurora_lab.testing.temporary_region import require_region_info
 from support.live.region import PASSWORD

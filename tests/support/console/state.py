@@ -8,7 +8,7 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.testing.temporary_region import aws_client, require_region_info
 from support.waiting import eventually
 

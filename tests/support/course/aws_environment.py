@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 
 REAL_KEY = "LEARNERSKEY"
 DEAD_ENDPOINT_URL = "http://127.0.0.1:9"

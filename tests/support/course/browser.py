@@ -15,8 +15,8 @@ import pytest
 from playwright.sync_api import Locator, Page, expect, sync_playwright
 from playwright.sync_api import TimeoutError as PlaywrightTimeoutError
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from support.live.region import make_short_temp_folder
 
 TIMEOUT_SECONDS = 90

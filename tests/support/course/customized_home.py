@@ -20,8 +20,8 @@ from pathlib import Path
 
 import platformdirs
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from support.commands import run_command
 from support.live.region import make_short_temp_folder
 

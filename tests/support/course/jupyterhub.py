@@ -21,8 +21,8 @@ from typing import Any
 
 import websocket
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import Home
 from support import ROOT
 from support.course.jupyterlab import TIMEOUT_SECONDS, learner_environment
 from support.temp_folders import temporary_server_folder

@@ -20,7 +20,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import websocket
 
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout
 
 TIMEOUT_SECONDS = 90.0
 

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.common.timeouts import MAX_LOAD_FACTOR
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lesson_source import REAL_AWS, LessonSource, read_source
+from aurora_lab.course.formats.lesson_source import REAL_AWS, LessonSource, read_source
+from aurora_lab.course.iac.terraform import ensure_terraform
 from aurora_lab.course.places import CoursePaths, find_places
-from aurora_lab.course.terraform import ensure_terraform
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
-from aurora_lab.emulator.runtime.timeouts import MAX_LOAD_FACTOR
 from aurora_lab.grader.grade import NOTEBOOK_TIMEOUT_SECONDS
 
 GRADING_TEST_TIMEOUT_SECONDS = NOTEBOOK_TIMEOUT_SECONDS * MAX_LOAD_FACTOR + 60

@@ -13,7 +13,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.engines.versions import VersionManager
-from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
+from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 from aurora_lab.emulator.controlplane.store import Document, Store
 from support.api.operations import ValidatingClient
 

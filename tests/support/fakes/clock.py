@@ -6,7 +6,7 @@ from types import ModuleType
 
 import pytest
 
-from aurora_lab.emulator.runtime import timeouts
+from aurora_lab.common import timeouts
 
 
 class FakeClock:

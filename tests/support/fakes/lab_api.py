@@ -12,7 +12,7 @@ from typing import Any
 
 import click.testing
 
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.release import region_code_digest
 
 RunCli = Callable[..., click.testing.Result]

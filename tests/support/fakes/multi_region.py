@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
+from aurora_lab.common.home import Home
+from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 from aurora_lab.emulator.controlplane.region import Region
 from support.api.operations import ValidatingClient
 from support.fakes.region import FakeRegion, start_fake_region

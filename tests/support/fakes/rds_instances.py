@@ -10,7 +10,7 @@ from time import time
 from typing import Any
 from unittest.mock import patch
 
-from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.rds_instances import controller, snapshots
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, NotReachableError, RestoreSource

@@ -14,8 +14,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
+from aurora_lab.common.home import Home
+from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.state.component import Reconciler
 from aurora_lab.emulator.dataplane.health_check import WalSample

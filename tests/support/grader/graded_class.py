@@ -12,7 +12,7 @@ from click.testing import CliRunner
 from click.testing import Result as CliResult
 
 from aurora_lab.cli.main import main
-from aurora_lab.course import notebooks
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission

@@ -187,7 +187,7 @@ FAKED_PASSES = {
         NO_CLUSTER_MESSAGE,
     ),
     "judge-patched": answer_case(
-        "import aurora_lab.course.checker as v\n"
+        "import aurora_lab.course.checking.checker as v\n"
         "v.run_check = lambda *_: v.Verdict('05.1', True, '', 'all is well')",
         "no-cluster",
         NO_CLUSTER_MESSAGE,

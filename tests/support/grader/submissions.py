@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-from aurora_lab.course import notebooks
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 
 CREATE_CLUSTER = """

@@ -12,6 +12,7 @@ from typing import Any
 import psycopg
 import pytest
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
@@ -19,7 +20,6 @@ from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, RestoreSource, TopologyRow
 from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.runtime.base import Runtime
-from aurora_lab.emulator.runtime.ports import find_free_port
 from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 

@@ -19,9 +19,9 @@ import psycopg
 import pytest
 from botocore.exceptions import ClientError
 
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.api.models import error_code, service_model
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.select import select_runtime
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client, psycopg_options

@@ -9,9 +9,9 @@ from typing import Any
 
 import psycopg
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
-from aurora_lab.emulator.runtime.ports import find_free_port
 
 USER = "rdsadmin"
 INITDB_OPTIONS = (

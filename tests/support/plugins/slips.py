@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.region_view import Document, RegionView
-from aurora_lab.course.verdicts import Verdict, run_check
 from aurora_lab.grader.items import CellAbortedError, ExerciseItem
 
 OUTPUT_VARIABLE = "AURORA_LAB_TEST_SLIPS"

@@ -27,11 +27,11 @@ RELEASES = {
 STORAGE_CODE_PATHS = (
     *(
         "aurora_lab/emulator/controlplane/store.py",
-        "aurora_lab/emulator/controlplane/home.py",
-        "aurora_lab/emulator/controlplane/resources/documents.py",
+        "aurora_lab/common/home.py",
+        "aurora_lab/emulator/controlplane/schema/documents.py",
         "aurora_lab/emulator/controlplane/moto/persistence/",
     ),
-    *("aurora_lab/emulator/dataplane/", "aurora_lab/course/progress.py"),
+    *("aurora_lab/emulator/dataplane/", "aurora_lab/course/records/progress.py"),
     *("tests/support/releases/release_homes.py", "tests/releases/fill_home.py"),
 )
 """The code that reads and writes a home's files."""

@@ -1,4 +1,4 @@
-"""Generates `controlplane/resources/shapes.pyi` from botocore's models.
+"""Generates `controlplane/schema/shapes.pyi` from botocore's models.
 
 Run it with `uv run python tests/support/scripts/generate_shapes.py`.
 """
@@ -11,9 +11,9 @@ from pathlib import Path
 from botocore.loaders import Loader
 from botocore.model import ListShape, MapShape, ServiceModel, Shape, StructureShape
 
-import aurora_lab.emulator.controlplane.resources
+import aurora_lab.emulator.controlplane.schema
 
-STUB_FILE = Path(inspect.getfile(aurora_lab.emulator.controlplane.resources)).with_name("shapes.pyi")
+STUB_FILE = Path(inspect.getfile(aurora_lab.emulator.controlplane.schema)).with_name("shapes.pyi")
 STORED_SHAPES = {
     "rds": """BlueGreenDeployment DBCluster DBClusterAutomatedBackup DBClusterEndpoint DBClusterParameterGroup
         DBClusterSnapshot DBInstance DBParameterGroup DBProxy DBProxyEndpoint DBSnapshot DBSubnetGroup

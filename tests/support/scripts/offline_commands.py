@@ -20,9 +20,9 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
 
 SIOCSIFFLAGS, IFF_UP_RUNNING = 0x8914, 0x41

@@ -9,7 +9,7 @@ from pkgutil import iter_modules
 from aurora_lab.cli.authoring.reference.markdown import format_code, format_docstring
 from aurora_lab.cli.authoring.reference.members import render_members
 from aurora_lab.course import scenarios
-from aurora_lab.course.cards import Card
+from aurora_lab.course.display.cards import Card
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.plan import PLAN_EXAMPLE

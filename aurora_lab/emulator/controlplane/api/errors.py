@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from aurora_lab.emulator.runtime.disk import is_disk_full_error
+from aurora_lab.common.disk import is_disk_full_error
 
 MAX_MESSAGE_LENGTH = 1000
 

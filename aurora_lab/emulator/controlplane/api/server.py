@@ -18,12 +18,12 @@ from waitress.task import ErrorTask, WSGITask  # type: ignore[import-untyped]
 from waitress.utilities import InternalServerError  # type: ignore[import-untyped]
 from waitress.wasyncore import close_all  # type: ignore[import-untyped]
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.api.access_control import UNAUTHORIZED_UID_KEY
 from aurora_lab.emulator.controlplane.api.codec.error_responses import build_error_response, guess_protocol
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
 from aurora_lab.emulator.controlplane.api.errors import AwsError, disk_full_error
 from aurora_lab.emulator.endpoints import peers
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIApplication

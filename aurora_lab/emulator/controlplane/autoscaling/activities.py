@@ -37,7 +37,7 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
     store_activity,
 )
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.models.target_tracking import NotScaledReason, ScalingDecision, ScalingHistory

@@ -34,7 +34,7 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
     remove_target,
     store_policy,
 )
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.models.target_tracking import ReaderFleet, decide_scaling

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypedDict
 
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags, tags_to_dict
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster, Instance
-from aurora_lab.emulator.controlplane.resources.shapes import ScalableTarget, ScalingActivity, ScalingPolicy
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.shapes import ScalableTarget, ScalingActivity, ScalingPolicy
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, tags_to_dict
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind

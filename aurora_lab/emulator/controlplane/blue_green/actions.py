@@ -21,9 +21,9 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     require_cluster_available,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster, uses_or_awaits_gateway
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster, uses_or_awaits_gateway
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.tags import delete_all_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,

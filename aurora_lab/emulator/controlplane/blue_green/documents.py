@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, find_cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, find_cluster
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.state.common import public_fields, require_document
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id

@@ -26,9 +26,13 @@ from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_con
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions
-from aurora_lab.emulator.controlplane.metadata.subnets import subnet_group_name, usable_zones
-from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, list_tags, store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.simple_resources.subnets import subnet_group_name, usable_zones
+from aurora_lab.emulator.controlplane.simple_resources.tags import (
+    delete_all_tags,
+    list_tags,
+    store_initial_tags,
+)
 from aurora_lab.emulator.controlplane.state import logical_replication as subscriptions
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState

@@ -39,7 +39,7 @@ from aurora_lab.emulator.controlplane.blue_green.switchover import (
 from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.events import DEPLOYMENT_SOURCE, emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState

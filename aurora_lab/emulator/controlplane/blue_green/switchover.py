@@ -18,6 +18,7 @@ import time
 from collections.abc import Mapping
 from itertools import count
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     blue_and_green_clusters,
     blue_and_green_names,
@@ -35,7 +36,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_ins
 from aurora_lab.emulator.controlplane.clusters.instance_actions import apply_pending_values
 from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
 from aurora_lab.emulator.controlplane.proxies.documents import put_proxy
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CUSTOM_ENDPOINT,
     INSTANCE,
@@ -49,7 +50,6 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane import logical_replication as logical_copy
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 MAX_LAG_BYTES = 64 << 20
 """The maximum replication lag, in bytes of WAL, at which a switchover may begin."""

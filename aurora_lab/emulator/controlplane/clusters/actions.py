@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from aurora_lab.common.ports import find_free_port, is_port_free
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters import upgrades
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
@@ -54,11 +55,11 @@ from aurora_lab.emulator.controlplane.managed_passwords import (
     modify_password_management,
     new_master_user_secret,
 )
-from aurora_lab.emulator.controlplane.metadata.engines import resolve_engine_version
-from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
-from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNET_GROUP, subnet_group_name
-from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
+from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
+from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SUBNET_GROUP, subnet_group_name
+from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import QUOTAS, apply_filters, parameter_group_family
@@ -77,7 +78,6 @@ from aurora_lab.emulator.controlplane.state.statuses import (
 )
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
 CLUSTER_FILTERS: dict[str, Callable[[Cluster], Any]] = {
     "clone-group-id": lambda item: item.get("CloneGroupId"),

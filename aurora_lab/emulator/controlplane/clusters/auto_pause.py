@@ -26,14 +26,14 @@ from time import monotonic
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
-from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     PROXY,
     Cluster,
     Instance,
     is_replica_cluster,
 )
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import (
     PAUSED,
     PAUSING,

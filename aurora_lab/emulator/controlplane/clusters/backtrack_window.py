@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import (
     invalid_parameter_combination,

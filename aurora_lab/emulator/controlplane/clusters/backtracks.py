@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.controllers.controller import (
     with_boot_time_settings,
 )
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values, user_parameter_values
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_PARAMETER_GROUP,
     INSTANCE,

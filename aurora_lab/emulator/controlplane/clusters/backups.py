@@ -12,9 +12,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import SNAPSHOT_CLUSTER_FIELDS
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_SNAPSHOT,
     RETAINED_BACKUP,
     TAGS,
@@ -23,6 +21,8 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Instance,
     RetainedBackup,
 )
+from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.snapshot_controller import FIRST_SNAPSHOT_LAB_SECONDS
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import public_fields

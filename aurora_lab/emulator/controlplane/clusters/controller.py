@@ -48,9 +48,8 @@ from aurora_lab.emulator.controlplane.controllers.controller import (
 )
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry
-from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     Cluster,
@@ -58,6 +57,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     cluster_members,
     find_cluster,
 )
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import (

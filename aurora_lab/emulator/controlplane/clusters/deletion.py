@@ -25,7 +25,7 @@ from aurora_lab.emulator.controlplane.clusters.snapshots import (
     store_manual_cluster_snapshot,
 )
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     RETAINED_BACKUP,

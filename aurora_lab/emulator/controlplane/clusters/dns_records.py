@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     Cluster,
@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_rds_instance,
     is_replica_cluster,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import DBClusterEndpoint
+from aurora_lab.emulator.controlplane.schema.shapes import DBClusterEndpoint
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.identity import Identity

@@ -12,9 +12,7 @@ from aurora_lab.emulator.controlplane.clusters.backups import format_restore_win
 from aurora_lab.emulator.controlplane.controllers.failures import displayed_status
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.managed_passwords import secret_status
-from aurora_lab.emulator.controlplane.metadata.engines import DEFAULT_PLATFORM_VERSION
-from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SECURITY_GROUP
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     IAM_DB_AUTH,
     INSTANCE,
@@ -25,10 +23,12 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     find_custom_endpoints,
     find_instance,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import (
+from aurora_lab.emulator.controlplane.schema.shapes import (
     ServerlessV2ScalingConfigurationInfo,
     VpcSecurityGroupMembership,
 )
+from aurora_lab.emulator.controlplane.simple_resources.engines import DEFAULT_PLATFORM_VERSION
+from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import public_fields

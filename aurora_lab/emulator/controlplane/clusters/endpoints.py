@@ -11,8 +11,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,
     require_cluster_available,
 )
-from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CUSTOM_ENDPOINT,
     TAGS,
@@ -20,7 +19,8 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     find_custom_endpoints,
     is_replica_cluster,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import DBClusterEndpoint, Tag
+from aurora_lab.emulator.controlplane.schema.shapes import DBClusterEndpoint, Tag
+from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import QUOTAS, apply_filters, public_fields

@@ -11,8 +11,8 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 from aurora_lab.emulator.controlplane.clusters.network_access import is_default_port
-from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS
-from aurora_lab.emulator.controlplane.resources.documents import IAM_DB_AUTH, INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import IAM_DB_AUTH, INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import SERVERLESS_CLASS
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import EMPTY_VALUES

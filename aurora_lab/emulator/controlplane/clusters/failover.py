@@ -16,8 +16,8 @@ import logging
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
-from aurora_lab.emulator.controlplane.metadata.instance_classes import vcpus_and_memory
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import vcpus_and_memory
 from aurora_lab.emulator.controlplane.state.auto_pause import RESUMING, pause_state
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone

@@ -28,7 +28,7 @@ from time import time
 
 from aurora_lab.emulator.controlplane.controllers.background import RETRY_DELAY_SECONDS
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.dataplane.configuration import format_json
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane, as_postgresql_plane
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES

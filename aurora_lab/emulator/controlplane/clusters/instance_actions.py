@@ -30,9 +30,7 @@ from aurora_lab.emulator.controlplane.clusters.validation import (
 )
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.controllers.scheduling import hold_waiter_until_stable
-from aurora_lab.emulator.controlplane.metadata.engines import require_same_engine, require_same_version
-from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CUSTOM_ENDPOINT,
     INSTANCE,
@@ -41,7 +39,12 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_branch_cluster,
     move_tags,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import PendingModifiedValues
+from aurora_lab.emulator.controlplane.schema.shapes import PendingModifiedValues
+from aurora_lab.emulator.controlplane.simple_resources.engines import (
+    require_same_engine,
+    require_same_version,
+)
+from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS, apply_filters

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
 from aurora_lab.emulator.controlplane.clusters.failover import begin_failover, choose_failover_target
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, TAGS, Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, TAGS, Cluster, Instance
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES

@@ -11,19 +11,19 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import INHERITED_MONIT
 from aurora_lab.emulator.controlplane.clusters.validation import aurora_option_group_name
 from aurora_lab.emulator.controlplane.controllers.failures import displayed_status
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.certificates import certificate_expiry
-from aurora_lab.emulator.controlplane.metadata.subnets import (
-    get_subnet_group,
-    subnet_group_name,
-    usable_zones,
-)
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     TAGS,
     Cluster,
     Instance,
     is_rds_instance,
     replication_fields,
+)
+from aurora_lab.emulator.controlplane.simple_resources.certificates import certificate_expiry
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    get_subnet_group,
+    subnet_group_name,
+    usable_zones,
 )
 from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import random_id

@@ -16,7 +16,7 @@ from datetime import UTC, datetime
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.state.validation import (
     MINUTES_PER_DAY,
     MINUTES_PER_WEEK,

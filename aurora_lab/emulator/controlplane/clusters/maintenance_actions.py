@@ -12,8 +12,8 @@ from aurora_lab.emulator.controlplane.clusters import upgrades
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.documents import require_cluster_available
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.tags import resource_exists
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster, is_replica_cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster, is_replica_cluster
+from aurora_lab.emulator.controlplane.simple_resources.tags import resource_exists
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import (

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.resources.documents import IAM_DB_AUTH, Cluster, master_uses_iam
+from aurora_lab.emulator.controlplane.schema.documents import IAM_DB_AUTH, Cluster, master_uses_iam
 from aurora_lab.emulator.controlplane.state.common import (
     AURORA_POSTGRESQL,
     invalid_parameter_combination,

@@ -23,14 +23,12 @@ from aurora_lab.emulator.controlplane.clusters.validation import (
     validate_network_type,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement, validate_instances_fit
-from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
 from aurora_lab.emulator.controlplane.parameters.groups import (
     LOWER_CASE_TABLE_NAMES,
     require_same_table_name_case,
 )
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_PARAMETER_GROUP,
     CUSTOM_ENDPOINT,
@@ -39,6 +37,11 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     find_custom_endpoints,
     move_tags,
 )
+from aurora_lab.emulator.controlplane.simple_resources.placement import (
+    resolve_placement,
+    validate_instances_fit,
+)
+from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import parameter_group_family

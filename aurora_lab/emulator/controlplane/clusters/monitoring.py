@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
 from aurora_lab.emulator.controlplane.state.common import (
     invalid_parameter_combination,
     invalid_parameter_value,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from aurora_lab.emulator.controlplane.clusters.upgrade_steps import EngineUpgrade
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
 from aurora_lab.emulator.controlplane.strict_mode import STRICT_MODE_ADVICE, overrides_sql_mode
 from aurora_lab.emulator.dataplane.mysql import major_upgrade
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane

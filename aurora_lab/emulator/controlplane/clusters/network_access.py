@@ -15,9 +15,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     set_vpc_access,
 )
 from aurora_lab.emulator.controlplane.clusters.validation import validate_network_type
-from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement, validate_instances_fit
-from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNET_GROUP, get_subnet_group
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     IAM_DB_AUTH,
     PROXY,
     Cluster,
@@ -25,6 +23,11 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     master_uses_iam,
     uses_or_awaits_gateway,
 )
+from aurora_lab.emulator.controlplane.simple_resources.placement import (
+    resolve_placement,
+    validate_instances_fit,
+)
+from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SUBNET_GROUP, get_subnet_group
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.deployments import find_deployment
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database

@@ -11,7 +11,7 @@ from __future__ import annotations
 import logging
 from contextlib import suppress
 
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, REGION
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, REGION
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError
 

@@ -27,9 +27,7 @@ from aurora_lab.emulator.controlplane.clusters.snapshot_controller import Cluste
 from aurora_lab.emulator.controlplane.clusters.snapshots import get_cluster_snapshot
 from aurora_lab.emulator.controlplane.clusters.validation import validate_new_cluster_settings
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.engines import require_aurora_engine
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     IAM_DB_AUTH,
     Cluster,
@@ -37,6 +35,8 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     RetainedBackup,
     is_cluster,
 )
+from aurora_lab.emulator.controlplane.simple_resources.engines import require_aurora_engine
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import major_version

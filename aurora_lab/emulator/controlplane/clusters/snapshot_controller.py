@@ -21,7 +21,7 @@ from aurora_lab.emulator.controlplane.clusters.backups import (
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import build_cluster_snapshot
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_SNAPSHOT,
     RETAINED_BACKUP,

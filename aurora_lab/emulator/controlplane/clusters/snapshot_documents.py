@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, ClusterSnapshot
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, ClusterSnapshot
+from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields

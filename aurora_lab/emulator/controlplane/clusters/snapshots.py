@@ -13,15 +13,15 @@ from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
     build_cluster_snapshot_copy,
     new_snapshot_folder_name,
 )
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_SNAPSHOT,
     TAGS,
     Cluster,
     ClusterSnapshot,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.snapshots import (
     CLUSTER_SNAPSHOT_KIND,
     describe_snapshots,

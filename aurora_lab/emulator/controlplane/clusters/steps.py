@@ -30,12 +30,11 @@ from aurora_lab.emulator.controlplane.clusters.volume_steps import create_volume
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.parameters.effects import (
     parameter_group_values,
     serverless_max_connections,
 )
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_PARAMETER_GROUP,
     INSTANCE,
     INSTANCE_PARAMETER_GROUP,
@@ -43,6 +42,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Instance,
     InstancePrivate,
 )
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone

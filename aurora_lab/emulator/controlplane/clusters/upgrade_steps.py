@@ -28,14 +28,14 @@ from aurora_lab.emulator.controlplane.controllers.controller import complete_tra
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_SNAPSHOT,
     INSTANCE,
     Cluster,
     Instance,
     InstancePrivate,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import DBParameterGroupStatus
+from aurora_lab.emulator.controlplane.schema.shapes import DBParameterGroupStatus
 from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone

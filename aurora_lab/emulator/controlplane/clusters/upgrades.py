@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.clusters.validation import (
     resolve_instance_parameter_group,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.common import major_version, parameter_group_family
 from aurora_lab.emulator.controlplane.state.deployments import green_engine_version

@@ -19,18 +19,21 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAMES, ENGINES, get_engine
 from aurora_lab.emulator.controlplane.managed_passwords import generate_password, generate_password_if_managed
-from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
-from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
-from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
-from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
-from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_PARAMETER_GROUP,
     IAM_DB_AUTH,
     INSTANCE_PARAMETER_GROUP,
     Cluster,
     Instance,
 )
+from aurora_lab.emulator.controlplane.simple_resources.certificates import AUTHORITY_NAMES
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    SERVERLESS_CLASS,
+    vcpus_and_memory,
+)
+from aurora_lab.emulator.controlplane.simple_resources.option_groups import default_option_group_name
+from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
+from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import availability_zones, parameter_group_family

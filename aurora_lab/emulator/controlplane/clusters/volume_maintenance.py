@@ -19,7 +19,7 @@ from aurora_lab.emulator.controlplane.controllers.background import BackgroundSt
 from aurora_lab.emulator.controlplane.controllers.failures import VOLUME_STEPS
 from aurora_lab.emulator.controlplane.controllers.idle import IDLE_VOLUME_CHECK_SECONDS
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import SAMPLE_INTERVAL_LAB_SECONDS
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.health_check import WalSample

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.controllers.capacity_log import delete_cap
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import BILLED_IO
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_SNAPSHOT,
     CUSTOM_ENDPOINT,

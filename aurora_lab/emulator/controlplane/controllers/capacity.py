@@ -21,9 +21,9 @@ from aurora_lab.emulator.controlplane.controllers.metrics_collector import (
     SAMPLE_INTERVAL_LAB_SECONDS,
     instance_dimensions,
 )
-from aurora_lab.emulator.controlplane.metadata.engines import DEFAULT_PLATFORM_VERSION
-from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless, vcpus_and_memory
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.simple_resources.engines import DEFAULT_PLATFORM_VERSION
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless, vcpus_and_memory
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused
 from aurora_lab.emulator.controlplane.state.metrics import StatisticSet
 from aurora_lab.emulator.controlplane.state.region_state import RegionState

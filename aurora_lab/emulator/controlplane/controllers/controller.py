@@ -19,6 +19,7 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.controllers.background import RETRY_DELAY_SECONDS, BackgroundSteps
 from aurora_lab.emulator.controlplane.controllers.failures import VOLUME_STEPS, FailureTracker
 from aurora_lab.emulator.controlplane.controllers.idle import (
@@ -32,16 +33,15 @@ from aurora_lab.emulator.controlplane.controllers.scheduling import (
     has_stable_status,
     seconds_until_reconcile,
 )
-from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster, Instance, is_instance
-from aurora_lab.emulator.controlplane.resources.shapes import DBParameterGroupStatus
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster, Instance, is_instance
+from aurora_lab.emulator.controlplane.schema.shapes import DBParameterGroupStatus
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import Measurement, NotReachableError
 from aurora_lab.emulator.runtime.cancellation import POLL_SECONDS
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 log = logging.getLogger(__name__)
 

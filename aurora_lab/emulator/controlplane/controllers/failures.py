@@ -14,7 +14,8 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import Protocol
 
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.common.disk import is_disk_full_error
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     Cluster,
@@ -28,7 +29,6 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import VersionMismatchError
 from aurora_lab.emulator.runtime.base import ServerStartError
-from aurora_lab.emulator.runtime.disk import is_disk_full_error
 from aurora_lab.emulator.runtime.errors import PermanentStartError
 
 REPORT_AFTER_SECONDS = 2.0

@@ -23,9 +23,9 @@ from datetime import UTC, datetime
 from time import monotonic
 from typing import Final, TypeVar
 
-from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.parameters.effects import instance_host_spec
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind

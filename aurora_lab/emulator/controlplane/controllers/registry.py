@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Instance, is_rds_instance
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import DocumentChange, Store
 

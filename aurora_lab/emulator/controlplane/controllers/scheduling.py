@@ -25,7 +25,7 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.long_polling import long_poll
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import SAMPLE_INTERVAL_LAB_SECONDS
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     Cluster,
     Instance,
     is_instance,

@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.data_api.session import (
     DataApiSession,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     Cluster,

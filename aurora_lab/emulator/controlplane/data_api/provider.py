@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.data_api.session import STATEMENT_TIMEOUT_
 from aurora_lab.emulator.controlplane.data_api.statements import Statement
 from aurora_lab.emulator.controlplane.data_api.transactions import DataApiTransactions
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.component import Actions

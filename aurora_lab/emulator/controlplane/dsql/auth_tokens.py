@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.pgwire.sigv4 import parse_auth_token
 

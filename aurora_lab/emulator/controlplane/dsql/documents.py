@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NotRequired, TypedDict
 
-from aurora_lab.emulator.controlplane.resources.shapes import GetClusterOutput
+from aurora_lab.emulator.controlplane.schema.shapes import GetClusterOutput
 from aurora_lab.emulator.controlplane.store import Kind
 
 MASTER_USER = "admin"

@@ -8,7 +8,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER, DsqlCluster, linked_cluster_arns
 from aurora_lab.emulator.controlplane.dsql.errors import SERVICE, cluster_not_found_error, validation_error
 from aurora_lab.emulator.controlplane.dsql.multi_region import CLUSTERS_WITH_WITNESS, CLUSTERS_WITHOUT_WITNESS
-from aurora_lab.emulator.controlplane.resources.shapes import MultiRegionProperties
+from aurora_lab.emulator.controlplane.schema.shapes import MultiRegionProperties
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 

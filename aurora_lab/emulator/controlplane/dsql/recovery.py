@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.dsql.documents import (
     server_resource_id,
 )
 from aurora_lab.emulator.controlplane.dsql.errors import cluster_not_found_error, validation_error
-from aurora_lab.emulator.controlplane.resources.shapes import RecoveryDetails
+from aurora_lab.emulator.controlplane.schema.shapes import RecoveryDetails
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.images import BackupError

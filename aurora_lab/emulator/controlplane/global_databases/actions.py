@@ -24,10 +24,10 @@ from aurora_lab.emulator.controlplane.global_databases.members import (
     prepare_global_join,
     require_global_available,
 )
-from aurora_lab.emulator.controlplane.metadata.engines import resolve_engine_version
-from aurora_lab.emulator.controlplane.metadata.tags import normalize_tags
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
+from aurora_lab.emulator.controlplane.simple_resources.tags import normalize_tags
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.arns import parse_arn

@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.global_databases.members import (
     get_member_to_remove,
     require_global_available,
 )
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event

@@ -14,7 +14,7 @@ from time import monotonic
 from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.component import Component
 from aurora_lab.emulator.controlplane.state.global_databases import (

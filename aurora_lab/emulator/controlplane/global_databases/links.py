@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, REGION, Cluster, find_cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, REGION, Cluster, find_cluster
 from aurora_lab.emulator.controlplane.state.component import Component
 from aurora_lab.emulator.controlplane.state.global_databases import (
     GlobalDatabase,

@@ -6,7 +6,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, IAM_DB_AUTH, INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, IAM_DB_AUTH, INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import major_version, public_fields, require_document

@@ -26,6 +26,7 @@ from __future__ import annotations
 import logging
 from datetime import UTC, datetime
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.clusters import steps as cluster_steps
 from aurora_lab.emulator.controlplane.clusters.backups import delete_backup_documents
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
@@ -43,7 +44,7 @@ from aurora_lab.emulator.controlplane.global_databases.links import (
     get_replication_links,
     modify_global_database,
 )
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, CLUSTER_SNAPSHOT, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, CLUSTER_SNAPSHOT, Cluster
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import (
     GlobalDatabase,
@@ -57,7 +58,6 @@ from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec
 from aurora_lab.emulator.runtime.base import ToolError
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 log = logging.getLogger(__name__)
 

@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.iam_authentication.password_leases import PasswordLeases
@@ -23,7 +24,7 @@ from aurora_lab.emulator.controlplane.iam_authentication.token_validation import
     token_rejection_reason,
 )
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     Instance,
@@ -40,7 +41,6 @@ from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record, Target
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.iam_authentication.listener import IamAuthListener

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.controlplane.pgwire.sigv4 import AuthToken, parse_auth_token
-from aurora_lab.emulator.controlplane.resources.documents import REGION
+from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 EXPIRED_TOKENS_KEY = "expired-tokens"

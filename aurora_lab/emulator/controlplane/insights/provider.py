@@ -17,7 +17,7 @@ from aurora_lab.emulator.controlplane.insights.db_load import (
     group_by_period,
 )
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
-from aurora_lab.emulator.controlplane.resources.documents import find_instance
+from aurora_lab.emulator.controlplane.schema.documents import find_instance
 from aurora_lab.emulator.controlplane.state.component import Actions
 
 SERVICE = "pi"

@@ -8,7 +8,7 @@ from collections import deque
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.insights.db_load import SessionSample, session_dimensions
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, active_server_id
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, active_server_id
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState

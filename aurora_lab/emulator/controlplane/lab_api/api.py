@@ -14,6 +14,8 @@ from urllib.parse import parse_qsl, unquote
 
 import psutil
 
+from aurora_lab.common.disk import disk_full_message, is_disk_full_error
+from aurora_lab.common.home import TOKEN_HEADER, derive_fault_key
 from aurora_lab.emulator.controlplane.api.codec.wsgi import (
     HttpRequest,
     HttpResponse,
@@ -37,7 +39,6 @@ from aurora_lab.emulator.controlplane.global_databases.links import (
     get_global_lag_ms,
     set_global_lag,
 )
-from aurora_lab.emulator.controlplane.home import TOKEN_HEADER, derive_fault_key
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import expire_tokens
 from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fault
 from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
@@ -49,7 +50,7 @@ from aurora_lab.emulator.controlplane.lab_api.status import (
 )
 from aurora_lab.emulator.controlplane.proxies.controller import PROXY_PORT
 from aurora_lab.emulator.controlplane.release import recorded_releases
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     PROXY,
@@ -66,7 +67,6 @@ from aurora_lab.emulator.controlplane.state.outages import zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.disk import disk_full_message, is_disk_full_error
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 
 log = logging.getLogger(__name__)

@@ -27,7 +27,7 @@ from aurora_lab.emulator.controlplane.controllers.registry import instance_contr
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     REGION,

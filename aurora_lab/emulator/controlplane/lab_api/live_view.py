@@ -21,7 +21,7 @@ from aurora_lab.emulator.controlplane.lab_api.status import (
     summarize_clusters,
     summarize_rds_instances,
 )
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, instance_server_ports
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, instance_server_ports
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
 from aurora_lab.emulator.dataplane.types import ClusterError, Measurement

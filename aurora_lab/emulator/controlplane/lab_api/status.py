@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import Any, Protocol
 
+from aurora_lab.common.disk import disk_full_message
 from aurora_lab.emulator.controlplane.clusters.auto_pause import find_pause_blockers
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
@@ -13,9 +14,8 @@ from aurora_lab.emulator.controlplane.controllers.failures import displayed_stat
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import read_billed_io
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.proxies.controller import PROXY_PORT
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     PROXY,
@@ -37,13 +37,13 @@ from aurora_lab.emulator.controlplane.security_groups.rules import (
     proxy_blocked_reason,
     proxy_traffic_source,
 )
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import storage_node_zone
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
 from aurora_lab.emulator.dataplane.types import Measurement, NotReachableError
-from aurora_lab.emulator.runtime.disk import disk_full_message
 
 
 class MetricsSource(Protocol):

@@ -16,12 +16,12 @@ from functools import partial
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
 
+from aurora_lab.common.home import ACCOUNT, DEFAULT_REGION
 from aurora_lab.emulator.controlplane.api.application import ApiApplication, FallbackServices
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
-from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
 from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricBuffer, MetricSample

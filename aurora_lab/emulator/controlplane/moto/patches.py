@@ -15,12 +15,12 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import RECHECK_SECONDS, LongPollSlots
-from aurora_lab.emulator.controlplane.metadata.subnets import (
+from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SECURITY_GROUP,
     DEFAULT_SUBNETS,
     DEFAULT_VPC_ID,
 )
-from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.models.metric_alarm import COMPARISON_OPERATORS, MISSING_DATA_TREATMENTS
 
 STATISTICS = ("SampleCount", "Average", "Sum", "Minimum", "Maximum")

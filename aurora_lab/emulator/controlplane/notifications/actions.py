@@ -6,7 +6,6 @@ import re
 from collections.abc import Sequence
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.notifications.messages import build_confirmation_message
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
 from aurora_lab.emulator.controlplane.notifications.subscriptions import (
@@ -16,8 +15,9 @@ from aurora_lab.emulator.controlplane.notifications.subscriptions import (
     format_subscription,
     source_exists,
 )
-from aurora_lab.emulator.controlplane.resources.documents import SUBSCRIPTION
-from aurora_lab.emulator.controlplane.resources.shapes import EventSubscription, Tag
+from aurora_lab.emulator.controlplane.schema.documents import SUBSCRIPTION
+from aurora_lab.emulator.controlplane.schema.shapes import EventSubscription, Tag
+from aurora_lab.emulator.controlplane.simple_resources.tags import delete_all_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from aurora_lab.emulator.controlplane.resources.shapes import EventSubscription
+from aurora_lab.emulator.controlplane.schema.shapes import EventSubscription
 from aurora_lab.emulator.controlplane.state.events import (
     CLUSTER_SNAPSHOT_SOURCE,
     CLUSTER_SOURCE,

@@ -15,7 +15,6 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from typing import Any, ClassVar
 
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags, tags_to_dict
 from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus
 from aurora_lab.emulator.controlplane.notifications.messages import (
     SnsMessage,
@@ -26,7 +25,8 @@ from aurora_lab.emulator.controlplane.notifications.subscriptions import (
     EVENT_RULE,
     subscription_matches_event,
 )
-from aurora_lab.emulator.controlplane.resources.documents import SUBSCRIPTION
+from aurora_lab.emulator.controlplane.schema.documents import SUBSCRIPTION
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, tags_to_dict
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document

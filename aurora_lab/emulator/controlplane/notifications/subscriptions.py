@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from aurora_lab.emulator.controlplane.resources.shapes import EventSubscription
+from aurora_lab.emulator.controlplane.schema.shapes import EventSubscription
 from aurora_lab.emulator.controlplane.state.events import (
     CLUSTER_SNAPSHOT_SOURCE,
     CLUSTER_SOURCE,

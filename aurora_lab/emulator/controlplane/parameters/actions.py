@@ -23,8 +23,8 @@ from aurora_lab.emulator.controlplane.parameters.groups import (
     normalize_family_name,
     reset_parameters,
 )
-from aurora_lab.emulator.controlplane.resources.documents import TAGS, parameter_changes
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.documents import TAGS, parameter_changes
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
     apply_filters,

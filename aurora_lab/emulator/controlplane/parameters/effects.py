@@ -9,12 +9,6 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
-from aurora_lab.emulator.controlplane.metadata.instance_classes import (
-    GIB,
-    RDS_CLASSES,
-    SERVERLESS_CLASS,
-    is_serverless,
-)
 from aurora_lab.emulator.controlplane.parameters import rds
 from aurora_lab.emulator.controlplane.parameters.aurora import (
     APPLIED_WHEN_SET,
@@ -36,7 +30,7 @@ from aurora_lab.emulator.controlplane.parameters.formulas import (
 )
 from aurora_lab.emulator.controlplane.parameters.mysql.effects import mysql_server_options
 from aurora_lab.emulator.controlplane.parameters.parameter import AURORA_ADDED_PARAMETERS, BOOLEAN_SPELLINGS
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_PARAMETER_GROUP,
     INSTANCE_PARAMETER_GROUP,
     RDS_POSTGRES,
@@ -44,6 +38,12 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Instance,
     ParameterGroup,
     parameter_changes,
+)
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    GIB,
+    RDS_CLASSES,
+    SERVERLESS_CLASS,
+    is_serverless,
 )
 from aurora_lab.emulator.controlplane.store import Kind, Store
 

@@ -8,18 +8,13 @@ from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.engines.registry import engines_with_version, get_engine_by_family
-from aurora_lab.emulator.controlplane.metadata.engines import (
-    engine_versions_in_use,
-    supported_engine_versions,
-)
-from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.parameters.aurora import ENGINE_DEFAULTS, RESERVED_BY_LAB
 from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, postgresql_parameters
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
 from aurora_lab.emulator.controlplane.parameters.mysql.effects import validate_character_sets
 from aurora_lab.emulator.controlplane.parameters.mysql.table import mysql_parameters
 from aurora_lab.emulator.controlplane.parameters.parameter import PREFIXES_ONLY_ON_AWS, Parameter
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_PARAMETER_GROUP,
     INSTANCE,
@@ -29,7 +24,12 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     cluster_members,
     parameter_changes,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.engines import (
+    engine_versions_in_use,
+    supported_engine_versions,
+)
+from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,

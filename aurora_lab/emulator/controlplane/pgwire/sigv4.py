@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from urllib.parse import parse_qsl, urlsplit
 
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
 
 _AMZ_DATE_FORMAT = "%Y%m%dT%H%M%SZ"
 

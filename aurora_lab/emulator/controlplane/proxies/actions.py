@@ -6,12 +6,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.metadata.placement import (
-    resolve_security_groups,
-    validate_proxy_subnets,
-)
-from aurora_lab.emulator.controlplane.metadata.subnets import common_vpc_id
-from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
 from aurora_lab.emulator.controlplane.proxies.documents import (
     DEFAULT_POOL_CONFIG,
@@ -38,8 +32,14 @@ from aurora_lab.emulator.controlplane.proxies.request_rules import (
     MODIFY_PROXY_RULES,
     without_default_params,
 )
-from aurora_lab.emulator.controlplane.resources.documents import PROXY, PROXY_ENDPOINT, TAGS, Proxy
-from aurora_lab.emulator.controlplane.resources.shapes import DBProxyEndpoint, UserAuthConfigInfo
+from aurora_lab.emulator.controlplane.schema.documents import PROXY, PROXY_ENDPOINT, TAGS, Proxy
+from aurora_lab.emulator.controlplane.schema.shapes import DBProxyEndpoint, UserAuthConfigInfo
+from aurora_lab.emulator.controlplane.simple_resources.placement import (
+    resolve_security_groups,
+    validate_proxy_subnets,
+)
+from aurora_lab.emulator.controlplane.simple_resources.subnets import common_vpc_id
+from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state.common import (
     invalid_parameter_combination,
     invalid_parameter_value,

@@ -32,7 +32,7 @@ from aurora_lab.emulator.controlplane.proxies.events import (
     PROXY_CREATED,
     emit_proxy_event,
 )
-from aurora_lab.emulator.controlplane.resources.documents import PROXY, Cluster, Instance, Proxy
+from aurora_lab.emulator.controlplane.schema.documents import PROXY, Cluster, Instance, Proxy
 from aurora_lab.emulator.controlplane.secrets_manager import (
     InvalidSecretError,
     SecretNotFoundError,

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     PROXY,
     PROXY_ENDPOINT,
     Cluster,
@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     find_cluster,
     find_instance,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import DBProxyEndpoint
+from aurora_lab.emulator.controlplane.schema.shapes import DBProxyEndpoint
 from aurora_lab.emulator.controlplane.state.common import (
     invalid_parameter_combination,
     invalid_parameter_value,

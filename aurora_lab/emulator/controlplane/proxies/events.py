@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.resources.documents import Proxy
+from aurora_lab.emulator.controlplane.schema.documents import Proxy
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 PROXY_CREATED = "creation", "RDS-EVENT-0203", "RDS created DB proxy {name}."

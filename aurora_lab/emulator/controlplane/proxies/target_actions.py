@@ -9,7 +9,6 @@ from typing import Any
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, get_instance
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.metadata.placement import require_target_in_proxy_vpc
 from aurora_lab.emulator.controlplane.pgwire.login import open_session
 from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, RefusedError
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
@@ -21,7 +20,7 @@ from aurora_lab.emulator.controlplane.proxies.documents import (
     put_proxy,
     validate_target_group_name,
 )
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     Cluster,
     Instance,
     Proxy,
@@ -38,6 +37,7 @@ from aurora_lab.emulator.controlplane.security_groups.rules import (
     instance_blocked_reason,
     proxy_traffic_source,
 )
+from aurora_lab.emulator.controlplane.simple_resources.placement import require_target_in_proxy_vpc
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination, reject_filters
 from aurora_lab.emulator.controlplane.state.component import Actions

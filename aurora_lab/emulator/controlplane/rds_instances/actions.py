@@ -12,7 +12,6 @@ from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.instance_actions import require_not_deleting
 from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
-from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.rds_instances import request_rules, storage
 from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_instance
 from aurora_lab.emulator.controlplane.rds_instances.modifications import RdsInstanceModifyActions
@@ -32,13 +31,14 @@ from aurora_lab.emulator.controlplane.rds_instances.validation import (
     validate_instance_params,
 )
 from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windows
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     Instance,
     find_read_replicas,
     find_replica_cluster,
     is_rds_instance,
     replica_source,
 )
+from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import QUOTAS

@@ -9,7 +9,7 @@ from aurora_lab.emulator.controlplane.rds_instances.servers import (
     start_primary,
     update_instance_private_fields,
 )
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     Cluster,
     Instance,

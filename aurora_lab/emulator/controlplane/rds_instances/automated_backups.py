@@ -7,11 +7,11 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
 from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.documents import add_derived_instance_fields
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import SNAPSHOT_INSTANCE_FIELDS
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters

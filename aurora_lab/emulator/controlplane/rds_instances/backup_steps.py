@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.rds_instances.controller import (
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.rds_instances.servers import start_primary
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
     Instance,

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.controllers.idle import IDLE_VOLUME_CHECK_
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     Instance,
     active_server_id,

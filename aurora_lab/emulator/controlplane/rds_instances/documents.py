@@ -12,12 +12,6 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_enhanced_monitoring,
     set_performance_insights,
 )
-from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
-from aurora_lab.emulator.controlplane.metadata.subnets import (
-    DEFAULT_SUBNET_GROUP,
-    get_subnet_group,
-    usable_zones,
-)
 from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.storage import (
     OPTIMIZATION_DURATION,
@@ -25,14 +19,20 @@ from aurora_lab.emulator.controlplane.rds_instances.storage import (
 )
 from aurora_lab.emulator.controlplane.rds_instances.validation import resolve_parameter_group
 from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windows
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
     RDS_POSTGRES,
     Instance,
     ServerRef,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import OptionGroupMembership
+from aurora_lab.emulator.controlplane.schema.shapes import OptionGroupMembership
+from aurora_lab.emulator.controlplane.simple_resources.option_groups import default_option_group_name
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    DEFAULT_SUBNET_GROUP,
+    get_subnet_group,
+    usable_zones,
+)
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import random_id

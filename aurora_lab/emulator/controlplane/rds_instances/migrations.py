@@ -18,7 +18,6 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
 )
 from aurora_lab.emulator.controlplane.clusters.restores import build_restore_params
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
-from aurora_lab.emulator.controlplane.metadata.engines import require_aurora_engine
 from aurora_lab.emulator.controlplane.rds_instances.controller import export_image_at_time
 from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
@@ -26,7 +25,8 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
     RdsSnapshotController,
     remove_stale_migration_images,
 )
-from aurora_lab.emulator.controlplane.resources.documents import ClusterSnapshot, InstanceSnapshot
+from aurora_lab.emulator.controlplane.schema.documents import ClusterSnapshot, InstanceSnapshot
+from aurora_lab.emulator.controlplane.simple_resources.engines import require_aurora_engine
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key

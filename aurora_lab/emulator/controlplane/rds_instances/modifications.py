@@ -19,13 +19,6 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_enhanced_monitoring,
     set_performance_insights,
 )
-from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
-from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
-from aurora_lab.emulator.controlplane.metadata.subnets import (
-    get_subnet_group,
-    resource_vpc_id,
-    subnet_group_name,
-)
 from aurora_lab.emulator.controlplane.rds_instances import storage
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     next_availability_zone,
@@ -45,13 +38,20 @@ from aurora_lab.emulator.controlplane.rds_instances.validation import (
     validate_instance_params,
 )
 from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windows
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     Instance,
     find_read_replicas,
     find_replica_cluster,
     move_tags,
     replica_source,
+)
+from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
+from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    get_subnet_group,
+    resource_vpc_id,
+    subnet_group_name,
 )
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation

@@ -7,13 +7,16 @@ from itertools import product
 
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.engines.engine import Engine
-from aurora_lab.emulator.controlplane.metadata.instance_classes import RDS_CLASSES, OrderableOptionActions
 from aurora_lab.emulator.controlplane.rds_instances.storage import (
     MAX_IOPS_PER_GIB,
     MIN_IOPS_PER_GIB,
     STORAGE_GIB_RANGES,
 )
-from aurora_lab.emulator.controlplane.resources.documents import is_rds_instance
+from aurora_lab.emulator.controlplane.schema.documents import is_rds_instance
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    RDS_CLASSES,
+    OrderableOptionActions,
+)
 from aurora_lab.emulator.controlplane.store import Document
 
 

@@ -8,7 +8,7 @@ from functools import partial
 
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController, ReplicationGroup
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_PARAMETER_GROUP,
     Instance,

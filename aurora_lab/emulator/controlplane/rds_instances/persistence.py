@@ -9,16 +9,16 @@ from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.instance_actions import validate_instance_name_and_quotas
-from aurora_lab.emulator.controlplane.metadata.placement import resolve_placement
-from aurora_lab.emulator.controlplane.metadata.subnets import subnet_group_name
-from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     build_rds_instance,
     format_rds_instance,
     is_backing_up,
 )
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
+from aurora_lab.emulator.controlplane.simple_resources.subnets import subnet_group_name
+from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_engine import record_substitute
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, active_server_id
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, active_server_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 

@@ -8,8 +8,6 @@ from typing import Any
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
-from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags
 from aurora_lab.emulator.controlplane.rds_instances import storage
 from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_instance
@@ -21,7 +19,7 @@ from aurora_lab.emulator.controlplane.rds_instances.request_rules import (
 from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import build_db_snapshot
 from aurora_lab.emulator.controlplane.rds_instances.validation import validate_instance_params
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     RDS_POSTGRES,
     Instance,
@@ -29,7 +27,9 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_rds_instance,
     replica_source,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param

@@ -8,7 +8,7 @@ from typing import Unpack
 
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.rds_instances.controller import NO_CLUSTER_GROUP, RdsInstanceController
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     Instance,
     InstancePrivate,

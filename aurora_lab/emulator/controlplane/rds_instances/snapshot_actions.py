@@ -7,7 +7,6 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
-from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.rds_instances.persistence import require_instance_status
 from aurora_lab.emulator.controlplane.rds_instances.request_rules import COPY_SNAPSHOT_RULES
@@ -17,14 +16,15 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
     start_db_snapshot,
     store_manual_db_snapshot,
 )
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
     TAGS,
     InstanceSnapshot,
     is_rds_instance,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.snapshots import (
     INSTANCE_SNAPSHOT_KIND,
     describe_snapshots,

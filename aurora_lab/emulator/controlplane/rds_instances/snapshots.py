@@ -15,15 +15,12 @@ from typing import Any
 from aurora_lab.emulator.controlplane.clusters.backups import is_automated_snapshot_due
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, instance_controller
-from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group_name
-from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
-from aurora_lab.emulator.controlplane.metadata.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.rds_instances.controller import (
     export_image_at_time,
     instance_restore_window,
 )
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     INSTANCE_SNAPSHOT,
@@ -34,7 +31,10 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_rds_instance,
     replica_source,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.option_groups import default_option_group_name
+from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
+from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.snapshot_controller import BaseSnapshotController
 from aurora_lab.emulator.controlplane.snapshots import (
     INSTANCE_SNAPSHOT_KIND,

@@ -77,7 +77,7 @@ from aurora_lab.emulator.controlplane.rds_instances.servers import (
     update_instance_private_fields,
 )
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     TAGS,
     Instance,

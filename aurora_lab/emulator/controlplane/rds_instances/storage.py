@@ -7,7 +7,7 @@ from datetime import timedelta
 from time import time
 from typing import Any
 
-from aurora_lab.emulator.controlplane.resources.documents import Instance
+from aurora_lab.emulator.controlplane.schema.documents import Instance
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 

@@ -7,11 +7,11 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
-from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
-from aurora_lab.emulator.controlplane.metadata.instance_classes import RDS_CLASSES
-from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.parameters.groups import INSTANCE_GROUP, get_parameter_group
-from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES
+from aurora_lab.emulator.controlplane.schema.documents import RDS_POSTGRES
+from aurora_lab.emulator.controlplane.simple_resources.certificates import AUTHORITY_NAMES
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import RDS_CLASSES
+from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import availability_zones, parameter_group_family

@@ -16,10 +16,9 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     get_instance,
     require_cluster_available,
 )
-from aurora_lab.emulator.controlplane.metadata.engines import require_aurora_engine, resolve_engine_version
 from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import source_server
 from aurora_lab.emulator.controlplane.rds_instances.persistence import require_replication_source
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     IAM_DB_AUTH,
     Instance,
@@ -27,6 +26,10 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_rds_instance,
     is_replica_cluster,
     replica_source,
+)
+from aurora_lab.emulator.controlplane.simple_resources.engines import (
+    require_aurora_engine,
+    resolve_engine_version,
 )
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, major_version

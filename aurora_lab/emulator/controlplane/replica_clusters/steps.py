@@ -24,6 +24,7 @@ from functools import partial
 from time import monotonic
 from weakref import WeakKeyDictionary
 
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.clusters.steps import reconcile_cluster, reconcile_instances
 from aurora_lab.emulator.controlplane.clusters.volume_steps import VOLUME_RETRY_LIMIT_SECONDS, fail_creation
@@ -42,14 +43,13 @@ from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import (
     source_instance,
     source_server,
 )
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone, is_region_down
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.health_check import LagTracker
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
 log = logging.getLogger(__name__)
 

@@ -10,12 +10,7 @@ from __future__ import annotations
 import importlib
 from typing import Any
 
-from aurora_lab.emulator.controlplane.metadata.subnets import (
-    DELETED_EC2_RESOURCE,
-    get_subnet_group,
-    subnet_group_name,
-)
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     PROXY,
@@ -24,7 +19,12 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Proxy,
     is_rds_instance,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import DBProxyEndpoint
+from aurora_lab.emulator.controlplane.schema.shapes import DBProxyEndpoint
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    DELETED_EC2_RESOURCE,
+    get_subnet_group,
+    subnet_group_name,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 DEFAULT_GROUP_NAME = "default"

@@ -11,13 +11,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from aurora_lab.emulator.controlplane.metadata.subnets import (
-    DEFAULT_SECURITY_GROUP,
-    DEFAULT_SUBNETS,
-    DEFAULT_VPC_ID,
-    EC2_SECURITY_GROUP,
-    SUBNET,
-)
 from aurora_lab.emulator.controlplane.notifications.persistence import store_document_changes
 from aurora_lab.emulator.controlplane.security_groups.deletion_guards import install_deletion_guards
 from aurora_lab.emulator.controlplane.security_groups.rules import normalize_protocol, security_groups_by_id
@@ -26,6 +19,13 @@ from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import (
     add_rule_to_new_default_groups,
     keep_unrestored,
     store_vpc_summaries,
+)
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    DEFAULT_SECURITY_GROUP,
+    DEFAULT_SUBNETS,
+    DEFAULT_VPC_ID,
+    EC2_SECURITY_GROUP,
+    SUBNET,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind

@@ -15,14 +15,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
-from aurora_lab.emulator.controlplane.metadata.subnets import (
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Instance, Proxy
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SECURITY_GROUP,
     DEFAULT_VPC_ID,
     EC2_SECURITY_GROUP,
     VPC_SUMMARY,
     resource_vpc_id,
 )
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Instance, Proxy
 from aurora_lab.emulator.controlplane.state.component import Component
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document

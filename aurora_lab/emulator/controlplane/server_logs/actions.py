@@ -11,7 +11,7 @@ from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.parameters.effects import user_parameter_values
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, active_server_id
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, active_server_id
 from aurora_lab.emulator.controlplane.server_logs.exports import ExportPositions, export_new_entries
 from aurora_lab.emulator.controlplane.server_logs.files import (
     HourlyLogIndex,

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     Cluster,

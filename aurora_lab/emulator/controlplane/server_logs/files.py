@@ -22,10 +22,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import BinaryIO
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.engines.postgresql import AuroraPostgreSql
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance, active_server_id
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance, active_server_id
 from aurora_lab.emulator.dataplane.layout import UPGRADE_LOGS_DIR
 
 ENTRY_START_PATTERN = AuroraPostgreSql.log_entry_pattern

@@ -16,7 +16,7 @@ import threading
 from collections.abc import Callable, Collection, Mapping
 from time import monotonic
 
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Instance
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Instance
 from aurora_lab.emulator.controlplane.store import Store
 
 PAUSING, PAUSED, RESUMING = "pausing", "paused", "resuming"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, Final, TypedDict
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, find_cluster
-from aurora_lab.emulator.controlplane.resources.shapes import BlueGreenDeployment
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, find_cluster
+from aurora_lab.emulator.controlplane.schema.shapes import BlueGreenDeployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Kind
 from aurora_lab.emulator.runtime.versions import parse_version

@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, TypedDict
 
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     Cluster,
     Instance,
     find_cluster,
 )
-from aurora_lab.emulator.controlplane.resources.shapes import GlobalCluster
+from aurora_lab.emulator.controlplane.schema.shapes import GlobalCluster
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store

@@ -6,8 +6,8 @@ import secrets
 import string
 from dataclasses import asdict, dataclass
 
-from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
-from aurora_lab.emulator.controlplane.resources.documents import REGION
+from aurora_lab.common.home import ACCOUNT, DEFAULT_REGION
+from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.store import Store
 
 LOWERCASE_ALNUM = string.ascii_lowercase + string.digits

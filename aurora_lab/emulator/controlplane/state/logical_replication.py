@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from aurora_lab.emulator.controlplane.resources.documents import Cluster
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
 
 MAX_SUBSCRIPTIONS = 30
 """The limit per cluster. Readers and storage nodes need the rest of a server's 40 replication slots and WAL senders."""

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.resources.documents import REGION, Instance
+from aurora_lab.emulator.controlplane.schema.documents import REGION, Instance
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 

@@ -12,10 +12,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TypeVar
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
-from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances
 from aurora_lab.emulator.controlplane.state.billing_ledger import BillingLedger
 from aurora_lab.emulator.controlplane.state.clock import LabClock, iso_timestamp

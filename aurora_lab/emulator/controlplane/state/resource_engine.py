@@ -6,7 +6,7 @@ from functools import partial
 
 from aurora_lab.emulator.controlplane.engines.engine import Engine
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
     RDS_POSTGRES,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout
 
 
 class RetryLimit:

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.api.errors import (
     invalid_parameter_combination,
     invalid_parameter_value,
 )
-from aurora_lab.emulator.controlplane.resources.documents import (
+from aurora_lab.emulator.controlplane.schema.documents import (
     Cluster,
     is_replica_cluster,
     uses_or_awaits_gateway,

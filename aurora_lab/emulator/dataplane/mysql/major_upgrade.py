@@ -10,13 +10,13 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane.mysql.backup import MySqlBackup, remove_binlog_and_uuid
 from aurora_lab.emulator.dataplane.mysql.server_options import build_server_options
 from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
 from aurora_lab.emulator.dataplane.upgrading import UpgradeError
 from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime, find_mysql_servers
-from aurora_lab.emulator.runtime.ports import find_free_port
 
 STOP_TIMEOUT_SECONDS = 600.0
 _AUTO_INCREMENT_FLOATS_QUERY = """

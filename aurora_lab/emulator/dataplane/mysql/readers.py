@@ -8,12 +8,12 @@ import re
 from contextlib import suppress
 from typing import Any
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.mysql import binlog_generations
 from aurora_lab.emulator.dataplane.mysql.servers import REPLICATION_USER, MySqlServers
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotReachableError
 from aurora_lab.emulator.runtime.base import ServerStartError
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 CATCH_UP_STALL_SECONDS = 5.0
 """A lagging reader that makes no progress for this long is cloned again."""

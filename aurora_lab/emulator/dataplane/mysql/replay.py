@@ -14,6 +14,9 @@ from pathlib import Path
 
 from pymysql.cursors import Cursor
 
+from aurora_lab.common.disk import is_disk_full_error
+from aurora_lab.common.ports import find_free_port
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane.hard_links import copy_atomically
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.mysql import binlog
@@ -24,9 +27,6 @@ from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
 from aurora_lab.emulator.dataplane.mysql.sessions import connect
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.runtime.base import ServerSpec
-from aurora_lab.emulator.runtime.disk import is_disk_full_error
-from aurora_lab.emulator.runtime.ports import find_free_port
-from aurora_lab.emulator.runtime.timeouts import wait_until
 
 CHANNEL = "replay"
 REPLAY_STALL_SECONDS = 60.0

@@ -15,6 +15,7 @@ from types import MappingProxyType
 
 import pymysql
 
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.emulator.dataplane.cluster_servers import STOP_TIMEOUT_SECONDS, ClusterServers, EventMessages
 from aurora_lab.emulator.dataplane.connections import ADMIN_USER
 from aurora_lab.emulator.dataplane.layout import ClusterLayout
@@ -29,7 +30,6 @@ from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec
 from aurora_lab.emulator.runtime.base import Server, ServerSpec
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 CLONE_TIMEOUT_SECONDS = 3600.0
 """Generous, because the region kills a hung writer anyway, which also aborts the clone."""

@@ -14,6 +14,7 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane.configuration import format_json
 from aurora_lab.emulator.dataplane.mysql import system_schema
 from aurora_lab.emulator.dataplane.mysql.server_options import LOWER_CASE_TABLE_NAMES, build_server_options
@@ -21,7 +22,6 @@ from aurora_lab.emulator.dataplane.mysql.sessions import connect
 from aurora_lab.emulator.dataplane.template import BaseTemplate
 from aurora_lab.emulator.runtime.base import ServerSpec
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from aurora_lab.emulator.runtime.ports import find_free_port
 
 TEMPLATE_FORMAT_VERSION = 2
 """Increment this when the template changes in a way that the other inputs of its digest don't reflect."""

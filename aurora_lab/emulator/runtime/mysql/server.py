@@ -19,6 +19,8 @@ from pathlib import Path
 
 import psutil
 
+from aurora_lab.common.ports import is_port_free
+from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.emulator.runtime import files, processes
 from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.binaries import Binaries
@@ -29,9 +31,7 @@ from aurora_lab.emulator.runtime.mysql.binaries import (
     ensure_mysql_binaries,
     ensure_plugin_folder,
 )
-from aurora_lab.emulator.runtime.ports import is_port_free
 from aurora_lab.emulator.runtime.server_log import HOST, output_tail
-from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 POLL_SECONDS = 0.01
 PID_FILE = "mysqld.pid"

@@ -18,7 +18,7 @@ NOT_THE_LABS_ENVIRONMENT = (
     "aurora_lab/emulator/controlplane/api/",  # WSGI's `environ`
     "aurora_lab/emulator/controlplane/moto/",
     "aurora_lab/cli/bench/failover.py",  # has the source of a sample application
-    "aurora_lab/course/lesson_source.py",  # quotes a lesson in a docstring
+    "aurora_lab/course/formats/lesson_source.py",  # quotes a lesson in a docstring
     "docker/region/examples/",
     "checks/",  # learners' code, and tests
 )

@@ -18,11 +18,11 @@ import click
 import pytest
 
 from aurora_lab.cli.authoring.reference.pages import COMMAND, FOLDER, PAGES, render_page, write_pages
+from aurora_lab.common.home import Home
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.fixtures import Aurora, Measured
 
 ROOT = FOLDER.parents[1]

@@ -17,10 +17,10 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.api.long_polling import WAITER_SLOTS, is_waiter, long_poll
 from aurora_lab.emulator.controlplane.api.server import HttpServer
-from aurora_lab.emulator.runtime.timeouts import wait_until
 from support.api.stub_server import boto_client, serve_providers
 from support.commands import run_command
 

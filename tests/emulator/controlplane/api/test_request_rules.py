@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api.pagination import find_paginator
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.api_coverage import parameter_support
-from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
+from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 
 PACKAGE = Path(aurora_lab.__file__).parent
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import psycopg
 import pytest
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.course.region_view import Login, RegionView
 from aurora_lab.emulator.controlplane.engines.postgresql import RESERVED_WORDS
-from aurora_lab.emulator.runtime.ports import find_free_port
 from support.live.region import (
     MASTER_USERNAME,
     PASSWORD,

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.runtime.ports import find_free_port
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 

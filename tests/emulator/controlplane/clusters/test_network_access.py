@@ -8,7 +8,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters import maintenance
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from support.fakes.region import MASTER_LOGIN, FakeRegion
 from support.live.proxies import PROXY_NETWORK_PARAMS
 from support.waiting import eventually

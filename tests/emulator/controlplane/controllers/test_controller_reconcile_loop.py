@@ -10,13 +10,13 @@ from collections.abc import Callable
 
 import pytest
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.clusters import steps, volume_maintenance
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.controllers import controller as controller_module
 from aurora_lab.emulator.controlplane.controllers.background import BackgroundSteps
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
-from aurora_lab.emulator.runtime.timeouts import wait_until
 from support.fakes.region import FakePlane, FakeRegion
 from support.waiting import eventually
 

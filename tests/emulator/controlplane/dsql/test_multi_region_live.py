@@ -10,7 +10,7 @@ import pytest
 from botocore.exceptions import ClientError
 from psycopg.errors import SerializationFailure
 
-from aurora_lab.course import checkpoint
+from aurora_lab.course.checkpoints import checkpoint
 from aurora_lab.emulator.client import client
 from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region

@@ -13,8 +13,8 @@ import boto3
 import psycopg
 import pytest
 
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
     TokenAudience,
     token_rejection_reason,

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.home import Home
 from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 

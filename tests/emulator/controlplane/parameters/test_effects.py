@@ -9,9 +9,12 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.metadata.instance_classes import aurora_class_names, vcpus_and_memory
 from aurora_lab.emulator.controlplane.parameters.catalogue import postgresql_parameters
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    aurora_class_names,
+    vcpus_and_memory,
+)
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.emulator.controlplane.proxies.documents import DEFAULT_POOL_CONFIG
-from aurora_lab.emulator.controlplane.resources.documents import PROXY
+from aurora_lab.emulator.controlplane.schema.documents import PROXY
 from support.fakes.region import start_fake_region
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 
 INVALID_VALUE, INVALID_COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from aurora_lab.emulator.controlplane.replica_clusters import steps
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually

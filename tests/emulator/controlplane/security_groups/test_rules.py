@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.security_groups.rules import (
     USER_PROGRAMS,
     find_blocked_instances,
     port_blocked_reason,
 )
+from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SECURITY_GROUP
 from support.fakes.network import Vpc, start_region_with_empty_ec2
 from support.fakes.served_region import ServedRegion
 

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.metadata.subnets import (
+from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import SUBNET_RECORD, VPC_RECORD
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SECURITY_GROUP,
     DEFAULT_SUBNETS,
     DEFAULT_VPC_ID,
@@ -14,7 +15,6 @@ from aurora_lab.emulator.controlplane.metadata.subnets import (
     SUBNET,
     VPC_SUMMARY,
 )
-from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import SUBNET_RECORD, VPC_RECORD
 from support.api.stub_server import expect_client_error
 from support.fakes.restartable_region import RestartableRegion
 

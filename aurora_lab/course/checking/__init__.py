@@ -1,0 +1,1 @@
+"""Runs an exercise's check, and returns its verdict."""

@@ -1,0 +1,190 @@
+"""Implements `lab.resume()`, which restores a lesson's definitions after a kernel restart.
+
+Cells that create clusters, inject faults or measure aren't run again. From the given cells, only statements that define
+something without changing the region are run. The region itself keeps the remaining state.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Callable, Collection, Iterator, MutableMapping
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.common.home import Home
+from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.editions import select_edition_of_file
+from aurora_lab.course.kernel.kernel_guard import find_notebook_name
+from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.course.records.lesson_record import LessonRecord
+
+READ_ONLY_CALLS = re.compile(
+    r"boto3\.client|os\.environ\.(update|get)|lab\.(cluster|minute|dns_ttl)|re\.compile|json\.loads|ConnectionPool|create_engine"
+    r"|[\w.\[\]()'\"]+\.(describe_\w+|list_\w+|describe|about|instances|get|get_cluster|proxy|create_proxy|wait_for_proxy|generate_db_auth_token|get_secret_value|items|keys|values|split|strip|lower|upper|join|format)"
+    r"|str|int|float|bool|list|dict|set|tuple|sorted|len|range|max|min|sum|zip|enumerate|round|abs|next|iter"
+    r"|Counter|datetime|timedelta|Path|partial|Fraction|\w+Scenario"
+)
+"""Calls that only read or compute."""
+DEFINING_NODES = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef, ast.Assign, ast.AnnAssign)
+
+MAX_LISTED_NAMES = 12
+
+Transform = Callable[[str], str]
+"""Converts a cell to plain Python: IPython syntax (`!psql …`) becomes calls."""
+
+
+def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
+    """Restore the lesson's definitions and evidence up to the learner's latest exercise. Raises CourseError."""
+    open_notebook = Path(find_notebook_name(shell.user_ns if shell else {}))
+    lesson = lesson.zfill(2) if lesson else _notebook_lesson(open_notebook) or _most_recent_lesson(home)
+    if shell is None:
+        raise CourseError("`lab.resume()` only works in a notebook: run it in a cell.")
+    entries = LessonRecord(home, lesson).entries()
+    notebook_path = select_edition_of_file(find_places(), lesson, open_notebook).notebook_path(lesson)
+    namespace = shell.user_ns
+    skipped: set[str] = set()
+    until = max(entries, default=f"{lesson}.0")
+    defined, missing = execute_definitions(
+        lesson_definitions(notebook_path, until, shell.transform_cell, skipped), namespace
+    )
+    for entry in entries.values():
+        for name, value in entry.get("evidence", {}).items():
+            if value is not None and name not in namespace:
+                namespace[name] = _restore_int_keys(value)
+                defined.append(name)
+    missing += sorted(skipped - set(missing) - set(namespace))
+    rows = [("Defined", _format_names(defined))]
+    if missing:
+        rows.append(
+            ("Missing", f"{_format_names(missing)}. If you need one of them, run the cell that sets it.")
+        )
+    return Card(Status.INFO, f"Lesson {lesson}: your definitions are restored in this kernel.", tuple(rows))
+
+
+def _restore_int_keys(value: Any) -> Any:
+    """Convert a dict's keys back to integers if JSON turned them into strings."""
+    if isinstance(value, dict) and value and all(re.fullmatch("-?[0-9]+", key) for key in value):
+        return {int(key): item for key, item in value.items()}
+    return value
+
+
+def is_answered_by_checkpoint(notebook: Path, exercise: str) -> bool:
+    """Return whether the notebook, as last saved, has a checkpoint's answer to the exercise."""
+    if not notebook.is_file():
+        return False
+    try:
+        cells = notebooks.read(notebook).cells
+    except notebooks.NotebookError:
+        return False
+    return any(
+        notebooks.cell_mark(cell).get("exercise") == exercise and notebooks.has_checkpoint_answer(cell)
+        for cell in cells
+    )
+
+
+def _notebook_lesson(notebook: Path) -> str:
+    """Return the lesson that a notebook's file name begins with, or "" if there is none."""
+    match = re.match(r"(\d\d)_.*\.ipynb$", notebook.name)
+    return match[1] if match and match[1] in find_places().lesson_numbers() else ""
+
+
+def _most_recent_lesson(home: Home) -> str:
+    """Return the lesson that the learner worked on last. Raise CourseError if there is none."""
+    records = (home.folder / "course").glob("lesson-[0-9][0-9].json")
+    newest = max(records, key=lambda path: path.stat().st_mtime, default=None)
+    if newest is None:
+        raise CourseError('There is no record of your work yet. Name the lesson: `lab.resume("05")`.')
+    return newest.stem.removeprefix("lesson-")
+
+
+def _format_names(variable_names: list[str]) -> str:
+    suffix = (
+        f" and {len(variable_names) - MAX_LISTED_NAMES} more"
+        if len(variable_names) > MAX_LISTED_NAMES
+        else ""
+    )
+    return (", ".join(f"`{name}`" for name in variable_names[:MAX_LISTED_NAMES]) or "nothing") + suffix
+
+
+def lesson_definitions(
+    notebook_path: Path, until: str, transform: Transform, skipped: set[str] | None = None
+) -> Iterator[ast.stmt]:
+    """Yield the definitions in given cells, up to the answer of the exercise after `until` (such as `08.3`).
+
+    Names that only an experiment assigns are added to `skipped`.
+    """
+    read_only_functions: set[str] = set()
+    for cell in notebooks.read(notebook_path).cells:
+        mark = cell.metadata.get("aurora_lab", {})
+        if mark.get("role") == "answer" and mark.get("exercise", "") > until:
+            return
+        if cell.cell_type == "code" and mark.get("role") == "given":
+            yield from cell_definitions(cell.source, transform, read_only_functions, skipped)
+
+
+def cell_definitions(
+    source: str, transform: Transform, read_only_functions: set[str], skipped: set[str] | None = None
+) -> Iterator[ast.stmt]:
+    """Yield a cell's side-effect-free definitions, and add its read-only functions to `read_only_functions`."""
+    try:
+        body = ast.parse(transform(source)).body
+    except (SyntaxError, ValueError):
+        return  # a cell in another language
+    for statement in body:
+        if isinstance(statement, ast.FunctionDef) and _is_read_only(statement, read_only_functions):
+            read_only_functions.add(statement.name)
+        if _is_safe_definition(statement, read_only_functions):
+            yield statement
+        elif skipped is not None and isinstance(statement, ast.Assign):
+            skipped |= assigned_names(statement)
+
+
+def assigned_names(statement: ast.AST) -> set[str]:
+    """Return the names that a statement assigns, imports or defines."""
+    if isinstance(statement, ast.Import | ast.ImportFrom):
+        return {(node.asname or node.name).partition(".")[0] for node in statement.names}
+    if isinstance(statement, ast.FunctionDef | ast.ClassDef):
+        return {statement.name}
+    return {
+        node.id
+        for node in ast.walk(statement)
+        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)
+    }
+
+
+def execute_definitions(
+    definitions: Iterator[ast.stmt], namespace: MutableMapping[str, Any]
+) -> tuple[list[str], list[str]]:
+    """Execute statements in a notebook's namespace. Return the names that were defined, and those that failed."""
+    is_defined: dict[str, bool] = {}
+    for statement in definitions:
+        code = compile(ast.Module([statement], []), "<lab.resume>", "exec")
+        try:
+            exec(code, namespace)  # type: ignore[arg-type]
+        except Exception:
+            # The statement needs a value that only an experiment creates.
+            is_defined |= dict.fromkeys(assigned_names(statement) - set(namespace), False)
+        else:
+            is_defined |= dict.fromkeys(assigned_names(statement), True)
+    return [name for name in is_defined if is_defined[name]], [
+        name for name in is_defined if not is_defined[name]
+    ]
+
+
+def _is_safe_definition(statement: ast.stmt, read_only_functions: Collection[str] = ()) -> bool:
+    is_environ_update = isinstance(statement, ast.Expr) and ast.unparse(statement).startswith(
+        "os.environ.update("
+    )
+    if not is_environ_update and not isinstance(statement, DEFINING_NODES):
+        return False
+    if isinstance(statement, ast.FunctionDef | ast.ClassDef):
+        return True
+    return _is_read_only(statement, read_only_functions)
+
+
+def _is_read_only(statement: ast.stmt, read_only_functions: Collection[str]) -> bool:
+    """Return whether every call in the statement is in READ_ONLY_CALLS or `read_only_functions`."""
+    calls = (ast.unparse(node.func) for node in ast.walk(statement) if isinstance(node, ast.Call))
+    return all(READ_ONLY_CALLS.fullmatch(call) or call in read_only_functions for call in calls)

@@ -1,0 +1,1 @@
+"""What a notebook's cell shows: cards, rows, progress messages and shortened errors."""

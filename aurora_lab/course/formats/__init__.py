@@ -1,0 +1,1 @@
+"""Reads, writes and merges lessons as notebooks and as text files."""

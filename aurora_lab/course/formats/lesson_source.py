@@ -1,0 +1,215 @@
+"""Parses a lesson's authored source: a jupytext percent file with front matter and marked cells.
+
+The marker after `# %%` gives a cell's role:
+
+    exercise="05.1"     the learner's answer, with the solution between SOLUTION_BEGIN and SOLUTION_END
+    predict="05.1"      the learner's prediction before the experiment, also with a solution
+    check="05.1"        the call of the check
+    tags=["real-aws"]   an optional cell for a real account
+    tags=["instructor"] (Markdown) teaching notes, which learners don't get
+    picture="goal.png"  (Markdown) the picture `attachment:goal.png`, from `solutions/pictures/`
+    no marker           a given cell: Markdown, or code that the learner runs unchanged
+
+A lesson's honesty table compares the lab with real Aurora. Below each row, `<!-- held by test_x, test_y | test_z -->`
+names the tests that verify the row's first two columns. These lines are removed from notebooks.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import accumulate
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
+
+# isort: split
+
+import jupytext  # type: ignore[import-untyped]
+
+SOLUTION_BEGIN = "### BEGIN SOLUTION"
+SOLUTION_END = "### END SOLUTION"
+HELD_BY = re.compile(r"\n<!-- held by (.*) -->")
+"""Matches the comment that names the tests for a row of the honesty table."""
+OPTIONAL_HEADING = "If you have time"
+"""Exercises under a heading that contains this text are optional."""
+ROLE_BY_MARKER = {"exercise": "answer", "predict": "prediction", "check": "check"}
+GIVEN, REAL_AWS, INSTRUCTOR = "given", "real-aws", "instructor"
+_TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"
+_DEFINITION = re.compile(rf"def (\w+)|((?:{_TARGET}(?:, | = ))*{_TARGET}) = ")
+_PLACEHOLDER_TO_FILL = re.compile(r"^[^\"'(\[{]*\w(?:,| =) \w.* = |= (?:\[\]|\{\})")
+_CONTINUATION_CHARS = ' )]}#"'
+"""A line that starts with one of these doesn't start a statement."""
+LEARNER_ROLES = frozenset({"answer", "prediction"})
+"""The roles of the cells that belong to the learner."""
+
+
+class SourceError(Exception):
+    """A lesson's source is invalid. The message gives the location."""
+
+
+@dataclass(frozen=True, slots=True)
+class FrontMatter:
+    lesson: str
+    title: str
+    minutes: int
+    objectives: tuple[str, ...]
+    when_late: str
+    """Advice on what to skip if time is short."""
+
+
+@dataclass(frozen=True, slots=True)
+class SourceCell:
+    kind: str
+    """`code` or `markdown`."""
+    source: str
+    role: str
+    """answer, prediction, check, given, real-aws or instructor."""
+    exercise: str
+    """The exercise's id, or ""."""
+    id: str
+    """Unique in the lesson; the same in every build."""
+    picture: str = ""
+    tags: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class LessonSource:
+    path: Path
+    front_matter: FrontMatter
+    cells: tuple[SourceCell, ...]
+
+
+def read_source(path: Path) -> LessonSource:
+    """Parse a lesson's source file. Raise SourceError if it is unreadable or invalid."""
+    try:
+        notebook = jupytext.read(path, fmt="py:percent")
+    except (OSError, ValueError) as error:
+        raise SourceError(f"{path} cannot be read: {error}") from error
+    front_matter = _parse_front_matter(path, notebook.metadata.get("aurora_lab"))
+    return LessonSource(path, front_matter, tuple(_parse_cells(path, front_matter, notebook.cells)))
+
+
+def _parse_front_matter(path: Path, metadata: Any) -> FrontMatter:
+    try:
+        return FrontMatter(
+            lesson=str(metadata["lesson"]),
+            title=str(metadata["title"]),
+            minutes=int(metadata["minutes"]),
+            objectives=tuple(str(item) for item in metadata["objectives"]),
+            when_late=str(metadata["when_late"]),
+        )
+    except (KeyError, TypeError, ValueError) as error:
+        raise SourceError(
+            f"{path}: the front matter needs jupyter: aurora_lab: with lesson, title, minutes, objectives "
+            f"and when_late ({error})."
+        ) from error
+
+
+def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Iterator[SourceCell]:
+    id_counts: Counter[str] = Counter()
+    for number, cell in enumerate(cells):
+        location = f"{path}, cell {number + 1}"
+        markers = {name: str(cell.metadata[name]) for name in ROLE_BY_MARKER if name in cell.metadata}
+        if len(markers) > 1:
+            raise SourceError(f"{location}: a cell can have only one of the markers {', '.join(markers)}.")
+        tags = tuple(cell.metadata.get("tags", ()))
+        marker, exercise = next(iter(markers.items()), ("", ""))
+        role = ROLE_BY_MARKER.get(marker) or next(
+            (tag for tag in (REAL_AWS, INSTRUCTOR) if tag in tags), GIVEN
+        )
+        if exercise and not re.fullmatch(rf"{re.escape(front_matter.lesson)}\.\d+", exercise):
+            raise SourceError(f"{location}: {exercise!r} is not an exercise of lesson {front_matter.lesson}.")
+        if role == INSTRUCTOR and cell.cell_type != "markdown":
+            raise SourceError(f"{location}: notes for instructors must be in a Markdown cell.")
+        text = HELD_BY.sub("", _uncomment_file(cell.source))
+        if role in LEARNER_ROLES and not has_solution(text):
+            raise SourceError(f"{location}: the {role} of {exercise} has no solution between its markers.")
+        name = f"{role}-{exercise.replace('.', '-')}" if exercise else _cell_id_from_hash(text)
+        id_counts[name] += 1
+        yield SourceCell(
+            kind=str(cell.cell_type),
+            source=text,
+            role=role,
+            exercise=exercise,
+            id=name if id_counts[name] == 1 else f"{name}-{id_counts[name]}",
+            picture=str(cell.metadata.get("picture", "")),
+            tags=tags,
+        )
+
+
+def _uncomment_file(source: str) -> str:
+    """Uncomment the body of a `%%writefile` cell, which isn't Python. jupytext does so only for languages it knows."""
+    return re.sub(r"^# ?", "", source, flags=re.MULTILINE) if source.startswith("%%writefile ") else source
+
+
+def find_solution(source: LessonSource, exercise: str) -> str:
+    """Return the solution in an exercise's answer cell, or "" if there is no such cell."""
+    answers = [cell for cell in source.cells if (cell.role, cell.exercise) == ("answer", exercise)]
+    return strip_solution_markers(answers[0].source) if answers else ""
+
+
+def _cell_id_from_hash(source: str) -> str:
+    return f"cell-{hashlib.sha256(source.encode()).hexdigest()[:10]}"
+
+
+def has_solution(source: str) -> bool:
+    """Return whether a cell has exactly one pair of solution markers, in order."""
+    markers = [line.strip() for line in source.splitlines() if line.strip() in (SOLUTION_BEGIN, SOLUTION_END)]
+    return markers == [SOLUTION_BEGIN, SOLUTION_END]
+
+
+def strip_solution(source: str) -> str:
+    """Return the cell as the learner gets it, with a comment in place of the solution.
+
+    The comment goes above placeholder lines such as `version = ...`, because learners edit those.
+    """
+    lines = source.splitlines()
+    begin, end = (
+        next((index for index, line in enumerate(lines) if line.strip() == marker), len(lines))
+        for marker in (SOLUTION_BEGIN, SOLUTION_END)
+    )
+    if begin == len(lines):
+        return source
+    before, solved, after = lines[:begin], lines[begin + 1 : end], lines[end + 1 :]
+    prompt_index = _answer_prompt_index(before, {name for line in solved for name in _defined_targets(line)})
+    before.insert(prompt_index, lines[begin].replace(SOLUTION_BEGIN, "# Your answer goes here."))
+    return "\n".join([*before, *after])
+
+
+def _answer_prompt_index(before: list[str], redefined: set[str]) -> int:
+    """Return the index in `before` at which to insert the "Your answer goes here" comment.
+
+    The comment goes above the trailing statements that the solution redefines, because learners edit those. It goes
+    at the end if one of them only prepares variables for the answer, such as `first, second = ..., ...` or an empty
+    list.
+    """
+    quotes = [0, *accumulate(line.count('"""') for line in before)]
+    statement_starts = [
+        line_number
+        for line_number, line in enumerate(before)
+        if line and line[0] not in _CONTINUATION_CHARS and quotes[line_number] % 2 == 0
+    ]
+    index = len(before)
+    while statement_starts and redefined.issuperset(_defined_targets(before[statement_starts[-1]]) or {""}):
+        index = statement_starts.pop()
+        if _PLACEHOLDER_TO_FILL.search(before[index]):
+            return len(before)
+    earlier = {name for line_number in statement_starts for name in _defined_targets(before[line_number])}
+    return len(before) if earlier & redefined else index
+
+
+def _defined_targets(line: str) -> set[str]:
+    """Return the names, and targets such as `os.environ["ENGINE"]`, that an unindented line assigns or defines."""
+    match = _DEFINITION.match(line)
+    return set(re.split(", | = ", match[1] or match[2])) if match else set()
+
+
+def strip_solution_markers(source: str) -> str:
+    """Return the solved cell without its markers, as a learner might have written it."""
+    markers = (SOLUTION_BEGIN, SOLUTION_END)
+    return "\n".join(line for line in source.splitlines() if line.strip() not in markers)

@@ -1,0 +1,174 @@
+"""Reads, writes and builds notebooks. Only this module uses nbformat, which has no type hints."""
+
+from __future__ import annotations
+
+import copy
+import functools
+import hashlib
+import json
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
+
+# isort: split
+
+import nbformat
+
+_nbformat: Any = nbformat
+
+Notebook = Any
+"""An nbformat 4 notebook or cell. It supports both attribute and item access."""
+MAX_NOTEBOOK_BYTES, MAX_CELLS = 20_000_000, 2_000
+KERNELSPEC = {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"}
+
+_CHECKPOINT_KEY = "aurora_lab_checkpoint"
+
+
+class NotebookError(Exception):
+    """A file isn't a usable notebook. The message says what to do."""
+
+
+def read(path: Path) -> Notebook:
+    """Read a notebook and convert it to format 4. Raises NotebookError."""
+    if path.exists() and not path.is_file():
+        raise NotebookError(f"{path.name} is not a file. Give the path of the notebook itself.")
+    try:
+        if path.stat().st_size > MAX_NOTEBOOK_BYTES:
+            raise NotebookError(
+                f"{path.name} is larger than {MAX_NOTEBOOK_BYTES // 1_000_000} MB. Clear its outputs and save it."
+            )
+        notebook = loads(decode_text(path.read_bytes()))
+        if not _is_notebook(notebook):
+            raise ValueError("it has no list of cells, or a cell has no source")
+        if len(notebook.cells) > MAX_CELLS:
+            raise NotebookError(
+                f"{path.name} has more than {MAX_CELLS:,} cells. Remove the cells that you don't need."
+            )
+        for cell in notebook.cells:
+            cell.source = _normalize_newlines(cell.source)
+        return notebook
+    except (OSError, UnicodeDecodeError) as error:
+        raise NotebookError(f"{path} cannot be read: {error}") from error
+    except ValueError as error:
+        reason = " ".join(str(error).split())[:160]
+        raise NotebookError(f"{path.name} is not a notebook (Jupyter saves it as JSON): {reason}") from error
+
+
+def decode_text(content: bytes) -> str:
+    """Decode UTF-8 or UTF-16, with or without a byte order mark, and normalize line endings.
+
+    Raises UnicodeDecodeError.
+    """
+    return _normalize_newlines(content.decode(json.detect_encoding(content)))
+
+
+def _normalize_newlines(text: str) -> str:
+    """Replace CRLF with LF, because bash would treat the CR as part of each command."""
+    return text.replace("\r\n", "\n")
+
+
+def _is_notebook(notebook: Any) -> bool:
+    """Return whether the required fields are present. nbformat only logs validation errors."""
+    cells = notebook.get("cells")
+    return (
+        isinstance(cells, list)
+        and isinstance(notebook.get("metadata"), dict)
+        and all(
+            isinstance(cell, dict)
+            and isinstance(cell.get("cell_type"), str)
+            and isinstance(cell.get("source"), str)
+            and isinstance(cell.get("metadata"), dict)
+            for cell in cells
+        )
+    )
+
+
+def loads(text: str) -> Notebook:
+    """Parse a notebook from JSON. Raises ValueError."""
+    try:
+        notebook = _nbformat.reads(text, as_version=4)
+        if _is_notebook(notebook):
+            return notebook
+    except Exception as error:
+        # nbformat raises many types for malformed input: KeyError, AttributeError and its own classes.
+        notebook, first_error = None, error
+    try:
+        return _nbformat.reads(json.dumps(_normalize_empty_fields(json.loads(text))), as_version=4)
+    except Exception:
+        if notebook is None:
+            raise ValueError(str(first_error) or type(first_error).__name__) from first_error
+        return notebook
+
+
+def _normalize_empty_fields(notebook: Any) -> Any:
+    """Give empty fields their proper types. Some editors write `[]` or `null` for them."""
+    notebook["metadata"] = notebook.get("metadata") or {}
+    for cell in notebook["cells"]:
+        cell["metadata"] = cell.get("metadata") or {}
+        cell["source"] = cell.get("source") or ""
+        if "outputs" in cell:
+            cell["outputs"] = cell["outputs"] or []
+    return notebook
+
+
+def dumps(notebook: Notebook) -> str:
+    return str(_nbformat.writes(notebook)) + "\n"
+
+
+def new_notebook() -> Notebook:
+    return _nbformat.v4.new_notebook()
+
+
+def new_markdown_cell(source: str, id: str) -> Notebook:
+    return _nbformat.v4.new_markdown_cell(source, id=id)
+
+
+def new_code_cell(source: str, id: str) -> Notebook:
+    cell = copy.deepcopy(_code_cell_template())
+    cell.source, cell.id = source, id
+    return cell
+
+
+@functools.cache
+def _code_cell_template() -> Notebook:
+    """Return an empty code cell to copy. It is cached, because nbformat validates each new cell."""
+    return _nbformat.v4.new_code_cell("", id="cell")
+
+
+def new_output(data: dict[str, str]) -> Any:
+    """Return a cell output for data by MIME type."""
+    return _nbformat.v4.new_output("execute_result", data=data, execution_count=None)
+
+
+def from_dict(value: Any) -> Any:
+    """Convert plain JSON values to nbformat's types."""
+    return _nbformat.from_dict(value)
+
+
+def validate(notebook: Notebook) -> None:
+    """Raise nbformat's ValidationError if the notebook is invalid."""
+    _nbformat.validate(notebook)
+
+
+def cell_mark(cell: Notebook) -> dict[str, Any]:
+    """Return a cell's *mark*: the lab's metadata (role, id, exercise). It is empty if the learner added the cell."""
+    metadata = cell.get("metadata", {}).get("aurora_lab")
+    if not isinstance(metadata, dict) or not all(isinstance(value, str) for value in metadata.values()):
+        return {}
+    return dict(metadata)
+
+
+def set_checkpoint_answer(cell: Any, answer: str) -> None:
+    """Put a solution into a learner's cell, and record that it came from a checkpoint."""
+    cell.source = answer
+    cell.metadata[_CHECKPOINT_KEY] = _digest(answer)
+
+
+def has_checkpoint_answer(cell: Any) -> bool:
+    """Return whether the cell has an unchanged answer from a checkpoint. A changed one counts as the learner's."""
+    return bool(cell.metadata.get(_CHECKPOINT_KEY) == _digest(cell.source))
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.strip().encode()).hexdigest()[:16]

@@ -1,0 +1,1 @@
+"""Infrastructure as code: finds Terraform or OpenTofu, and reads its plans."""

@@ -1,0 +1,165 @@
+"""Finds or downloads Terraform and its AWS provider, and keeps both in the lab.
+
+    terraform = ensure_terraform()
+    environment = terraform.environment(scratch_folder, environment_of_the_region)
+    subprocess.run(["terraform", "init"], env=environment)
+
+The program is the user's own `tofu` or `terraform`, or else OpenTofu from conda-forge. The provider comes from
+conda-forge too, as a filesystem mirror, so no Terraform registry is contacted.
+
+`python -m aurora_lab.course.iac.terraform` downloads both ahead of time, for a class or for offline use.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from aurora_lab.common.environment import is_aws_redirect
+from aurora_lab.course.iac import terraform_download
+from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU
+from aurora_lab.emulator.client.environment import is_connected_to_region
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+
+PROGRAM_NAMES = ("tofu", "terraform")
+OLDEST_VERSION = (1, 6)
+"""The first release of OpenTofu. Older programs on the PATH are passed over."""
+SETTING_PREFIXES = ("TF_", "TOFU_", "TERRAFORM_", "OTEL_")
+"""The user's variables that would add arguments, select another state or workspace, or send traces."""
+FIXED_SETTINGS = {"CHECKPOINT_DISABLE": "1", "TF_IN_AUTOMATION": "1", "TF_INPUT": "0"}
+"""No check for updates, no advice about the next command, and no prompts, which a notebook can't answer."""
+LAUNCHER_MARK = "# A launcher of aurora-lab."
+VERSION_TIMEOUT_SECONDS = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class Terraform:
+    """A Terraform or OpenTofu that runs on this machine."""
+
+    program: Path
+    version: str
+    """Such as `OpenTofu v1.11.5`."""
+    mirror: Path | None
+    """The filesystem mirror with the AWS provider. If it is None, `init` downloads the provider from a registry."""
+
+    def environment(self, folder: Path, environ: Mapping[str, str]) -> dict[str, str]:
+        """Return `environ` without the user's Terraform settings, and with this program under both of its names.
+
+        The launchers and the replacement for ~/.terraformrc are written into `folder`. Raises
+        RuntimeUnavailableError unless `environ` points to the lab's region.
+        """
+        variables = {
+            name: value for name, value in _without_settings(environ).items() if not is_aws_redirect(name)
+        }
+        if not is_connected_to_region(variables):
+            raise RuntimeUnavailableError(
+                "Terraform wasn't set up, because this process isn't connected to the lab and could reach a real "
+                "AWS account. In a notebook, restart the kernel and run the first cell again."
+            )
+        folder = folder.absolute()
+        folder.mkdir(parents=True, exist_ok=True)
+        for name in PROGRAM_NAMES:
+            (folder / name).write_text(
+                f'#!/bin/sh\n{LAUNCHER_MARK}\nexec {shlex.quote(str(self.program))} "$@"\n', encoding="utf-8"
+            )
+            (folder / name).chmod(0o755)
+        configuration = folder / "lab.tfrc"
+        configuration.write_text(self._cli_configuration(), encoding="utf-8")
+        configuration.chmod(0o644)
+        path = dict.fromkeys([str(folder), *filter(None, variables.get("PATH", "").split(os.pathsep))])
+        return {**variables, "TF_CLI_CONFIG_FILE": str(configuration), "PATH": os.pathsep.join(path)}
+
+    def _cli_configuration(self) -> str:
+        if self.mirror is None:
+            return "disable_checkpoint = true\n"
+        # Without a `direct` block, the mirror is the only source of providers.
+        path = json.dumps(str(self.mirror), ensure_ascii=False)
+        return f"disable_checkpoint = true\nprovider_installation {{\n  filesystem_mirror {{ path = {path} }}\n}}\n"
+
+
+def ensure_terraform(*, use_own: bool = True, allow_registry: bool = False) -> Terraform:
+    """Return a Terraform with the AWS provider, and download what is missing. Raises RuntimeUnavailableError.
+
+    Without `use_own`, the program is always the pinned OpenTofu. `allow_registry` matters only where conda-forge has
+    no build: the user's own program then gets the provider from its registry.
+    """
+    own = find_own_program(os.environ) if use_own else None
+    if not terraform_download.has_build():
+        if not allow_registry:
+            raise RuntimeUnavailableError(
+                "This needs OpenTofu and the AWS provider from conda-forge, which the lab has only for Linux on "
+                "x86-64. Use such a machine."
+            )
+        if own is None:
+            raise RuntimeUnavailableError(
+                "The lab can download OpenTofu only for Linux on x86-64. Install OpenTofu "
+                "(https://opentofu.org/docs/intro/install/; on a Mac, `brew install opentofu`) or Terraform, version "
+                f"{'.'.join(map(str, OLDEST_VERSION))} or later, so that it is on the PATH. Then start the lab again."
+            )
+        return Terraform(*own, mirror=None)
+    if own is not None:
+        (provider,) = terraform_download.ensure_packages([AWS_PROVIDER])
+        return Terraform(*own, mirror=provider / "plugins")
+    opentofu, provider = terraform_download.ensure_packages([OPENTOFU, AWS_PROVIDER])
+    return Terraform(opentofu / "bin" / "tofu", OPENTOFU.title.replace(" ", " v"), provider / "plugins")
+
+
+def find_own_program(environ: Mapping[str, str]) -> tuple[Path, str] | None:
+    """Return the path and version of the first `tofu` or `terraform` on the PATH that works and is recent enough."""
+    for name in PROGRAM_NAMES:
+        for folder in filter(None, environ.get("PATH", "").split(os.pathsep)):
+            program = shutil.which(name, path=folder)
+            if program and (version := _probe_version(Path(program), environ)):
+                return Path(program).absolute(), version
+    return None
+
+
+def _probe_version(program: Path, environ: Mapping[str, str]) -> str:
+    """Return a usable program's name and version, or "". A version manager's shim may have no program behind it."""
+    try:
+        with program.open("rb") as file:
+            if LAUNCHER_MARK.encode() in file.read(100):
+                return ""
+        result = subprocess.run(
+            [program, "version"],
+            env={**_without_settings(environ), "TF_CLI_CONFIG_FILE": os.devnull},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=VERSION_TIMEOUT_SECONDS,
+            check=False,
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        return ""
+    match = re.search(r"^(?:OpenTofu|Terraform) v(\d+)\.(\d+)\S*", result.stdout, re.MULTILINE)
+    is_usable = match and not result.returncode and (int(match[1]), int(match[2])) >= OLDEST_VERSION
+    return match[0] if match and is_usable else ""
+
+
+def _without_settings(environ: Mapping[str, str]) -> dict[str, str]:
+    kept = {name: value for name, value in environ.items() if not name.startswith(SETTING_PREFIXES)}
+    return kept | FIXED_SETTINGS
+
+
+def main() -> int:
+    try:
+        sys.stdout.write(
+            f"{ensure_terraform(use_own=False).version} and {AWS_PROVIDER.title} are installed\n"
+        )
+    except RuntimeUnavailableError as error:
+        sys.stderr.write(f"{error}\n")
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,302 @@
+"""Reports a class's progress from the records in each learner's home. Their JupyterLabs needn't be running.
+
+The teacher sees each learner (`teacher_view_json`). The class sees only totals (`projector_view_json`).
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from functools import cache
+from itertools import zip_longest
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.common.home import Home
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.overview.review import read_prediction
+from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
+from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
+from aurora_lab.emulator.client.client import RegionError, begin_stopping_region
+from aurora_lab.moved import keep_old_names, old_names
+
+HOME_FOLDER_NAME = "region"
+"""The name of the region's home inside a learner's folder."""
+TEACHER_USER = "teacher"
+"""The JupyterHub user who isn't a learner."""
+STUCK_SECONDS = 600
+"""A learner who has made no attempt at an exercise for this long may need help."""
+STUCK_FAILURES = 5
+"""A learner with this many failed checks and hints for an unsolved exercise may need help."""
+MAX_SHIFT_AGE_SECONDS = 12 * 3600
+"""How long a shift is shown after its last update."""
+
+
+class NoClassError(Exception):
+    """The class or lesson wasn't found. The message says what to do."""
+
+
+@old_names(at="last_attempt_at")
+@dataclass(frozen=True, slots=True)
+class Attempts:
+    """A summary of one learner's attempts at one exercise."""
+
+    passed: bool
+    failures: int
+    last_mistake: str
+    """The mistake's name; empty if there was none."""
+    prediction: str
+    last_attempt_at: str = ""
+    """The time of the last attempt. It is empty in the records of earlier releases."""
+    hints: int = 0
+    last_seen: str = ""
+    """What the last failed check saw. It is empty in the records of earlier releases."""
+
+    @property
+    def mistake_text(self) -> str:
+        return self.last_seen or self.last_mistake.replace("-", " ")
+
+
+@old_names(at="current_exercise", done="is_done", night="shift")
+@dataclass(frozen=True, slots=True)
+class LearnerStatus:
+    name: str
+    attempts: dict[str, Attempts]
+    """By exercise id, for the exercises that the learner has started."""
+    idle_seconds: float | None
+    """The time since the last attempt; None if there was none."""
+    is_done: bool = False
+    """Whether the lesson is done. Optional exercises don't count."""
+    shift: ShiftRecord | None = None
+    """The learner's shift, if it is recent."""
+
+    @property
+    def current_exercise(self) -> str:
+        """The exercise that was tried last; empty if none was."""
+        tried = {
+            name: attempts
+            for name, attempts in self.attempts.items()
+            if attempts.passed or attempts.failures or attempts.hints
+        }
+        return max(tried, key=lambda name: (tried[name].last_attempt_at, name), default="")
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether the learner has been inactive for a long time, or has needed many attempts and hints."""
+        if self.is_done or self.idle_seconds is None:
+            return False
+        last = self.attempts.get(self.current_exercise)
+        struggles = last is not None and not last.passed and last.failures + last.hints >= STUCK_FAILURES
+        return struggles or self.idle_seconds > STUCK_SECONDS
+
+
+def learner_homes(folder: Path) -> dict[str, Home]:
+    """Return each learner's home by name. Raise NoClassError if there are none."""
+    by_name = {name: home for name, home in _all_homes(folder).items() if name != TEACHER_USER}
+    if not by_name:
+        raise NoClassError(
+            f"There is no learner's region in {folder}: no folder matches {folder / '*' / HOME_FOLDER_NAME}."
+        )
+    return by_name
+
+
+def stop_regions(folder: Path) -> None:
+    """Stop every region of the class, including those that a checkpoint started for learners who are signed out.
+
+    All are asked first, so that they stop concurrently. The hub calls this at exit, when Python can't start threads.
+    """
+    waits = {name: begin_stopping_region(home) for name, home in _all_homes(folder).items()}
+    for name, wait_until_stopped in waits.items():
+        try:
+            if wait_until_stopped is not None:
+                wait_until_stopped()
+        except RegionError as error:
+            sys.stderr.write(f"The region of {name} is still running: {error}\n")
+
+
+def _all_homes(folder: Path) -> dict[str, Home]:
+    return {
+        path.parent.name: Home(path) for path in sorted(folder.glob(f"*/{HOME_FOLDER_NAME}")) if path.is_dir()
+    }
+
+
+def current_lesson(learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> str:
+    """Return the lesson that any learner worked on last, or else the first lesson."""
+    records = [(path.stat().st_mtime, path.stem) for home in learners for path in _record_paths(home)]
+    return max(records)[1].removeprefix("lesson-") if records else entries[0].number
+
+
+def select_lesson(requested: str, learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> CatalogEntry:
+    """Return the lesson for a number as typed, such as `5`, or the current lesson if blank. Raises NoClassError."""
+    number = requested.strip().zfill(2) if requested.strip() else current_lesson(learners, entries)
+    for entry in entries:
+        if entry.number == number:
+            return entry
+    raise NoClassError(
+        f"There is no lesson {requested.strip()}. The lessons are {entries[0].number} to {entries[-1].number}."
+    )
+
+
+def read_class_status(folder: Path, lesson: str) -> list[LearnerStatus]:
+    """Return each learner's status in a lesson. Raises NoClassError."""
+    entry = next(
+        (candidate for candidate in read_catalog(find_places().lessons) if candidate.number == lesson), None
+    )
+    return [_read_learner_status(name, home, lesson, entry) for name, home in learner_homes(folder).items()]
+
+
+def count_predictions(learners: Iterable[LearnerStatus], exercise: str) -> Counter[str]:
+    """Count the learners who predicted each letter."""
+    return Counter(
+        attempts.prediction
+        for learner in learners
+        if (attempts := learner.attempts.get(exercise)) is not None and attempts.prediction
+    )
+
+
+def teacher_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) -> str:
+    """Return the data for the teacher's page: a row for each learner and a column for each exercise."""
+    rows = [
+        {
+            "name": learner.name,
+            "stuck": learner.is_stuck,
+            "done": learner.is_done,
+            "at": learner.current_exercise,
+            "minutes": None if learner.idle_seconds is None else int(learner.idle_seconds // 60),
+            "tries": {
+                exercise: {
+                    "passed": attempts.passed,
+                    "failed": attempts.failures,
+                    "mistake": attempts.last_mistake,
+                    "seen": attempts.mistake_text,
+                    "hints": attempts.hints,
+                }
+                for exercise, attempts in learner.attempts.items()
+            },
+            "night": learner.shift
+            and {
+                "income": learner.shift.income,
+                "earned": learner.shift.earned,
+                "fixed": sum(outcome.fixed for outcome in learner.shift.outcomes),
+                "of": learner.shift.planned,
+            },
+        }
+        for learner in learners
+    ]
+    return json.dumps(
+        {
+            "lesson": f"{entry.number} {entry.title}",
+            "notebook": entry.path.name,
+            "exercises": entry.exercises,
+            "about": _describe_exercises(entry),
+            "learners": rows,
+            "predictions": _predictions_by_exercise(learners, entry),
+        }
+    )
+
+
+def projector_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) -> str:
+    """Return the data for the page that the class sees: counts of passes and predictions, without names.
+
+    It also contains the class's total income for each minute of a shift.
+    """
+    return json.dumps(
+        {
+            "lesson": f"{entry.number} {entry.title}",
+            "learners": len(learners),
+            "about": _describe_exercises(entry),
+            "solved": {
+                exercise: sum(
+                    exercise in learner.attempts and learner.attempts[exercise].passed for learner in learners
+                )
+                for exercise in entry.exercises
+            },
+            "predictions": _predictions_by_exercise(learners, entry),
+            "income": _total_income(learners),
+        }
+    )
+
+
+@cache
+def _describe_exercises(entry: CatalogEntry) -> dict[str, dict[str, Any]]:
+    """Return each exercise's title, and the question and options of its prediction. Answers are left out."""
+    lesson = load_lesson(find_places().checks_path(entry.number))
+    descriptions = {}
+    for exercise in entry.exercises:
+        question, options = read_prediction(entry.path, exercise)
+        descriptions[exercise] = {
+            "title": lesson[exercise].title,
+            "extra": exercise in entry.optional_exercises,
+            "question": question,
+            "options": options,
+        }
+    return descriptions
+
+
+def _total_income(learners: Iterable[LearnerStatus]) -> list[list[int]]:
+    """Return the class's actual and expected income for each minute of a shift."""
+    incomes = [learner.shift.income for learner in learners if learner.shift]
+    minutes = zip_longest(*incomes, fillvalue=(0, 0))
+    return [[sum(column) for column in zip(*minute, strict=True)] for minute in minutes]
+
+
+def _predictions_by_exercise(
+    learners: Sequence[LearnerStatus], entry: CatalogEntry
+) -> dict[str, dict[str, int]]:
+    by_exercise = {exercise: count_predictions(learners, exercise) for exercise in entry.exercises}
+    return {exercise: dict(sorted(counts.items())) for exercise, counts in by_exercise.items() if counts}
+
+
+def _record_paths(home: Home) -> list[Path]:
+    return list((home.folder / "course").glob("lesson-[0-9][0-9].json"))
+
+
+def _has_activity(home: Home, record: Path) -> bool:
+    return LessonRecord(home, record.stem.removeprefix("lesson-")).has_activity()
+
+
+def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry | None) -> LearnerStatus:
+    record = LessonRecord(home, lesson)
+    attempts = {exercise: _parse_attempts(entry) for exercise, entry in sorted(record.entries().items())}
+    mtimes = [path.stat().st_mtime for path in _record_paths(home) if _has_activity(home, path)]
+    idle_seconds = max(0.0, time.time() - max(mtimes)) if mtimes else None
+    passed = [exercise for exercise, summary in attempts.items() if summary.passed]
+    is_done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
+    return LearnerStatus(
+        name, attempts, idle_seconds, is_done, load_recent_shift(home, MAX_SHIFT_AGE_SECONDS)
+    )
+
+
+def _parse_attempts(entry: dict[str, Any]) -> Attempts:
+    mistakes, last = entry.get("mistakes"), entry.get("last")
+    failed, hints = entry.get("tries", 0), entry.get("hints", 0)
+    if not isinstance(last, dict):  # earlier releases stored only a count for each mistake
+        most_common = (
+            max(mistakes, key=lambda name: mistakes[name]) if isinstance(mistakes, dict) and mistakes else ""
+        )
+        last = {"mistake": most_common}
+    return Attempts(
+        "passed" in entry,
+        failed if isinstance(failed, int) else 0,
+        str(last.get("mistake", "")),
+        str(entry.get("prediction", "")),
+        max(str(last.get("at", "")), str(entry.get("passed", ""))),
+        hints if isinstance(hints, int) else 0,
+        str(last.get("seen", "")),
+    )
+
+
+keep_old_names(
+    __name__,
+    as_json="teacher_view_json",
+    chosen="select_lesson",
+    end_regions="stop_regions",
+    for_the_room="projector_view_json",
+    homes="learner_homes",
+    look="read_class_status",
+)

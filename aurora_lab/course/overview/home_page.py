@@ -1,0 +1,229 @@
+"""Writes the page that JupyterLab opens first.
+
+For a new learner, it introduces Aurora and offers the paths. Later, it shows the next exercise, due review questions,
+the last shift and the progress on the chosen path. It is a file in the learner's folder, rewritten at each start and
+after each chosen path, solved exercise, answered question and shift.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from urllib.parse import quote
+
+from aurora_lab.common.home import Home
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
+from aurora_lab.course.overview.review import ReviewSchedule, format_due_count
+from aurora_lab.course.places import (
+    GLOSSARY_PAGE,
+    HOME_PAGE,
+    WORKSPACE_ENV_VAR,
+    CatalogEntry,
+    CourseError,
+    CoursePaths,
+    find_places,
+    read_catalog,
+)
+from aurora_lab.course.records.progress import ProgressLog, next_exercise
+from aurora_lab.course.shift.incidents import REQUIRED_LESSONS
+from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
+
+QUESTIONS_NOTEBOOK = "Questions.ipynb"
+EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
+CONSOLE_LINK = "#open-console"
+"""page_plugins.js opens the console for a click on a link to this address."""
+REVIEW_CELL = "from aurora_lab import lab\n\nlab.review()"
+PROGRESS_BAR_WIDTH = 20
+INTRODUCTION = """\
+**Amazon Aurora** is a database that AWS runs for you, and that is compatible with PostgreSQL or MySQL. Its servers
+keep no data themselves, but share one storage volume that has six copies in three locations. So you can add a
+server without copying data, and when one fails, another takes over without losing a commit.
+
+![One writer and two readers, in three locations, share one storage volume with six copies](pictures/aurora.svg)
+
+This course is for engineers who know SQL and a little Python, and are new to AWS. You create clusters, break them and
+repair them in a simulation, so you need no AWS account, and it costs nothing."""
+
+
+def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
+    """Write the page to the learner's folder, and return its line about due questions. Raises OSError."""
+    lessons, progress = read_catalog(paths.lessons), ProgressLog(home)
+    solved_at = progress.solved_exercises()
+    due_line = format_due_count(len(ReviewSchedule(home, lessons).due_exercises()))
+    (folder / HOME_PAGE).write_text(
+        render_home_page(lessons, solved_at, due_line, load_recent_shift(home), progress.chosen_path()),
+        encoding="utf-8",
+    )
+    if solved_at and not (folder / QUESTIONS_NOTEBOOK).exists():
+        (folder / QUESTIONS_NOTEBOOK).write_text(
+            notebooks.dumps(_build_questions_notebook()), encoding="utf-8"
+        )
+    return due_line
+
+
+def clear_review_outputs(folder: Path) -> None:
+    """Clear the outputs of the questions notebook, because they reveal answers. Raises OSError."""
+    path, original = folder / QUESTIONS_NOTEBOOK, _build_questions_notebook()
+    with suppress(notebooks.NotebookError):
+        if [cell.source for cell in notebooks.read(path).cells] == [cell.source for cell in original.cells]:
+            path.write_text(notebooks.dumps(original), encoding="utf-8")
+
+
+def record_solved(home: Home, exercise: str) -> None:
+    """Record that an exercise is solved, and refresh the home page. Raises OSError."""
+    ProgressLog(home).record_pass(exercise)
+    refresh_home_page(home)
+
+
+def refresh_home_page(home: Home, folder: Path | None = None) -> None:
+    """Rewrite the home page, if it exists, after the learner's progress has changed."""
+    folder = folder or Path(os.environ.get(WORKSPACE_ENV_VAR) or os.devnull)
+    if (folder / HOME_PAGE).is_file():
+        with suppress(OSError, CourseError):
+            write_home_page(home, find_places(), folder)
+
+
+def render_home_page(
+    lessons: Sequence[CatalogEntry],
+    solved_at: Mapping[str, str],
+    due_line: str,
+    shift: ShiftRecord | None = None,
+    path: LearningPath | None = None,
+) -> str:
+    """Return the page as Markdown. `due_line` comes from `format_due_count`, and `shift` is the most recent shift."""
+    if path is None and shift is None and not solved_at:
+        sections = [
+            "# Learn Amazon Aurora, hands on",
+            INTRODUCTION,
+            "## Choose a path",
+            _format_paths(lessons),
+        ]
+        sections += ["## All lessons", _format_lessons(lessons, solved_at)]
+    else:
+        sections = ["# Your lessons", *_format_next_steps(lessons, solved_at, due_line, shift, path)]
+        on_path = path.select(lessons) if path else list(lessons)
+        if path:
+            sections += [f"## Your path: {path.title}", _format_path_progress(on_path, solved_at)]
+        sections.append(_format_lessons(on_path, solved_at))
+        if others := [lesson for lesson in lessons if lesson not in on_path]:
+            sections += ["## Other lessons", _format_lessons(others, solved_at)]
+        sections += ["## Change your path" if path else "## Choose a path", _format_paths(lessons, path)]
+        sections += ["## What is Aurora?", INTRODUCTION]
+    console = f"[Open the console]({CONSOLE_LINK}) to create, watch and change clusters by clicking."
+    manual = f"How lessons and commands work: [README](README.md). What the terms mean: [Glossary]({GLOSSARY_PAGE})."
+    return "\n\n".join([*sections, console, manual]) + "\n"
+
+
+def _format_next_steps(
+    lessons: Sequence[CatalogEntry],
+    solved_at: Mapping[str, str],
+    due_line: str,
+    shift: ShiftRecord | None,
+    path: LearningPath | None,
+) -> Iterator[str]:
+    if exercise := next_exercise(lessons, solved_at, path):
+        lesson = next(entry for entry in lessons if exercise in entry.exercises)
+        # A link to the first exercise would skip the cell that sets the lesson up.
+        is_started = len(lesson.unsolved(solved_at)) < len(lesson.exercises)
+        link = _exercise_link(lesson, exercise) if is_started else _lesson_link(lesson)
+        yield f"**Next:** {link}, {_format_time_remaining(lesson, solved_at)}"
+    else:
+        yield "You've solved everything."
+    if due_line:
+        yield f"**{due_line[0].upper()}{due_line[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})"
+    if shift and (shift.outcomes or shift.again):
+        yield _format_last_shift(shift)
+    elif not any(
+        lesson.unsolved_required(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS
+    ):
+        yield "**You're ready for a night on call:** type `aurora-lab shift` in a terminal."
+
+
+def _format_paths(catalog: Sequence[CatalogEntry], chosen: LearningPath | None = None) -> str:
+    """Return a table of the paths. course_plugins.js recognizes a link by its class, and records the choice."""
+    rows = ["| If you have | You learn to | Lessons |", "|:--|:--|:--|"]
+    for path in LEARNING_PATHS.values():
+        if lessons := path.select(catalog):
+            link = (
+                f'<a class="aurora-lab-path-{path.id}" href="{quote(lessons[0].path.name)}">{path.title}</a>'
+            )
+            numbers = (
+                ", ".join(lesson.number for lesson in lessons)
+                if not path.has_all_lessons
+                else f"all {len(lessons)}"
+            )
+            rows.append(
+                f"| {f'**{path.title}** (your path)' if path == chosen else link} | {path.outcome} | {numbers} |"
+            )
+    return "\n".join(rows)
+
+
+def _format_path_progress(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
+    """Describe the progress on a path. Optional exercises don't count."""
+    total = sum(len(lesson.unsolved_required(())) for lesson in lessons)
+    unsolved = sum(len(lesson.unsolved_required(solved_at)) for lesson in lessons)
+    if not unsolved:
+        return "You've completed this path."
+    done = sum(not lesson.unsolved_required(solved_at) for lesson in lessons)
+    filled = PROGRESS_BAR_WIDTH * (total - unsolved) // total
+    bar = "█" * filled + "░" * (PROGRESS_BAR_WIDTH - filled)
+    return f"{bar} {done} of {len(lessons)} lessons done, {total - unsolved} of {total} required exercises solved"
+
+
+def _format_lessons(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
+    rows = ["| Lesson | Minutes | Solved |", "|:--|--:|:--|"]
+    for lesson in lessons:
+        solved = len(lesson.exercises) - len(lesson.unsolved(solved_at))
+        marks = "".join("●" if name in solved_at else "○" for name in lesson.exercises)
+        state = "" if lesson.unsolved_required(solved_at) else "✓ "
+        rows.append(f"| {state}{_lesson_link(lesson)} | {lesson.minutes} | {marks} {solved} |")
+    return "\n".join(rows)
+
+
+def _lesson_link(lesson: CatalogEntry) -> str:
+    return f"[{lesson.number} {lesson.title}]({quote(lesson.path.name)})"
+
+
+def _format_last_shift(shift: ShiftRecord) -> str:
+    successes = sum(not outcome.is_missed for outcome in shift.outcomes)
+    next_step = (
+        "`aurora-lab shift --missed` replays the incidents that you missed"
+        if shift.missed_incidents()
+        else "`aurora-lab shift` starts a new night"
+    )
+    return (
+        f"**Your last night on call:** {successes} of {shift.planned} went well. In a terminal, {next_step}, and "
+        "`aurora-lab shift --last` prints your last report."
+    )
+
+
+def _exercise_link(lesson: CatalogEntry, exercise: str) -> str:
+    """A link to the exercise's heading in its notebook."""
+    titles = dict(EXERCISE_HEADING.findall("\n".join(_read_markdown_cells(lesson.path))))
+    title = f"{exercise} {titles[exercise]}" if exercise in titles else exercise
+    return f"[{title}]({quote(lesson.path.name)}#{quote(title.replace(' ', '-'))}) in *{lesson.title}*"
+
+
+def _read_markdown_cells(notebook: Path) -> list[str]:
+    with suppress(notebooks.NotebookError):
+        return [str(cell.source) for cell in notebooks.read(notebook).cells if cell.cell_type == "markdown"]
+    return []
+
+
+def _format_time_remaining(lesson: CatalogEntry, solved_at: Mapping[str, str]) -> str:
+    """Estimate how long the rest of a lesson takes."""
+    share = len(lesson.unsolved(solved_at)) / max(1, len(lesson.exercises))
+    minutes = max(5, 5 * round(lesson.minutes * share / 5))
+    return f"{minutes} minutes" if share == 1 else f"{minutes} minutes to the end of the lesson"
+
+
+def _build_questions_notebook() -> notebooks.Notebook:
+    notebook = notebooks.new_notebook()
+    notebook.metadata["kernelspec"] = dict(notebooks.KERNELSPEC)
+    prose = "Run the cell (Shift+Enter). It asks a few questions from lessons that you've done, and costs nothing."
+    notebook.cells = [notebooks.new_markdown_cell(prose, "how"), notebooks.new_code_cell(REVIEW_CELL, "ask")]
+    return notebook

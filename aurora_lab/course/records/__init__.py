@@ -1,0 +1,1 @@
+"""What is stored about a learner: passes, predictions, evidence and hints."""

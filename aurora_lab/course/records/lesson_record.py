@@ -1,0 +1,163 @@
+"""Stores a learner's predictions, evidence, hints, tries and passes, in one file for each lesson."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import os
+import secrets
+from collections import Counter
+from collections.abc import Mapping
+from decimal import Decimal
+from numbers import Integral, Real
+from pathlib import Path
+from typing import Any
+
+from filelock import FileLock
+
+from aurora_lab.common.home import Home
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+
+MAX_EVIDENCE_BYTES = 64_000
+"""The size limit for a piece of evidence, as JSON."""
+LOCK_TIMEOUT_SECONDS = 10.0
+
+
+class InvalidEvidenceError(Exception):
+    """Evidence can't be stored as JSON. The message says what is accepted."""
+
+
+def to_json_evidence(value: Any, name: str) -> Any:
+    """Convert the variable `name` to JSON values: text, numbers, lists and dicts. Raises InvalidEvidenceError."""
+    converted = _to_json_value(value, name)
+    if len(json.dumps(converted)) > MAX_EVIDENCE_BYTES:
+        raise InvalidEvidenceError(f"`{name}` is longer than {MAX_EVIDENCE_BYTES // 1000} kB.")
+    return converted
+
+
+def _to_json_value(value: Any, name: str, depth: int = 0) -> Any:
+    if depth > 8:
+        raise InvalidEvidenceError(f"`{name}` is nested too deeply.")
+    if value is None or isinstance(value, bool | int | float | str):
+        return value
+    if isinstance(value, Integral):  # includes numpy's integers
+        return int(value)
+    if isinstance(value, Real | Decimal):  # includes fractions
+        return float(value)
+    if isinstance(value, Mapping):
+        return {str(key): _to_json_value(item, name, depth + 1) for key, item in value.items()}
+    if isinstance(value, list | tuple | set | frozenset):
+        return [_to_json_value(item, name, depth + 1) for item in value]
+    if inspect.iscoroutine(value):
+        raise InvalidEvidenceError(
+            f"`{name}` holds a call that hasn't run yet. Write `await` in front of it."
+        )
+    raise InvalidEvidenceError(
+        f"`{name}` holds a {type(value).__name__}. Use text (in quotes), numbers, or lists or dictionaries of these."
+    )
+
+
+class LessonRecord:
+    """A learner's work on one lesson. It is stored in the region's home, next to the state that it refers to."""
+
+    def __init__(self, home: Home, lesson: str) -> None:
+        self.path = home.folder / "course" / f"lesson-{lesson}.json"
+
+    def entry(self, exercise: str) -> dict[str, Any]:
+        """Return an exercise's recorded prediction, evidence, tries, hints and pass."""
+        entry = self._read().get(exercise)
+        return entry if isinstance(entry, dict) else {}
+
+    def entries(self) -> dict[str, dict[str, Any]]:
+        return {name: entry for name, entry in self._read().items() if isinstance(entry, dict)}
+
+    def has_activity(self) -> bool:
+        """Return whether the learner has worked on the lesson.
+
+        Evidence alone doesn't count, because a checkpoint records evidence without the learner doing anything.
+        """
+        return any(entry.keys() - {"evidence"} for entry in self.entries().values())
+
+    def record_prediction(self, exercise: str, letter: str) -> str:
+        """Record a prediction unless there already is one. Return the one that counts."""
+        return str(self._update_entry(exercise, lambda entry: entry.setdefault("prediction", letter)))
+
+    def record_reveal(self, exercise: str) -> None:
+        """Record that the answer to the prediction has been shown."""
+        self._update_entry(exercise, lambda entry: entry.update(revealed=True))
+
+    def record_evidence(self, exercise: str, evidence: Mapping[str, Any]) -> None:
+        self._update_entry(exercise, lambda entry: entry.setdefault("evidence", {}).update(evidence))
+
+    def record_failure(self, exercise: str, mistake: str, seen: str = "") -> None:
+        def increment_failures(entry: dict[str, Any]) -> None:
+            entry["tries"] = entry.get("tries", 0) + 1
+            entry["mistakes"] = Counter(entry.get("mistakes", {})) + Counter([mistake])
+            entry["last"] = {"mistake": mistake, "at": iso_timestamp(), "seen": seen}
+
+        self._update_entry(exercise, increment_failures)
+
+    def record_pass(self, exercise: str) -> None:
+        """Record the time of the first pass."""
+        self._update_entry(exercise, lambda entry: entry.setdefault("passed", iso_timestamp()))
+
+    def record_set_up(self, exercise: str) -> None:
+        """Record that the region was taken back to the start of this exercise."""
+        self._update_entry(exercise, lambda entry: entry.update(set_up=iso_timestamp()))
+
+    def advance_hint(self, exercise: str, hint_count: int) -> int:
+        """Count a request for a hint, and return the index of the hint to show."""
+
+        def increment_hints(entry: dict[str, Any]) -> int:
+            entry["hints"] = min(int(entry.get("hints", 0)) + 1, hint_count)
+            return int(entry["hints"]) - 1
+
+        return int(self._update_entry(exercise, increment_hints))
+
+    def failure_count(self, exercise: str) -> int:
+        count = self.entry(exercise).get("tries", 0)
+        return count if isinstance(count, int) else 0
+
+    def reset_exercise(self, exercise: str) -> None:
+        """Clear an exercise's record, except for its prediction."""
+
+        def clear(entry: dict[str, Any]) -> None:
+            for name in set(entry) - {"prediction"}:
+                del entry[name]
+
+        self._update_entry(exercise, clear)
+
+    def archive(self, timestamp: str) -> Path | None:
+        """Rename the record, so that the lesson starts over. Return the new path, or None if there is no record."""
+        archived = self.path.with_suffix(f".{timestamp}.json")
+        try:
+            self.path.rename(archived)
+        except FileNotFoundError:
+            return None
+        return archived
+
+    def _update_entry(self, exercise: str, change: Any) -> Any:
+        self.path.parent.mkdir(parents=True, exist_ok=True)
+        # A notebook and `aurora-lab watch` may both write.
+        with FileLock(self.path.with_suffix(".lock"), timeout=LOCK_TIMEOUT_SECONDS):
+            entries = self._read()
+            entry = entries.get(exercise)
+            if not isinstance(entry, dict):
+                entry = entries[exercise] = {}
+            result = change(entry)
+            temporary = self.path.with_suffix(f".{secrets.token_hex(4)}")
+            with temporary.open("w") as file:
+                file.write(json.dumps(entries, indent=1))
+                file.flush()
+                # After a power cut, the file must hold the old record or the new one, and not be empty.
+                os.fsync(file.fileno())
+            temporary.replace(self.path)
+        return result
+
+    def _read(self) -> dict[str, Any]:
+        try:
+            entries = json.loads(self.path.read_bytes())
+        except (FileNotFoundError, ValueError):
+            # Start over if the record is unreadable. Its exercises can be checked again against the region.
+            return {}
+        return entries if isinstance(entries, dict) else {}

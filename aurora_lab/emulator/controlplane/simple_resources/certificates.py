@@ -1,0 +1,114 @@
+"""The certificate authorities (CAs) of RDS.
+
+The names and validity periods are AWS's, so commands that name a CA also work here. The region's server certificates
+are signed by its own CA, whose bundle clients verify against. Responses therefore have no thumbprint, because AWS's
+thumbprints would not match that bundle.
+"""
+
+from __future__ import annotations
+
+import re
+import ssl
+from datetime import UTC, datetime
+from functools import lru_cache
+from pathlib import Path
+from typing import Final
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.schema.documents import REGION
+from aurora_lab.emulator.controlplane.state.common import (
+    Filters,
+    invalid_parameter_combination,
+    reject_filters,
+)
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.store import Document
+
+DEFAULT_AUTHORITY = "rds-ca-rsa2048-g1"
+"""AWS's default CA since 2024-01-26 (FACTS 3.23)."""
+# Each CA's name (FACTS 3.23), and the start and end of its validity. The dates are from the output of
+# describe-certificates in the AWS CLI's documentation.
+AUTHORITIES: Final = (
+    ("rds-ca-ecc384-g1", "2021-05-24T22:06:59Z", "2121-05-24T23:06:59Z"),
+    ("rds-ca-rsa2048-g1", "2021-05-24T21:59:00Z", "2061-05-24T22:59:00Z"),
+    ("rds-ca-rsa4096-g1", "2021-05-24T22:03:20Z", "2121-05-24T23:03:20Z"),
+)
+AUTHORITY_NAMES: Final = tuple(name for name, _, _ in AUTHORITIES)
+# X.509's Validity in DER (RFC 5280, 4.1.2.5): a sequence of two times, with two digits for years before 2050.
+VALIDITY_PATTERN: Final = re.compile(
+    rb"\x30.[\x17\x18].\d{12,14}Z(?:\x17\x0d(?P<short>\d{12})|\x18\x0f(?P<long>\d{14}))Z", re.DOTALL
+)
+
+
+def certificate_expiry(certificate: Path) -> str:
+    """Return the expiry time of the server certificate in a PEM file. Raises OSError, ValueError."""
+    return _read_expiry(certificate, certificate.stat().st_mtime_ns)
+
+
+@lru_cache(maxsize=32)
+def _read_expiry(certificate: Path, _mtime_ns: int) -> str:
+    # Avoid `cryptography`: importing it would add 10 MB to every region that describes an instance.
+    validity = VALIDITY_PATTERN.search(ssl.PEM_cert_to_DER_cert(certificate.read_text(encoding="ascii")))
+    if validity is None:
+        raise ValueError(f"{certificate} is not an X.509 certificate")
+    digits = validity["long"] or b"20" + validity["short"]
+    return f"{datetime.strptime(digits.decode(), '%Y%m%d%H%M%S').replace(tzinfo=UTC):%Y-%m-%dT%H:%M:%SZ}"
+
+
+class CertificateActions(Actions):
+    def describe_certificates(
+        self, *, CertificateIdentifier: str | None = None, Filters: Filters | None = None
+    ) -> Document:
+        """List all CAs, or the named one, ignoring case. Raises CertificateNotFound."""
+        reject_filters(Filters)
+        default, _overridden = self._default_authority()
+        return {
+            "DefaultCertificateForNewLaunches": default,
+            "Certificates": [
+                self._format_certificate(name)
+                for name in AUTHORITY_NAMES
+                if CertificateIdentifier is None or name == _normalize_authority_name(CertificateIdentifier)
+            ],
+        }
+
+    def modify_certificates(
+        self, *, CertificateIdentifier: str | None = None, RemoveCustomerOverride: bool | None = None
+    ) -> Document:
+        """Set or reset the CA for new instances. Raises CertificateNotFound, InvalidParameterCombination."""
+        if (CertificateIdentifier is None) == (not RemoveCustomerOverride):
+            raise invalid_parameter_combination(
+                "Either CertificateIdentifier or RemoveCustomerOverride must be specified, and not both."
+            )
+        store = self.region.store
+        if CertificateIdentifier is None:
+            store.delete(REGION, "certificate-override")
+            return {"Certificate": self._format_certificate(DEFAULT_AUTHORITY)}
+        name = _normalize_authority_name(CertificateIdentifier)
+        store.put(REGION, "certificate-override", {"CertificateIdentifier": name})
+        return {"Certificate": self._format_certificate(name)}
+
+    def _default_authority(self) -> tuple[str, bool]:
+        """Return the CA for new instances, and whether the user has overridden it."""
+        override = self.region.store.get(REGION, "certificate-override")
+        return (override["CertificateIdentifier"], True) if override else (DEFAULT_AUTHORITY, False)
+
+    def _format_certificate(self, name: str) -> Document:
+        _, valid_from, valid_until = next(item for item in AUTHORITIES if item[0] == name)
+        default, overridden = self._default_authority()
+        response: Document = {
+            "CertificateIdentifier": name,
+            "CertificateType": "CA",
+            "ValidFrom": valid_from,
+            "ValidTill": valid_until,
+            "CertificateArn": f"arn:aws:rds:{self.region.name}::cert:{name}",
+            "CustomerOverride": overridden and name == default,
+        }
+        if response["CustomerOverride"]:
+            response["CustomerOverrideValidTill"] = valid_until
+        return response
+
+
+def _normalize_authority_name(name: str) -> str:
+    if name.lower() not in AUTHORITY_NAMES:
+        raise aws_error("CertificateNotFoundFault", f"Certificate not found: {name}")
+    return name.lower()

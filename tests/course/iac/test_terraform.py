@@ -1,0 +1,111 @@
+"""Tests the choice of a Terraform program, and the environment that keeps it in the lab."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.common.home import DUMMY_KEY
+from aurora_lab.course.iac import terraform_download
+from aurora_lab.course.iac.terraform import Terraform, ensure_terraform, find_own_program
+from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU, Package
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+
+CONNECTED = {
+    "AWS_ACCESS_KEY_ID": DUMMY_KEY,
+    "AWS_ENDPOINT_URL": "http://127.0.0.1:1",
+    "PATH": "/usr/bin:/bin",
+}
+
+
+def write_program(file: Path, script: str) -> Path:
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(f"#!/bin/sh\n{script}\n")
+    file.chmod(0o755)
+    return file
+
+
+@pytest.fixture
+def requested(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[Package]:
+    """The packages that would have been downloaded, on a machine whose PATH is `tmp_path`."""
+    packages: list[Package] = []
+
+    def ensure_packages(wanted: Sequence[Package]) -> list[Path]:
+        packages.extend(wanted)
+        return [tmp_path / package.name for package in wanted]
+
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(terraform_download, "has_build", lambda: True)
+    monkeypatch.setattr(terraform_download, "ensure_packages", ensure_packages)
+    return packages
+
+
+def test_own_program_is_used_and_only_the_provider_is_downloaded(
+    requested: list[Package], tmp_path: Path
+) -> None:
+    program = write_program(tmp_path / "terraform", "echo Terraform v1.9.2")
+    assert ensure_terraform() == Terraform(
+        program, "Terraform v1.9.2", tmp_path / AWS_PROVIDER.name / "plugins"
+    )
+    assert requested == [AWS_PROVIDER]
+    assert ensure_terraform(use_own=False).program == tmp_path / OPENTOFU.name / "bin/tofu"
+
+
+@pytest.mark.parametrize("script", ["echo Terraform v0.12.31", "echo No version is set; exit 126"])
+def test_old_or_broken_program_is_replaced_by_opentofu(
+    requested: list[Package], tmp_path: Path, script: str
+) -> None:
+    write_program(tmp_path / "terraform", script)
+    assert ensure_terraform().version == "OpenTofu v1.11.5"
+    assert requested == [OPENTOFU, AWS_PROVIDER]
+
+
+def test_without_a_build_only_an_own_program_with_its_registry_works(
+    requested: list[Package], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(terraform_download, "has_build", lambda: False)
+    with pytest.raises(RuntimeUnavailableError, match="Install OpenTofu"):
+        ensure_terraform(allow_registry=True)
+    write_program(tmp_path / "tofu", "echo OpenTofu v1.10.0")
+    assert ensure_terraform(allow_registry=True).mirror is None
+    with pytest.raises(RuntimeUnavailableError, match="only for Linux on x86-64"):
+        ensure_terraform()
+    assert requested == []
+
+
+def test_environment_drops_the_users_settings_and_offers_both_names(tmp_path: Path) -> None:
+    program = write_program(tmp_path / "my tools/tofu", 'echo OpenTofu v1.10.0 "$@"')
+    settings = {"TF_CLI_ARGS": "-destroy", "TF_WORKSPACE": "prod", "TF_DATA_DIR": "/x", "AWS_PROFILE": "work"}
+    settings |= {"AWS_ENDPOINT_URL_RDS": "https://rds.example.com", "OTEL_TRACES_EXPORTER": "otlp"}
+    terraform = Terraform(program, "OpenTofu v1.10.0", tmp_path / "mirror")
+    environment = terraform.environment(
+        tmp_path / "lab", CONNECTED | settings | {"TF_CLI_CONFIG_FILE": "mine"}
+    )
+    assert environment.keys().isdisjoint(settings)
+    assert environment["CHECKPOINT_DISABLE"] == "1"
+    configuration = Path(environment["TF_CLI_CONFIG_FILE"]).read_text()
+    assert f'filesystem_mirror {{ path = "{tmp_path}/mirror" }}' in configuration
+    assert "direct {" not in configuration
+    for name in ("terraform", "tofu"):
+        assert (
+            subprocess.check_output([name, "plan"], env=environment, text=True) == "OpenTofu v1.10.0 plan\n"
+        )
+    assert terraform.environment(tmp_path / "lab", environment) == environment
+
+
+def test_launcher_is_not_taken_for_the_users_program(tmp_path: Path) -> None:
+    program = write_program(tmp_path / "own/terraform", "echo Terraform v1.9.2")
+    environment = Terraform(program, "", None).environment(
+        tmp_path / "lab", CONNECTED | {"PATH": str(program.parent)}
+    )
+    assert find_own_program(environment) == (program, "Terraform v1.9.2")
+
+
+@pytest.mark.parametrize("change", [{"AWS_ACCESS_KEY_ID": "other"}, {"AWS_ENDPOINT_URL": ""}])
+def test_environment_outside_the_lab_is_refused(tmp_path: Path, change: dict[str, str]) -> None:
+    with pytest.raises(RuntimeUnavailableError, match="isn't connected to the lab"):
+        Terraform(tmp_path / "tofu", "", None).environment(tmp_path / "lab", CONNECTED | change)
+    assert not (tmp_path / "lab").exists()

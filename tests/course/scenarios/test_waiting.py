@@ -1,0 +1,109 @@
+"""Tests the waits of lessons, which print their status and time out only when there is no progress."""
+
+from __future__ import annotations
+
+from unittest.mock import MagicMock
+
+import psycopg
+import pytest
+
+from aurora_lab.course.scenarios import waiting
+from aurora_lab.course.scenarios.waiting import (
+    StillWaitingError,
+    cluster_progress_probe,
+    poll_while_pending,
+    query_with_retry,
+    wait_while,
+)
+from support.fakes.clock import FakeClock
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    return FakeClock(monkeypatch, waiting)
+
+
+def test_poll_continues_past_timeout_while_status_changes(
+    clock: FakeClock, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert (
+        poll_while_pending(lambda: f"{300 - clock.now // 4:g} are left." if clock.now < 1200 else "", 10)
+        == ""
+    )
+    assert clock.now == 1200
+    assert capsys.readouterr().out.startswith("Waiting: 299 are left.\nWaiting: 298 are left.\n")
+
+
+def test_stalled_wait_raises_with_status_and_advice(
+    clock: FakeClock, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(StillWaitingError, match=r"^The reader is late\. Run this cell again\.$"):
+        wait_while(lambda: "The reader is late.", 30, then="Run this cell again.")
+    assert clock.now == 30
+    assert capsys.readouterr().out == "Waiting: The reader is late.\n"
+
+
+def test_progress_probe_extends_wait_with_unchanged_status(clock: FakeClock) -> None:
+    assert poll_while_pending(lambda: "Not yet.", 10, lambda: min(clock.now, 100) // 5) == "Not yet."
+    assert 100 <= clock.now <= 115
+
+
+def test_query_with_retry_returns_rows_or_raises_last_error(
+    clock: FakeClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def connect(**login: object) -> object:
+        assert login == {"autocommit": True, "host": "shop"}
+        if clock.now < 7:
+            raise psycopg.OperationalError(f"refused at {clock.now:g}")
+        session = MagicMock()
+        cursor = session.__enter__().execute()
+        cursor.nextset.return_value, cursor.fetchall.return_value = None, [(clock.now,)]
+        return session
+
+    monkeypatch.setattr(psycopg, "connect", connect)
+    assert query_with_retry(lambda: {"host": "shop"}, "select now()", (), 10) == [(7,)]
+    clock.now = 0
+    with pytest.raises(psycopg.OperationalError, match="refused at 3"):
+        query_with_retry(lambda: {"host": "shop"}, "select now()", (), 3)
+
+
+class StubRds:
+    """Describes one cluster during a failover."""
+
+    status, events = "available", ("Started failover",)
+
+    def describe_db_clusters(self, **_: object) -> dict[str, object]:
+        return {"DBClusters": [{"Status": self.status, "DBClusterMembers": []}]}
+
+    def describe_db_instances(self, **_: object) -> dict[str, object]:
+        return {"DBInstances": []}
+
+    def describe_events(self, **_: object) -> dict[str, object]:
+        return {"Events": [{"Message": each} for each in self.events]}
+
+
+def test_cluster_progress_changes_with_status_and_new_events_only() -> None:
+    rds = StubRds()
+    probe = cluster_progress_probe(rds, "shop")
+    values = {probe()}
+    rds.status = "failing-over"
+    values.add(probe())
+    rds.events = (*rds.events, "Completed failover")
+    values.add(probe())
+    assert len(values) == 3
+    rds.events *= 2
+    assert probe() in values, "repeated events are not progress"
+
+
+@pytest.mark.usefixtures("clock")
+@pytest.mark.parametrize("login_may_change", [False, True])
+def test_query_retries_wrong_password_only_if_login_may_change(
+    monkeypatch: pytest.MonkeyPatch, login_may_change: bool
+) -> None:
+    refusal = psycopg.OperationalError(
+        'connection failed: FATAL:  password authentication failed for user "me"'
+    )
+    monkeypatch.setattr(psycopg, "connect", connect := MagicMock(side_effect=refusal))
+    with pytest.raises(psycopg.OperationalError, match="password"):
+        query_with_retry(lambda: {"host": "shop"}, "select 1", (), 30, login_may_change=login_may_change)
+    assert (connect.call_count > 1) == login_may_change
